@@ -34,7 +34,8 @@ but never FAILED_PRECONDITION, ABORTED or INVALID_ARGUMENT (grpc/grpc, doc/statu
 
 import errno
 from collections.abc import Mapping, Sequence
-from inspect import signature
+from functools import cache
+from inspect import Parameter, signature
 from typing import Any, ClassVar
 
 ERROR_DOMAIN = "replication"
@@ -308,6 +309,11 @@ _NODE_ERRORS = (
 )
 
 
+@cache
+def _constructor_parameters(error_type: type[OperationError]) -> Mapping[str, Parameter]:
+    return signature(error_type).parameters
+
+
 def decode_operation_error(
     reason: str, message: str, metadata: Mapping[str, str]
 ) -> OperationError:
@@ -324,7 +330,7 @@ def decode_operation_error(
     try:
         arguments: dict[str, Any] = {
             name: int(fields[name]) if parameter.annotation is int else fields[name]
-            for name, parameter in signature(error_type).parameters.items()
+            for name, parameter in _constructor_parameters(error_type).items()
             if name in fields
         }
         return error_type(**arguments)

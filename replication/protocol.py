@@ -53,6 +53,7 @@ KEY_BYTES_MAX = 1024
 CLIENT_ID_BYTES_MAX = 256
 VALUE_BYTES_MAX = 1024 * 1024
 CONTEXT_BYTES_MAX = 1024 * 1024
+_FIELD_BYTES_MAX = min(VALUE_BYTES_MAX, CONTEXT_BYTES_MAX)
 TRANSACTION_KEYS_MAX = 128  # as etcd's default for the operations of a Txn
 SEQUENCE_MAX = 2**63 - 1  # of a write id; databases store it as a signed integer
 NODE_NAME_BYTES_MAX = 256  # in an operator's command
@@ -432,7 +433,7 @@ def as_single_key_request(body: _T | storage_pb2.TransactRequest) -> _T:
 
     ``validate_request`` has already rejected transactions for backends that do not support them.
     """
-    assert not isinstance(body, storage_pb2.TransactRequest), (
+    assert type(body) is not storage_pb2.TransactRequest, (
         "this backend does not support transactions"
     )
     return body
@@ -462,27 +463,33 @@ def validate_request(backend: Backend, promises: Promises, body: RequestBody) ->
     Every request is validated before a core sees it. The caller wraps the message in an
     InvalidRequest.
     """
-    if problem := size_problem("request", body.ByteSize(), REQUEST_BYTES_MAX):
-        return problem
-    if isinstance(body, control_pb2.CommandRequest):
+    size = body.ByteSize()
+    if size > REQUEST_BYTES_MAX:
+        return size_problem("request", size, REQUEST_BYTES_MAX)
+    if type(body) is control_pb2.CommandRequest:
         return _validate_command(body)
-    if isinstance(body, storage_pb2.TransactRequest):
+    if type(body) is storage_pb2.TransactRequest:
         if not promises.transactions:
             return f"{backend.name} with these settings has no transactions"
         if problem := _validate_transaction(body):
             return problem
         keys = [*request_keys(body), *(condition.key for condition in body.checks)]
+        writes = len(body.writes)
     else:
         keys = [body.key]
+        writes = type(body) is not storage_pb2.GetRequest
     for key in keys:
         key_bytes = len(key.encode())
         if not 1 <= key_bytes <= KEY_BYTES_MAX:
             return f"the key has {key_bytes} bytes, expected 1 to {KEY_BYTES_MAX}"
-    if not is_read(body):
-        assert not isinstance(body, storage_pb2.GetRequest), "a get is always a read"
-        if problem := _validate_write(body):
+    if writes:
+        assert type(body) is not storage_pb2.GetRequest, "a get writes nothing"
+        if problem := _validate_write_id(body.write_id, writes):
             return problem
-        updates = isinstance(body, storage_pb2.PutRequest) and body.update
+        # No field is larger than its request.
+        if size > _FIELD_BYTES_MAX and (problem := _validate_sizes(body)):
+            return problem
+        updates = type(body) is storage_pb2.PutRequest and body.update
         if updates and not promises.counters_and_sets:
             return f"{backend.name} with these settings has no counters and sets"
     level = body.consistency
@@ -506,14 +513,21 @@ def _validate_command(body: control_pb2.CommandRequest) -> str | None:
     return size_problem("node name", longest, NODE_NAME_BYTES_MAX)
 
 
-def _validate_write(body: _WriteRequest) -> str | None:
-    """Return why the id, values or context of a write are invalid, or None if they are valid."""
-    client_id, last_sequence = body.write_id.client_id, body.write_id.sequence
-    if not client_id or last_sequence < 1:
+def _validate_write_id(write_id: storage_pb2.WriteId, writes: int) -> str | None:
+    """Return why ``write_id`` is invalid as the first of ``writes`` consecutive ids, or None."""
+    client_bytes, sequence = len(write_id.client_id.encode()), write_id.sequence
+    if not client_bytes or sequence < 1:
         return "write_id needs a client_id and a sequence number of at least 1"
+    last_sequence = sequence + writes - 1
+    if last_sequence > SEQUENCE_MAX:
+        return f"the sequence number is {last_sequence}, expected at most {SEQUENCE_MAX}"
+    return size_problem("client_id", client_bytes, CLIENT_ID_BYTES_MAX)
+
+
+def _validate_sizes(body: _WriteRequest) -> str | None:
+    """Return why the values or the context of a write are too large, or None."""
     value_bytes = expected_bytes = context_bytes = 0
     if isinstance(body, storage_pb2.TransactRequest):
-        last_sequence += len(body.writes) - 1
         value_bytes = sum(len(write.value) for write in body.writes)
         expected_bytes = max((len(check.expected) for check in body.checks), default=0)
     elif isinstance(body, storage_pb2.CompareAndSetRequest):
@@ -521,11 +535,8 @@ def _validate_write(body: _WriteRequest) -> str | None:
     else:
         context_bytes = len(body.context)
         value_bytes = len(body.value) if isinstance(body, storage_pb2.PutRequest) else 0
-    if last_sequence > SEQUENCE_MAX:
-        return f"the sequence number is {last_sequence}, expected at most {SEQUENCE_MAX}"
     return (
-        size_problem("client_id", len(client_id.encode()), CLIENT_ID_BYTES_MAX)
-        or size_problem("value", value_bytes, VALUE_BYTES_MAX)
+        size_problem("value", value_bytes, VALUE_BYTES_MAX)
         or size_problem("expected value", expected_bytes, VALUE_BYTES_MAX)
         or size_problem("context", context_bytes, CONTEXT_BYTES_MAX)
     )

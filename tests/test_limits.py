@@ -33,7 +33,7 @@ LIMITS = {
     "reply to": constant("host.message_limits:REPLY_BYTES_MAX"),
     "siblings of a key in Dynamo": DynamoSettings().siblings_max,
     "siblings of a key in multi-leader": resolve_name("leader.multi_leader.keys:SIBLINGS_MAX"),
-    "time for an operation": constant("host.services:DEFAULT_TIMEOUT_NS"),
+    "time for an operation": constant("host.node:DEFAULT_TIMEOUT_NS"),
     "node name": constant("protocol:NODE_NAME_BYTES_MAX"),
     "injected delay": constant("node.link_faults:FAULT_NS_MAX"),
     "`run.duration`": RunSection().duration_max,

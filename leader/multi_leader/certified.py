@@ -211,7 +211,7 @@ class CertifiedCore:
     def contents(self) -> Iterable[control_pb2.KeyContents]:
         return self.raft.contents()
 
-    def replication_progress(self, *, everything: bool) -> list[LogProgress]:
+    def replication_progress(self, *, everything: bool, key_stride: int = 1) -> list[LogProgress]:
         return self.raft.replication_progress(everything=everything)
 
     def _retry_due_ns(self, proposed: PendingProposal) -> int:

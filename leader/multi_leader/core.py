@@ -25,7 +25,7 @@ from leader.v1 import multi_leader_pb2 as messages
 from replication.compat import with_old_members
 from replication.errors import Conflict, Indefinite, InvalidRequest, OperationError, QuorumTimeout
 from replication.node.messages import pack_result, unpack_result, wrap_request
-from replication.node.progress import KeyProgress, key_progress
+from replication.node.progress import KeyProgress, key_progress, sample_keys
 from replication.protocol import (
     Effect,
     Instant,
@@ -212,10 +212,12 @@ class AsyncCore:
             versions = [without_value(version) for version in siblings.distinct_versions()]
             yield control_pb2.KeyContents(key=key, owners=self.members, versions=versions)
 
-    def replication_progress(self, *, everything: bool) -> list[KeyProgress]:
+    def replication_progress(self, *, everything: bool, key_stride: int = 1) -> list[KeyProgress]:
         keys = self.keys.siblings_by_key if everything else self._changed_keys
         lww = self.keys.last_write_wins
-        return [key_progress(key, siblings, self.members, lww) for key, siblings in keys.items()]
+        return [
+            key_progress(key, keys[key], self.members, lww) for key in sample_keys(keys, key_stride)
+        ]
 
     # Operations.
 

@@ -148,7 +148,7 @@ class PrimaryBackupCore:
         for key, version in self.replica.database.items():
             yield key_contents(key, self.replica.data_nodes, version)
 
-    def replication_progress(self, *, everything: bool) -> list[LogProgress]:
+    def replication_progress(self, *, everything: bool, key_stride: int = 1) -> list[LogProgress]:
         """Return the epoch and index of the last record written, and where each epoch starts."""
         if self.replica.is_arbiter:
             return []

@@ -139,13 +139,13 @@ class RaftCore:
         """``extension`` is stored in a transaction's entry, as data for the state machine."""
         self._set_time(now)
         body = request.body
-        if isinstance(body, control_pb2.CommandRequest):
+        if type(body) is control_pb2.CommandRequest:
             leader = self._leader_for(request_id, request.deadline_ns)
             if leader is not None:
                 leader.submit_command(request_id, body, request.deadline_ns)
-        elif isinstance(body, storage_pb2.GetRequest):
+        elif type(body) is storage_pb2.GetRequest:
             self._submit_read(request_id, body.key, body.consistency, request.deadline_ns)
-        elif isinstance(body, storage_pb2.TransactRequest) and body.reads:
+        elif type(body) is storage_pb2.TransactRequest and body.reads:
             keys = tuple(body.reads)
             self._submit_read(request_id, keys, body.consistency, request.deadline_ns)
         elif body.consistency == storage_pb2.CONSISTENCY_LOCAL:
@@ -218,7 +218,7 @@ class RaftCore:
     def contents(self) -> Iterable[control_pb2.KeyContents]:
         return list_key_contents(self.replica)
 
-    def replication_progress(self, *, everything: bool) -> list[LogProgress]:
+    def replication_progress(self, *, everything: bool, key_stride: int = 1) -> list[LogProgress]:
         """Return the term and index of the last log entry that this node has written to disk."""
         log, members = self.replica.log, self.replica.configuration.members
         return [LogProgress(members, log.term_at(log.handed_index), log.handed_index)]

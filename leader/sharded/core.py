@@ -247,7 +247,7 @@ class ShardedCore:
                 if following is None or item.key < following.name:
                     yield item
 
-    def replication_progress(self, *, everything: bool) -> list[LogProgress]:
+    def replication_progress(self, *, everything: bool, key_stride: int = 1) -> list[LogProgress]:
         """Return the last position written in each range, or in those that the last flush wrote."""
         written = (
             group for group, effects in self.groups.turn_effects if Persist in map(type, effects)

@@ -28,6 +28,7 @@ from leaderless.dynamo.quorum import (
 )
 from leaderless.dynamo.reads import versions_digest
 from leaderless.dynamo.replica import FALLBACK_SPACE, ReplicaStore
+from leaderless.dynamo.response_times import SAMPLES
 from leaderless.dynamo.retransmission import Retransmitter
 from leaderless.dynamo.ring import assign_partitions, make_ring
 from leaderless.dynamo.settings import CompareAndSet, DynamoSettings
@@ -36,7 +37,7 @@ from leaderless.dynamo.tombstones import TombstoneCollector
 from leaderless.dynamo.writes import WriteCoordinator
 from leaderless.v1 import dynamo_pb2
 from replication.errors import ConfigError, Overloaded
-from replication.node.progress import KeyProgress, key_progress
+from replication.node.progress import KeyProgress, key_progress, sample_keys
 from replication.protocol import (
     Effect,
     Instant,
@@ -79,6 +80,7 @@ class DynamoCore:
         self._membership = membership
         self._settings = settings
         self._rng = rng
+        self._submitted_at: Instant | None = None  # if the last input was a request
         # The keys that the last flush wrote, as a replica and as a fallback node.
         self._last_flushed_keys: tuple[Iterable[str], Iterable[str]] = ((), ())
         self._refused_hints: deque[tuple[NodeId, int]] = deque(maxlen=REFUSED_HINTS_MAX)
@@ -173,6 +175,7 @@ class DynamoCore:
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
         """Handle a peer's message; the replies come with the next ``flush``."""
         assert isinstance(message, dynamo_pb2.DynamoMessage), "the host parses DynamoMessage"
+        self._submitted_at = None
         self._advance_failure_detector(now)
         self._node.heard_ns[sender] = now.monotonic_ns
         same_life = self._node.peer_lifetime_ids.get(sender) == message.life
@@ -216,9 +219,11 @@ class DynamoCore:
 
     def submit(self, now: Instant, request_id: RequestId, request: Request) -> list[Effect]:
         """Accept a client's operation; its effects come with the next ``flush``."""
-        self._advance_failure_detector(now)
+        if now is not self._submitted_at:  # all inputs of a turn share one instant
+            self._advance_failure_detector(now)
+            self._submitted_at = now
         body = request.body
-        if isinstance(body, control_pb2.CommandRequest):
+        if type(body) is control_pb2.CommandRequest:
             self._ring_manager.submit_command(now, request_id, body, request.deadline_ns)
         elif request.deadline_ns <= now.monotonic_ns:
             text = "the deadline passed before the operation started"
@@ -304,7 +309,7 @@ class DynamoCore:
         yield from node.replica.contents(node.ring, self._leftover_cleanup.needs_handoff)
         yield from node.fallback_store.contents(node.ring, lambda _: True)
 
-    def replication_progress(self, *, everything: bool) -> list[KeyProgress]:
+    def replication_progress(self, *, everything: bool, key_stride: int = 1) -> list[KeyProgress]:
         """Return the version vector and replicas of each key that the last ``flush`` wrote.
 
         With ``everything``, all stored keys are reported. Keys held as a fallback node are
@@ -320,7 +325,7 @@ class DynamoCore:
             for store, changed in zip(
                 (node.replica, node.fallback_store), self._last_flushed_keys, strict=True
             )
-            for key in (store.keys() if everything else changed)
+            for key in sample_keys(store.keys() if everything else changed, key_stride)
             if key in store
         ]
 
@@ -391,13 +396,18 @@ class DynamoCore:
             return None
         return self._node.fallback_store.siblings(repair.key) is not before
 
-    def _on_store_ack(self, now: Instant, sender: NodeId, number: int) -> None:
-        match self._node.pending.get(number):
-            case PendingWrite() as write:
-                self._node.replica_times.record(now.monotonic_ns, sender, write.began_ns)
-                self._coordinator.writes.on_store_ack(sender, number, write)
-            case PendingHint() as hint:
-                self._handoff.on_hint_ack(now, sender, number, hint)
+    def _on_store_acks(self, now: Instant, sender: NodeId, numbers: list[int]) -> None:
+        get_pending, writes = self._node.pending.get, self._coordinator.writes
+        began_ns = []
+        for number in numbers:
+            pending = get_pending(number)
+            if type(pending) is PendingWrite:
+                began_ns.append(pending.began_ns)
+                writes.on_store_ack(sender, number, pending)
+            elif type(pending) is PendingHint:
+                self._handoff.on_hint_ack(now, sender, number, pending)
+        for sent_ns in began_ns[-SAMPLES:]:
+            self._node.replica_times.record(now.monotonic_ns, sender, sent_ns)
 
     def _on_load_reply(self, now: Instant, sender: NodeId, loaded: dynamo_pb2.Loaded) -> None:
         reads = self._coordinator.reads
@@ -434,10 +444,9 @@ class DynamoCore:
                 case "stores" | "loads" | "repairs" | "purges" if stale:
                     continue
                 case "stores":
-                    self._on_store_requests(now, sender, items)
+                    self._on_store_requests(now, sender, items[:])
                 case "stored":
-                    for number in items:
-                        self._on_store_ack(now, sender, number)
+                    self._on_store_acks(now, sender, items[:])
                 case "loads":
                     for load in items:
                         self._on_load_request(sender, load)

@@ -14,6 +14,7 @@ from replication.plan.model import FaultKind, PlannedFault
 from replication.plan.plan import Plan
 from replication.plan.redundancy import redundancy
 from replication.protocol import Backend, Family
+from replication.runner.lag import progress_key_stride
 
 # All their nodes are alike, so a recovered cluster is like a new one. Other protocols keep a
 # configured primary or a placement of shards, or have state that is unknown to us.
@@ -87,7 +88,7 @@ class Side:
             return None
         # The nodes' timers depend on the seed, and repetitions must be independent.
         seed = plan.seed if self.run.seed is None else self.run.seed
-        return choice.path, plan.nodes, repr(settings), plan.sync, seed
+        return choice.path, plan.nodes, repr(settings), plan.sync, seed, progress_key_stride(plan)
 
     def _is_independent_of_other_runs(self) -> bool:
         """Return whether a run of built-in nodes neither leaves nor notices traces of another."""

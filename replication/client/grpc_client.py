@@ -1,9 +1,10 @@
 """The gRPC transport that sends a client session's requests to the nodes.
 
 ``Pipelines`` is for workloads: one stream to each node, shared by all clients of a process.
-Operations submitted in one iteration of the event loop, or while a message is being written, are
-batched, since a message costs 30 to 100 times as much as an operation in it. There is no task or
-timer per operation; the caller enforces the deadline.
+Operations are batched, since a message costs 30 to 100 times as much as an operation in it. A
+stream sends at once until its messages exceed the rate that the node asks for. That rate depends
+on the node's work and not on the latency, so an idle cluster or a slow link causes no wait. There
+is no task or timer per operation; the caller enforces the deadline.
 """
 
 import asyncio
@@ -33,7 +34,8 @@ from replication.host.config import (
     REDIRECT_METADATA,
     split_address,
 )
-from replication.node.messages import unpack_result, wrap_request
+from replication.host.message_limits import PIPELINE_OPERATIONS_MAX
+from replication.node.messages import FIELD_BY_TYPE, unpack_result
 from replication.protocol import MILLISECOND_NS, NodeId
 from replication.v1 import storage_pb2, storage_pb2_grpc
 
@@ -71,7 +73,8 @@ if TYPE_CHECKING:
 
 RECONNECT_S = 0.02  # between connection attempts; a refused one costs 0.1 ms
 DELAYS_MAX = 10_000  # most recent delay samples kept per direction
-BATCH_BYTES_MAX = 1024 * 1024  # of values joined in one message; a larger one goes alone
+BATCH_BYTES_MAX = 1024 * 1024  # of requests joined in one message; a larger one goes alone
+BURST_MESSAGES = 2  # may be sent ahead of the node's send interval
 
 
 class Pipeline:
@@ -91,14 +94,14 @@ class Pipeline:
         self._opened = asyncio.Event()
         self._is_node_stopping = False  # according to its latest response
         self._last_number = 0
-        self._queue: list[storage_pb2.PipelineOperation] = []
-        self._queued_ns = 0  # when the oldest queued operation was submitted
-        self._value_bytes = 0  # in the queue
+        # Unsent attempts, each with the time at which it was submitted.
+        self._queue: deque[tuple[AttemptSink, Attempt, int]] = deque()
+        self._send_interval_ns = 0
+        self._next_send_ns = 0  # by that interval, without the burst
         # Message delays, as (begin, end) on the machine's monotonic clock.
         self.requests: deque[tuple[int, int]] = deque(maxlen=DELAYS_MAX)
         self.replies: deque[tuple[int, int]] = deque(maxlen=DELAYS_MAX)
-        # Queued or sent attempts by number, each with the deadline for the node's response.
-        self._pending_attempts: dict[int, tuple[AttemptSink, Attempt, int]] = {}
+        self._unanswered: dict[int, tuple[AttemptSink, Attempt, int]] = {}  # by number
         self._writable: asyncio.Future[None] | None = None  # the writer waits for work
         self._task = asyncio.get_running_loop().create_task(self._maintain_stream())
 
@@ -117,14 +120,7 @@ class Pipeline:
         """
         if not self._opened.is_set():
             return False
-        self._last_number = number = self._last_number + 1
-        operation = wrap_request(number, attempt.request)
-        now_ns = time.monotonic_ns()
-        if not self._queue:
-            self._queued_ns = now_ns
-        self._queue.append(operation)
-        self._value_bytes += _value_bytes(operation)
-        self._pending_attempts[number] = (sink, attempt, now_ns + attempt.node_timeout_ns)
+        self._queue.append((sink, attempt, time.monotonic_ns()))
         if self._writable is not None:
             self._writable.set_result(None)
             self._writable = None
@@ -154,6 +150,7 @@ class Pipeline:
             call.cancel()
             return
         self._is_node_stopping = False
+        self._send_interval_ns = self._next_send_ns = 0
         self._opened.set()
         writer = asyncio.get_running_loop().create_task(self._write_batches(call))
         code = "UNAVAILABLE"
@@ -181,38 +178,55 @@ class Pipeline:
                         return
                     self._writable = asyncio.get_running_loop().create_future()
                     await self._writable
-                queued_ns = self._queued_ns
-                if batch := self._next_batch():
+                    continue
+                if wait_ms := self._pacing_delay_ns() // MILLISECOND_NS:
+                    await asyncio.sleep(wait_ms / 1000)
+                _, _, queued_ns = self._queue[0]
+                message = self._next_message()
+                if message.operations:
                     now_ns = time.monotonic_ns()
+                    self._next_send_ns = max(self._next_send_ns, now_ns) + self._send_interval_ns
                     self.requests.append((queued_ns, now_ns))
-                    sent_ns = now_ns if self._shares_clock else 0
-                    await call.write(storage_pb2.PipelineRequest(operations=batch, sent_ns=sent_ns))
+                    message.sent_ns = now_ns if self._shares_clock else 0
+                    await call.write(message)
         except (grpc.RpcError, asyncio.InvalidStateError):
             pass  # the reader sees the failure too, and has the status
         finally:
             self._writable = None
 
-    def _next_batch(self) -> list[storage_pb2.PipelineOperation]:
-        """Dequeue the operations for the next message; fail those whose deadline has passed."""
-        batch, self._queue = self._queue, []
-        if self._value_bytes > BATCH_BYTES_MAX:
-            batch, self._queue = _split_batch(batch)
-        self._value_bytes = sum(_value_bytes(queued) for queued in self._queue)
+    def _pacing_delay_ns(self) -> int:
+        """Return how long the next message should wait for further operations."""
         now_ns = time.monotonic_ns()
-        in_time = []
-        for operation in batch:
-            sink, attempt, until_ns = self._pending_attempts[operation.number]
-            timeout_ms = (until_ns - now_ns) // MILLISECOND_NS
-            if timeout_ms > 0:
-                operation.timeout_ms = timeout_ms
-                in_time.append(operation)
-            else:
-                del self._pending_attempts[operation.number]
+        if not self._unanswered:
+            self._next_send_ns = min(self._next_send_ns, now_ns)
+        return max(0, self._next_send_ns - BURST_MESSAGES * self._send_interval_ns - now_ns)
+
+    def _next_message(self) -> storage_pb2.PipelineRequest:
+        """Dequeue the operations that fit into one message; fail those past their deadline."""
+        message = storage_pb2.PipelineRequest()
+        operations, queue = message.operations, self._queue
+        now_ns, size = time.monotonic_ns(), 0
+        for _ in range(min(len(queue), PIPELINE_OPERATIONS_MAX)):
+            sink, attempt, submitted_ns = queue[0]
+            request = attempt.request
+            size += request.ByteSize()
+            if size > BATCH_BYTES_MAX and operations:
+                break
+            queued = queue.popleft()
+            timeout_ms = (submitted_ns + attempt.node_timeout_ns - now_ns) // MILLISECOND_NS
+            if timeout_ms <= 0:
                 sink.on_result(attempt, Unreachable(self.node))
-        return in_time
+                continue
+            operation = operations.add()
+            operation.number = self._last_number = self._last_number + 1
+            operation.timeout_ms = timeout_ms
+            getattr(operation, FIELD_BY_TYPE[type(request)]).CopyFrom(request)
+            self._unanswered[self._last_number] = queued
+        return message
 
     def _on_response(self, response: storage_pb2.PipelineResponse) -> None:
         self.replies.append((response.left_ns, time.monotonic_ns()))
+        self._send_interval_ns = response.send_interval_ns
         if response.stopping:
             # The node stays until this side has ended the stream, so no attempt is left in doubt.
             self._is_node_stopping = True
@@ -220,22 +234,20 @@ class Pipeline:
             if self._writable is not None:
                 self._writable.set_result(None)
                 self._writable = None
-        for result in response.results:
-            pending = self._pending_attempts.pop(result.number, None)
+        for result in response.results[:]:
+            pending = self._unanswered.pop(result.number, None)
             if pending is not None:
                 sink, attempt, _ = pending
                 sink.on_result(attempt, unpack_result(result))
 
     def _fail_pending_attempts(self, code: str) -> None:
         """Fail the attempts of a broken stream: unsent ones definitely, sent ones indefinitely."""
-        unsent = {operation.number for operation in self._queue}
-        self._queue, self._value_bytes = [], 0
-        waiting, self._pending_attempts = self._pending_attempts, {}
-        for number, (sink, attempt, _) in waiting.items():
-            if number in unsent:
-                sink.on_result(attempt, Unreachable(self.node))
-            else:
-                sink.on_result(attempt, Indefinite(code, f"the connection to {self.node} broke"))
+        sent, self._unanswered = self._unanswered, {}
+        unsent, self._queue = self._queue, deque()
+        for sink, attempt, _ in sent.values():
+            sink.on_result(attempt, Indefinite(code, f"the connection to {self.node} broke"))
+        for sink, attempt, _ in unsent:
+            sink.on_result(attempt, Unreachable(self.node))
 
 
 async def _is_accepting(call: "PipelineCall") -> bool:
@@ -249,23 +261,6 @@ async def _is_accepting(call: "PipelineCall") -> bool:
     except (grpc.RpcError, asyncio.InvalidStateError):
         return False
     return isinstance(response, storage_pb2.PipelineResponse) and not response.stopping
-
-
-def _value_bytes(operation: storage_pb2.PipelineOperation) -> int:
-    # Accessing an unset submessage creates an empty one, which takes half a microsecond.
-    return len(operation.put.value) or len(operation.compare_and_set.value)
-
-
-def _split_batch(
-    queue: list[storage_pb2.PipelineOperation],
-) -> tuple[list[storage_pb2.PipelineOperation], list[storage_pb2.PipelineOperation]]:
-    """Split ``queue`` into what fits into one message, at least one operation, and the rest."""
-    size = 0
-    for count, operation in enumerate(queue):
-        size += _value_bytes(operation)
-        if size > BATCH_BYTES_MAX and count:
-            return queue[:count], queue[count:]
-    return queue, []
 
 
 class Pipelines:

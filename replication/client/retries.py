@@ -7,6 +7,7 @@ the same write id. After such an attempt, a later refusal says nothing about the
 Within one *round*, each node that is not suspected is tried once. Then the call backs off, longer
 each time. An attempt that could be repeated gets the node's adaptive timeout, which grows with
 each timeout of the call (as in RFC 6298). Any other attempt gets all the time that is left.
+Retries after ``Overloaded`` are limited by ``retry_budget``.
 """
 
 from typing import TypeAlias
@@ -106,6 +107,7 @@ class Call:
         router, node, latency_ns = self._router, self.node, now_ns - self.attempt_start_ns
         self._is_outstanding = False
         router.detectors[node].record_success(now_ns, latency_ns)
+        router.retry_budget.record_success()
         if not router.follows_leader:
             router.slow_nodes.record(now_ns, node, latency_ns, is_write=self._is_write)
             if router.ring and response.served.HasField("ring"):
@@ -185,6 +187,8 @@ class Call:
             case Overloaded(stopping=True):
                 self._router.detectors[self.node].record_stopping(now_ns)
                 return self._on_node_down(now_ns)
+            case Overloaded() if not self._router.retry_budget.take_retry():
+                return None
             case Overloaded() if self._router.is_leaderless:
                 return self._try_next_node(now_ns)
             case Overloaded():  # the other nodes would only redirect to this one

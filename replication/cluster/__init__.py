@@ -10,7 +10,6 @@
     reuse       a cluster that serves several runs, each in its own ``run_namespace``
     event_loop  the event loop of a run, and the signals that end it
     links       faults on the links between nodes, and between clients and nodes
-    timers      a precise clock
 
 No node outlives the process that owns it. The owner stops all nodes on every exit path. If the
 owner is killed, each node sees EOF on its stdin and, on Linux, gets a signal

@@ -43,6 +43,7 @@ class ClusterSpec:
     progress: bool = False  # nodes record their replication progress
     cpu_share: float = 1.0  # of one core, for each node; 1: no limit
     access: ClientAccess = field(default_factory=ClientAccess)
+    key_stride: int = 1  # the progress of one in this many keys is recorded
 
     @property
     def arbiters(self) -> tuple[NodeId, ...]:
@@ -151,6 +152,7 @@ class Cluster:
             seed=spec.seed,
             probes=spec.probes,
             progress=spec.progress,
+            key_stride=spec.key_stride,
             client_addresses=self.advertised_endpoints,
             cpu_share=spec.cpu_share,
             public_address=spec.access.public_address(spec.all_nodes.index(node)),

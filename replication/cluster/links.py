@@ -14,9 +14,9 @@ from typing import Protocol
 from replication.client.attempts import Attempt, AttemptSink
 from replication.cluster.control import ControlCallFailed
 from replication.cluster.launcher import Cluster
-from replication.cluster.timers import TimerfdClock
 from replication.errors import OperationError, Unreachable
 from replication.history import planned_client
+from replication.host.timers import TimerfdClock
 from replication.node.link_faults import LinkFaultInjector, combine_faults, group_faults_by_link
 from replication.plan.model import LinkRule
 from replication.protocol import NodeId, StorageResponse

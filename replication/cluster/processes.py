@@ -23,11 +23,11 @@ from replication.cluster.cpu_contention import CpuContentionMonitor
 from replication.cluster.launcher import Cluster, ClusterSpec
 from replication.cluster.links import AttemptTransport, ClientLink, ClientLinks, LinkFaults
 from replication.cluster.machine import LocalMachine, Machine
-from replication.cluster.timers import TimerfdClock
 from replication.errors import ConfigError
 from replication.history import LinkTotals, NodeEvent
 from replication.history.delays import Spans, probe_spans_by_leg
 from replication.host.config import EVENTS_FILE, PROGRESS_FILE
+from replication.host.timers import TimerfdClock
 from replication.node.progress import ProgressReport
 from replication.node.progress_file import decode_reports
 from replication.plan.model import ClockFault, LinkRule
@@ -35,6 +35,7 @@ from replication.plan.plan import Plan
 from replication.plan.workload import named_rng
 from replication.portability import require_linux
 from replication.protocol import Family, NodeId
+from replication.runner.lag import progress_key_stride
 from replication.system import (
     DiskCounts,
     DiskState,
@@ -472,6 +473,7 @@ def planned_spec(plan: Plan, family: Family, folder: Path) -> ClusterSpec:
         probes=promises.partial_quorums,
         progress=True,
         cpu_share=plan.cpu_share,
+        key_stride=progress_key_stride(plan),
     )
 
 

@@ -9,8 +9,8 @@ from replication.client.grpc_client import Pipelines
 from replication.cluster.links import AttemptTransport
 from replication.cluster.processes import PlannedProcessSystem
 from replication.cluster.run_namespace import NamespacedTransport, RunNamespace
-from replication.cluster.timers import TimerfdClock
 from replication.history import History, NodeEvent
+from replication.host.timers import TimerfdClock
 from replication.plan.plan import Plan
 from replication.plan.workload import named_rng
 from replication.protocol import Family, NodeId

@@ -11,6 +11,7 @@ durable. All persists of a turn, and of the turns that run while the disk is bus
     fork_server  forks nodes from a process that has preloaded their modules
     process      one node assembled from the following
     node         the owner of the core: inbox, turns, timer, event log
+    turns        when a turn begins; ``timers`` has timers that are more precise than the loop's
     effects      effect ordering and group commit
     progress     the file of replication progress, for replication lag
     store        the append-only log on disk and the ordered maps in memory

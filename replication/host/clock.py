@@ -23,6 +23,11 @@ class NodeClock:
     def true_ns(self) -> int:
         return time.monotonic_ns()
 
+    def monotonic_ns(self) -> int:
+        """Return the monotonic part of ``now``."""
+        true_ns = time.monotonic_ns()
+        return true_ns if self._is_accurate else self._clock.monotonic_ns_at(true_ns)
+
     def now(self) -> Instant:
         """Return the node's monotonic and wall-clock time, including injected clock faults."""
         true_ns, wall_ns = time.monotonic_ns(), time.time_ns() + self._correction_ns

@@ -139,6 +139,7 @@ class NodeConfig:
     tls_file: str = ""  # the certificate chain and private key of ``public_address``, as PEM
     wall_correction_ns: int = 0  # added to the machine's wall clock
     data_folder: str = ""  # holds the store instead of ``folder``; "": ``folder`` does
+    key_stride: int = 1  # the progress of one in this many keys is recorded
 
     @property
     def members(self) -> tuple[str, ...]:

@@ -415,16 +415,17 @@ class Link:
         self._clear_queues()
 
 
-async def send_probes(executor: EffectExecutor, links: Sequence[Link]) -> None:
+async def send_probes(executor: EffectExecutor, links: Sequence[Link], cpu_share: float) -> None:
     """Send latency probes to random peers until cancelled (``replication.history.delays``).
 
     A probe waits wherever a core's message would: for unsynced writes, for its frame, on the
     connection, and for the receiver's event loop. So measuring these delays costs nothing per
-    message or operation. Probes use the machine's clock and ignore clock faults.
+    message or operation. Probes use the machine's clock and ignore clock faults. They are less
+    frequent with a ``cpu_share``, so that they take the same small part of it.
     """
     rng = Random()
     while links:
-        await asyncio.sleep(rng.uniform(0, 2 * PROBE_INTERVAL_S))
+        await asyncio.sleep(rng.uniform(0, 2 * PROBE_INTERVAL_S / cpu_share))
         begin_ns, end_ns = executor.last_sync
         probe = peer_pb2.Probe(
             decided_ns=time.monotonic_ns(), sync_begin_ns=begin_ns, sync_end_ns=end_ns

@@ -46,7 +46,7 @@ def limit_reply_size(result: Response | OperationError) -> tuple[Response | Oper
     """
     if isinstance(result, OperationError):
         return result, len(result.message)
-    if isinstance(result, storage_pb2.TransactResponse):
+    if type(result) is storage_pb2.TransactResponse:
         size = 0
         for read in result.reads:  # ByteSize() copies the message, so stop at the limit
             size += read.ByteSize()
@@ -54,7 +54,7 @@ def limit_reply_size(result: Response | OperationError) -> tuple[Response | Oper
                 return _reply_too_large("read fewer keys at a time", {}), 0
         return result, size
     size = result.ByteSize()
-    if size <= REPLY_BYTES_MAX or not isinstance(result, storage_pb2.GetResponse):
+    if size <= REPLY_BYTES_MAX or type(result) is not storage_pb2.GetResponse:
         return result, size
     if len(result.context) > _ERROR_CONTEXT_BYTES_MAX:
         return _reply_too_large(f"the key has {len(result.versions)} siblings", {}), 0

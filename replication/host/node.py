@@ -3,17 +3,17 @@
 Processing one batch is called a turn. No other code calls the core.
 
 Inputs (peer messages, client operations) wait in a bounded inbox until the next turn, which
-processes all of them. Peers and clients have separate bounds, so that a flood of operations cannot
-crowd out the cluster's heartbeats.
+processes all messages, and the operations that ``replication.node.admission`` admits. Peers and
+clients have separate bounds, so that a flood of operations cannot crowd out the heartbeats.
 """
 
 import asyncio
 import logging
 import os
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from time import monotonic_ns, process_time_ns
-from typing import Any, Protocol
+from typing import Any, Protocol, TypeAlias, cast
 
 import msgspec
 from google.protobuf.message import Message
@@ -24,13 +24,15 @@ from replication.host.effects import DiskThread, EffectExecutor
 from replication.host.links import Link
 from replication.host.progress import ProgressLog
 from replication.host.store import Store
-from replication.node.admission import check_admission
+from replication.host.turns import TurnScheduler
+from replication.node.admission import RequestQueue
 from replication.node.cpu_limit import CpuLimit
 from replication.node.draining import DrainingCore
 from replication.node.events import event_record
 from replication.protocol import (
     Core,
     Effect,
+    Instant,
     NodeId,
     Observe,
     Reply,
@@ -40,10 +42,11 @@ from replication.protocol import (
     Response,
     Send,
 )
-from replication.v1 import event_pb2
+from replication.v1 import event_pb2, storage_pb2
 
 log = logging.getLogger("replication.host")
 
+DEFAULT_TIMEOUT_NS = 10_000_000_000  # for operations without a deadline
 REQUESTS_MAX = 8192  # accepted and not yet answered; bounds memory (admission bounds the wait)
 # Limit on peer messages waiting for the next turn plus effects waiting for the disk; beyond it
 # messages are dropped. Effects count because a stalled disk would otherwise exhaust memory.
@@ -92,6 +95,19 @@ class ResultSink(Protocol):
         """Receive an operation's result. ``token`` is the value given to ``HostNode.submit``."""
 
 
+class OperationSource(ResultSink, Protocol):
+    """A stream of operations, which are validated only once they are admitted."""
+
+    def unpack(
+        self, operation: storage_pb2.PipelineOperation, deadline_ns: int
+    ) -> RequestBody | None:
+        """Return the request of ``operation``. If it is invalid, answer it and return None."""
+
+
+# The receiver of the result, its token, and the operation.
+_Waiting: TypeAlias = tuple[ResultSink, int, RequestBody | storage_pb2.PipelineOperation]
+
+
 class HostNode:
     """Drives one protocol core on one event loop: its inputs, its timer and its effects."""
 
@@ -120,10 +136,10 @@ class HostNode:
         self.clock = NodeClock(wall_correction_ns)
         self._loop = asyncio.get_running_loop()
         self._messages: list[tuple[NodeId, Message]] = []
-        self._submitted: list[tuple[RequestId, Request, int]] = []  # with the start of the wait
+        self._requests: RequestQueue[_Waiting] = RequestQueue()
         self._sinks: dict[RequestId, tuple[ResultSink, int]] = {}
         self._next_id: RequestId = 1
-        self._is_turn_scheduled = False
+        self.turns = TurnScheduler(self._run_turn)
         self._dropping = False  # messages were dropped since the disk was last idle
         self._halted = False
         self._timer: asyncio.TimerHandle | None = None
@@ -131,7 +147,6 @@ class HostNode:
         self._last_sent: tuple[Message | None, bytes] = (None, b"")
         self._status_due = False
         self._stopping = False
-        self._cpu_limit: CpuLimit | None = None
         self.failed: asyncio.Future[BaseException] = self._loop.create_future()
         self.serving = False
         self.leader: NodeId = ""  # the one that the core last reported
@@ -142,11 +157,11 @@ class HostNode:
 
     @property
     def inbox_length(self) -> int:
-        return len(self._messages) + len(self._submitted)
+        return len(self._messages) + len(self._requests)
 
     @property
     def in_flight(self) -> int:
-        return len(self._sinks)
+        return len(self._sinks) + len(self._requests)
 
     def start(self, started: event_pb2.Event) -> None:
         """Start the core from the stored state; ``started`` is this process's first event."""
@@ -160,18 +175,13 @@ class HostNode:
 
     def limit_cpu(self, share: float) -> None:
         """From now on, delay turns so that the process uses at most ``share`` of one core."""
-        self._cpu_limit = CpuLimit(share, monotonic_ns(), process_time_ns()) if share < 1 else None
-
-    def cpu_wait_s(self) -> float:
-        """Return how long further work has to wait because of the CPU limit, if there is one."""
-        if self._cpu_limit is None:
-            return 0
-        # Event loops round to whole milliseconds; the rest is left for the next wait.
-        return self._cpu_limit.wait_ns(monotonic_ns(), process_time_ns()) // 1_000_000 / 1000
+        self._requests.cpu_share = share
+        if share < 1:
+            self.turns.cpu_limit = CpuLimit(share, monotonic_ns(), process_time_ns())
 
     def now_ns(self) -> int:
         """Return the node's monotonic time in ns, the clock on which deadlines are given."""
-        return self.clock.now().monotonic_ns
+        return self.clock.monotonic_ns()
 
     def submit(
         self,
@@ -179,28 +189,46 @@ class HostNode:
         token: int,
         body: RequestBody,
         deadline_ns: int,
-        since_ns: int | None = None,
     ) -> None:
         """Queue a validated client operation for the core; ``sink`` gets its result later.
 
-        Raises Overloaded if too many operations are in flight or the node is stopping. ``since_ns``
-        is the time at which the client sent the operation, if known. Its queueing delay counts from
-        then.
+        Raises Overloaded if too many operations are in flight or the node is stopping.
         """
-        if len(self._sinks) >= REQUESTS_MAX or self._stopping:
+        if not self._room():
             self.inbox_refused += 1
-            raise (
-                Overloaded("the node is stopping", stopping=True)
-                if self._stopping
-                else Overloaded()
-            )
-        request_id = self._next_id
-        self._next_id = request_id + 1
-        self._sinks[request_id] = (sink, token)
-        since_ns = self.now_ns() if since_ns is None else since_ns
-        self._submitted.append((request_id, Request(body, deadline_ns), since_ns))
-        if not self._is_turn_scheduled:
-            self._schedule_turn()
+            raise self._no_room_error()
+        self._requests.add((sink, token, body), self.now_ns(), deadline_ns)
+        self.turns.schedule()
+
+    def submit_batch(
+        self,
+        source: OperationSource,
+        operations: Sequence[storage_pb2.PipelineOperation],
+        since_ns: int,
+    ) -> None:
+        """Queue the operations of a message. Their results go to ``source``, by their numbers.
+
+        ``since_ns`` is the time at which the client sent them, or else now. Their timeouts and
+        their queueing delay count from then.
+        """
+        room, add = self._room(), self._requests.add
+        for operation in operations[:room]:
+            timeout_ns = operation.timeout_ms * 1_000_000 or DEFAULT_TIMEOUT_NS
+            add((source, operation.number, operation), since_ns, since_ns + timeout_ns)
+        if excess := operations[room:]:
+            self.inbox_refused += len(excess)
+            error = self._no_room_error()
+            for operation in excess:
+                source.complete(operation.number, error)
+        if self._requests:
+            self.turns.schedule()
+
+    def _room(self) -> int:
+        """Return how many more operations the node accepts."""
+        return 0 if self._stopping else max(0, REQUESTS_MAX - self.in_flight)
+
+    def _no_room_error(self) -> Overloaded:
+        return Overloaded("the node is stopping", stopping=True) if self._stopping else Overloaded()
 
     def receive(self, sender: NodeId, message: Message) -> None:
         if len(self._messages) + self.executor.queued_count >= MESSAGES_MAX:
@@ -209,8 +237,7 @@ class HostNode:
                 log.warning("inbox=full waiting_for_disk=%d", self.executor.queued_count)
             return
         self._messages.append((sender, message))
-        if not self._is_turn_scheduled:
-            self._schedule_turn()
+        self.turns.schedule()
 
     def perform(self, effects: list[Effect]) -> None:
         """Perform effects that a core produced on its own, outside of a call from this node.
@@ -230,7 +257,7 @@ class HostNode:
         """Whether no client or peer waits for the core, after ``begin_drain``."""
         if isinstance(self.core, DrainingCore) and not self.core.is_drained():
             return False
-        return not self._sinks
+        return not self.in_flight
 
     def record_stopping_event(self, reason: str) -> None:
         """Log the ``node_stopping`` event at once, without waiting for pending disk syncs."""
@@ -264,6 +291,7 @@ class HostNode:
     def close(self) -> None:
         """Stop the timer and the disk thread; the store stays open for its last sync."""
         self.halt()
+        self.turns.close()
         self.disk.stop()
 
     def halt(self) -> None:
@@ -275,54 +303,57 @@ class HostNode:
 
     # ---- turns -----------------------------------------------------------------------------
 
-    def _schedule_turn(self) -> None:
-        self._is_turn_scheduled = True
-        if wait_s := self.cpu_wait_s():
-            self._loop.call_later(wait_s, self._run_turn)
-        else:
-            self._loop.call_soon(self._run_turn)
-
     def _run_turn(self) -> None:
-        """Pass all queued messages and requests to the core, and perform its effects.
+        """Pass the queued messages and requests to the core, and perform its effects.
 
         Messages come first. A request that fails admission control is refused without reaching the
-        core.
+        core. All inputs of a turn get the same instant, as in the simulator.
         """
         if self._halted:
             return
-        self._is_turn_scheduled = False
         self._dropping = self._dropping and self.executor.queued_count > 0
-        core, perform, now = self.core, self.executor.perform, self.clock.now
+        core, perform, now = self.core, self.executor.perform, self.clock.now()
         messages, self._messages = self._messages, []
-        submitted, self._submitted = self._submitted, []
-        cpu_share = 1.0 if self._cpu_limit is None else self._cpu_limit.share
         try:
             for sender, message in messages:
-                perform(core.receive(now(), sender, message))
-            for request_id, request, since_ns in submitted:
-                instant = now()
-                left_ns = request.deadline_ns - instant.monotonic_ns
-                refused = check_admission(instant.monotonic_ns - since_ns, left_ns, cpu_share)
-                if refused is None:
-                    perform(core.submit(instant, request_id, request))
-                else:
-                    self.inbox_refused += 1
-                    self.reply(Reply(request_id, refused))
-            if self._cpu_limit is not None and self._timer is None:
+                perform(core.receive(now, sender, message))
+            self._submit_requests(now)
+            if self.turns.cpu_limit is not None and self._timer is None:
                 self._wake_if_due()
             self._end_turn()
         except Exception as error:
             self.fail(error)
+        if self._requests:
+            self.turns.schedule()
+
+    def _submit_requests(self, now: Instant) -> None:
+        admitted = self._requests.take_turn(self.clock.monotonic_ns)
+        for (sink, token, operation), deadline_ns, refusal in admitted:
+            if refusal is not None:
+                self.inbox_refused += 1
+                sink.complete(token, refusal)
+                continue
+            body: RequestBody | None
+            if isinstance(operation, storage_pb2.PipelineOperation):
+                body = cast(OperationSource, sink).unpack(operation, deadline_ns)
+                if body is None:
+                    continue
+            else:
+                body = operation
+            request_id = self._next_id
+            self._next_id = request_id + 1
+            self._sinks[request_id] = sink, token
+            if effects := self.core.submit(now, request_id, Request(body, deadline_ns)):
+                self.executor.perform(effects)
 
     def _on_timer(self) -> None:
         self._timer = None
         if self._halted:
             return
-        if self._cpu_limit is not None:
+        if self.turns.cpu_limit is not None:
             # The timer waits for the next turn, as in the simulator. Otherwise timeouts could use
             # up the whole share, and starve the messages that would prevent them.
-            if not self._is_turn_scheduled:
-                self._schedule_turn()
+            self.turns.schedule()
             return
         try:
             self._wake_if_due()

@@ -91,7 +91,9 @@ class HostProcess:
             for peer in config.peers
         }
         progress = get_progress_reporter(core) if config.progress else None
-        self._progress = None if progress is None else ProgressLog(folder / PROGRESS_FILE, progress)
+        self._progress = None
+        if progress is not None:
+            self._progress = ProgressLog(folder / PROGRESS_FILE, progress, config.key_stride)
         self.node = HostNode(
             core,
             self._store,
@@ -171,7 +173,9 @@ class HostProcess:
             at_once = self._config.node in members and peer in members
             link.start(self.node.receive, self.node.fail, connect_now=at_once)
         if self._config.probes:
-            probing = send_probes(self.node.executor, [*self._links.values()])
+            probing = send_probes(
+                self.node.executor, [*self._links.values()], self._config.cpu_share
+            )
             self._tasks.append(asyncio.create_task(probing))
         await self._listener.start_serving()
         for server in self._servers:

@@ -17,7 +17,8 @@ class ProgressLog:
     Lines written before a restart are kept.
     """
 
-    def __init__(self, path: Path, progress: ReportsProgress) -> None:
+    def __init__(self, path: Path, progress: ReportsProgress, key_stride: int = 1) -> None:
+        self._key_stride = key_stride
         self._progress = progress
         self._persists: int | None = None  # the performer's count after the last turn
         self._fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o644)
@@ -26,7 +27,7 @@ class ProgressLog:
         """If the core has stored new writes, log its progress as soon as they are durable."""
         if executor.persists == self._persists:
             return
-        progress = self._progress(everything=self._persists is None)
+        progress = self._progress(everything=self._persists is None, key_stride=self._key_stride)
         self._persists = executor.persists
         if progress:
             executor.call_when_durable(partial(self._append, progress))

@@ -16,7 +16,7 @@ from typing import Any
 import grpc
 import grpc.aio
 
-from replication.errors import InvalidRequest, NotLeader, OperationError, Overloaded
+from replication.errors import InvalidRequest, NotLeader, OperationError
 from replication.host import large_batches
 from replication.host.clock import validate_clock_fault
 from replication.host.config import DRAIN_METADATA, REDIRECT_METADATA
@@ -26,14 +26,13 @@ from replication.host.message_limits import (
     limit_reply_size,
     too_many_operations,
 )
-from replication.host.node import HostNode
+from replication.host.node import DEFAULT_TIMEOUT_NS, HostNode
 from replication.node.clock import ClockFault
 from replication.node.link_faults import FAULT_NS_MAX, group_faults_by_link, validate_link_faults
 from replication.node.messages import pack_result
 from replication.protocol import Observe, RequestBody, RequestValidator, Response, StorageRequest
 from replication.v1 import control_pb2, control_pb2_grpc, event_pb2, storage_pb2, storage_pb2_grpc
 
-DEFAULT_TIMEOUT_NS = 10_000_000_000  # for operations without a deadline
 UNANSWERED_MAX = 4096  # operations of one stream whose results are not written yet
 RESPONSE_BYTES = 1024 * 1024  # of results; at this size a new response is started
 PARSED_BYTES_PER_TURN = 1024 * 1024
@@ -63,6 +62,10 @@ class PipelineCall:
         self._responses: list[storage_pb2.PipelineResponse] = []
         self._result_bytes = 0  # in the last response
         self._unanswered = 0
+        # An overloaded node gives one error to many operations, so it is packed only once.
+        self._last_error: OperationError | None = None
+        self._packed_error = storage_pb2.PipelineResult()
+        self._packed_error_bytes = 0
         self._has_output = asyncio.Event()
         self._has_capacity = asyncio.Event()
         self._no_more_requests = False
@@ -74,9 +77,7 @@ class PipelineCall:
         self._is_stopping = True
         # Other clients may rely on a result in every response.
         if _has_flag(self._context, DRAIN_METADATA) and not self._responses:
-            self._responses.append(storage_pb2.PipelineResponse(left_ns=time.monotonic_ns()))
-            self._result_bytes = 0
-            self._has_output.set()
+            self._open_response()
 
     @property
     def is_drained(self) -> bool:
@@ -101,6 +102,8 @@ class PipelineCall:
         try:
             while True:
                 request: object = await self._context.read()
+                if self._unanswered:
+                    self._node.turns.on_stream_message()
                 if isinstance(request, storage_pb2.PipelineRequest):
                     await self._submit_batch(request)
                 elif isinstance(request, bytes):
@@ -120,10 +123,10 @@ class PipelineCall:
         if len(request.operations) > PIPELINE_OPERATIONS_MAX:
             raise too_many_operations()
         since_ns = self._waiting_since_ns(request.sent_ns)
-        for submitted, operation in enumerate(request.operations, 1):
-            self._submit(operation, since_ns)
-            if not submitted % UNANSWERED_MAX:
+        for first in range(0, len(request.operations), UNANSWERED_MAX):
+            if first:
                 await asyncio.sleep(0)  # lets the node send its heartbeats
+            self._submit(request.operations[first : first + UNANSWERED_MAX], since_ns)
 
     async def _submit_large_batch(self, batch: large_batches.LargeBatch) -> None:
         since_ns = self._waiting_since_ns(batch.sent_ns)
@@ -131,7 +134,7 @@ class PipelineCall:
         for submitted, data in enumerate(batch.operations, 1):
             operation, problem = large_batches.parse_operation(data)
             if problem is None:
-                self._submit(operation, since_ns)
+                self._submit([operation], since_ns)
             else:
                 self._unanswered += 1
                 self.complete(operation.number, InvalidRequest(problem))
@@ -144,31 +147,31 @@ class PipelineCall:
         """Return the node's time at which a client sent a message, or now if that is unknown."""
         return self._node.now_ns() - (max(0, time.monotonic_ns() - sent_ns) if sent_ns else 0)
 
-    def _submit(self, operation: storage_pb2.PipelineOperation, since_ns: int) -> None:
-        self._unanswered += 1
-        number = operation.number
+    def _submit(self, operations: list[storage_pb2.PipelineOperation], since_ns: int) -> None:
+        self._unanswered += len(operations)
+        self._node.submit_batch(self, operations, since_ns)
+
+    def unpack(
+        self, operation: storage_pb2.PipelineOperation, deadline_ns: int
+    ) -> StorageRequest | None:
+        """Return the request of ``operation``. If it is invalid, answer it and return None."""
         kind = operation.WhichOneof("request")
         if kind is None:
-            self.complete(number, InvalidRequest("the operation has no request"))
-            return
-        body: Any = getattr(operation, kind)
-        problem = self._check(body)
-        if problem is not None:
-            self.complete(number, InvalidRequest(problem))
-            return
-        deadline_ns = since_ns + (operation.timeout_ms * 1_000_000 or DEFAULT_TIMEOUT_NS)
+            self.complete(operation.number, InvalidRequest("the operation has no request"))
+            return None
+        body: StorageRequest = getattr(operation, kind)
+        if (problem := self._check(body)) is not None:
+            self.complete(operation.number, InvalidRequest(problem))
+            return None
         if self._forwarder is not None:
-            self._forwardable[number] = body, deadline_ns
-        try:
-            self._node.submit(self, number, body, deadline_ns, since_ns)
-        except Overloaded as error:
-            self.complete(number, error)
+            self._forwardable[operation.number] = body, deadline_ns
+        return body
 
     def complete(self, token: int, result: Result) -> None:
         """Answer operation number ``token`` with the next response, or forward it to the leader."""
         if self._is_closed:
             return
-        operation = self._forwardable.pop(token, None)
+        operation = self._forwardable.pop(token, None) if self._forwardable else None
         if operation is not None and isinstance(result, NotLeader):
             task = asyncio.create_task(self._forward(token, result, *operation))
             self._forwarding.add(task)
@@ -183,15 +186,28 @@ class PipelineCall:
         self._add_result(token, await self._forwarder.forward(body, refusal, deadline_ns))
 
     def _add_result(self, token: int, result: Result) -> None:
-        result, size = limit_reply_size(result)
+        if result is not self._last_error:
+            result, size = limit_reply_size(result)
+            if not isinstance(result, OperationError):
+                slot = self._open_response().results.add()
+                slot.number = token
+                pack_result(slot, result)
+                self._result_bytes += size
+                return
+            self._last_error, self._packed_error = result, storage_pb2.PipelineResult()
+            pack_result(self._packed_error, result)
+            self._packed_error_bytes = self._packed_error.ByteSize()
+        self._packed_error.number = token
+        self._open_response().results.append(self._packed_error)
+        self._result_bytes += self._packed_error_bytes
+
+    def _open_response(self) -> storage_pb2.PipelineResponse:
+        """Return the response that takes the next result."""
         if not self._responses or self._result_bytes >= RESPONSE_BYTES:
             self._responses.append(storage_pb2.PipelineResponse(left_ns=time.monotonic_ns()))
             self._result_bytes = 0
             self._has_output.set()
-        slot = self._responses[-1].results.add()
-        slot.number = token
-        pack_result(slot, result)
-        self._result_bytes += size
+        return self._responses[-1]
 
     async def _write_responses(self) -> None:
         while self._unanswered or not self._no_more_requests:
@@ -201,6 +217,7 @@ class PipelineCall:
                 # Pop first: results that complete during the write go into the next response.
                 response = self._responses.pop(0)
                 response.stopping = self._is_stopping
+                response.send_interval_ns = self._node.turns.send_interval_ns
                 await self._context.write(response)
                 self._unanswered -= len(response.results)
                 self._has_capacity.set()
@@ -309,7 +326,7 @@ class ControlService(control_pb2_grpc.ControlServiceServicer):
     async def Status(
         self, _request: control_pb2.StatusRequest, _context: _Context
     ) -> control_pb2.StatusResponse:
-        if wait_s := self._node.cpu_wait_s():
+        if wait_s := self._node.turns.cpu_wait_s():
             # Frequent polls would otherwise use up a small CPU share, and delay the turns forever.
             await asyncio.sleep(wait_s)
         node = self._node

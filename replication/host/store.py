@@ -457,14 +457,15 @@ class Store:
         The batch is not durable until ``sync`` is called.
         """
         parts: list[bytes] = []
+        name, pack_header = None, _RECORD.pack
         for write in writes:
-            space = self._spaces.get(write.space)
-            if space is None:
-                space = self._define_space(write.space, parts)
-            number = self._space_numbers[write.space]
+            if write.space != name:
+                name = write.space
+                space = self._spaces.get(name) or self._define_space(name, parts)
+                number = self._space_numbers[name]
             if isinstance(write, Put):
                 key, value = write.key, write.value
-                parts += (encode_put_header(number, key, value), key, value)
+                parts += (pack_header(_PUT, number, len(key), len(value)), key, value)
                 space.put(key, value)
             else:
                 parts.append(encode_erase_record(number, write.start, write.end))

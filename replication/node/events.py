@@ -2,11 +2,13 @@
 
 from collections.abc import Callable
 from functools import cache
-from typing import Any
+from typing import Any, TypeAlias
 
 from google.protobuf.message import Message
 
 from replication.v1 import event_pb2
+
+_Converter: TypeAlias = Callable[[Any], Any] | None  # None: the value is plain already
 
 
 def event_record(event: event_pb2.Event) -> tuple[str, dict[str, Any]]:
@@ -25,8 +27,10 @@ def _message_to_dict(message: Message) -> dict[str, Any]:
     record: dict[str, Any] = {}
     for name, is_repeated, is_message, plain in _field_converters(message.DESCRIPTOR):
         value = getattr(message, name)
-        if is_repeated:
-            record[name] = [plain(item) for item in value]
+        if plain is None:
+            record[name] = value[:] if is_repeated else value
+        elif is_repeated:
+            record[name] = [*map(plain, value[:])]
         elif is_message and not message.HasField(name):
             record[name] = None
         else:
@@ -35,7 +39,7 @@ def _message_to_dict(message: Message) -> dict[str, Any]:
 
 
 @cache
-def _field_converters(descriptor: Any) -> list[tuple[str, bool, bool, Callable[[Any], Any]]]:
+def _field_converters(descriptor: Any) -> list[tuple[str, bool, bool, _Converter]]:
     """Return (name, is_repeated, is_message, converter) per field; descriptor access is slow."""
     return [
         (field.name, field.is_repeated, field.message_type is not None, _value_converter(field))
@@ -43,7 +47,7 @@ def _field_converters(descriptor: Any) -> list[tuple[str, bool, bool, Callable[[
     ]
 
 
-def _value_converter(descriptor: Any) -> Callable[[Any], Any]:
+def _value_converter(descriptor: Any) -> _Converter:
     if descriptor.message_type is not None:
         match descriptor.message_type.name:
             case "WriteId":
@@ -57,7 +61,7 @@ def _value_converter(descriptor: Any) -> Callable[[Any], Any]:
             number: value.name.removeprefix(prefix).lower()
             for number, value in descriptor.enum_type.values_by_number.items()
         }
-        return lambda value: names[value]
+        return names.__getitem__
     if descriptor.type == descriptor.TYPE_BYTES:
         return lambda value: value.decode(errors="replace")
-    return lambda value: value
+    return None

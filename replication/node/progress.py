@@ -3,12 +3,17 @@
 A core may have a ``replication_progress`` method (``ReportsProgress``). Its host calls it after
 every turn that wrote to disk and records the result when the write is durable. Reports are not
 events or messages: they change nothing in the run, and only the lags enter the history.
+
+A log has one position to report in a turn, but a store without one has an entry for each key. So
+that observing costs both alike, a busy real node reports only a sample of its keys, which is the
+same on all nodes.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple, Protocol, TypeAlias
 
 from replication.protocol import Core, NodeId
+from replication.values.tokens import cached_position
 from replication.values.versions import Bounds, Siblings
 
 
@@ -45,17 +50,22 @@ ProgressReport: TypeAlias = tuple[int, NodeId, Sequence[Progress]]
 class ReportsProgress(Protocol):
     """The optional ``replication_progress`` method of a core."""
 
-    def __call__(self, *, everything: bool) -> Sequence[Progress]:
+    def __call__(self, *, everything: bool, key_stride: int = 1) -> Sequence[Progress]:
         """Return the replication progress made by the writes of the core's last ``flush``.
 
         With ``everything``, the progress of all stored data is returned. The host asks for that
-        after a start, because a crash may have come between a sync and its report. The call changes
-        no state.
+        after a start, because a crash may have come between a sync and its report. Keys are
+        limited to ``sample_keys`` with ``key_stride``. The call changes no state.
         """
 
 
 def get_progress_reporter(core: Core) -> ReportsProgress | None:
     return getattr(core, "replication_progress", None)
+
+
+def sample_keys(keys: Iterable[str], stride: int) -> Iterable[str]:
+    """Return about one in ``stride`` of ``keys``, chosen by a hash of the key."""
+    return keys if stride == 1 else [key for key in keys if not cached_position(key) % stride]
 
 
 def key_progress(

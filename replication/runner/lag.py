@@ -15,15 +15,25 @@ from typing import Any, TypeAlias
 
 from replication.history import LagSamples, Operation, Outcome, Phase
 from replication.node.progress import KeyProgress, LogProgress, Progress, ProgressReport
+from replication.plan.plan import Plan
 from replication.protocol import NodeId
 from replication.values.versions import VersionVector
 
 SAMPLES_MAX = 5_000  # of more writes, an evenly spaced sample
+# The expected size of the sample, if nodes report only some of their keys.
+SAMPLED_OPERATIONS_MIN = 1_000
+SAMPLED_KEYS_MIN = 20
 
 KeyRange: TypeAlias = tuple[str, str | None] | None
 ContainsWrite: TypeAlias = Callable[[Any], bool]  # whether a report includes one particular write
 Arrival: TypeAlias = tuple[int, Progress]
 Location: TypeAlias = tuple[Sequence["_ProgressTimeline"], ContainsWrite]
+
+
+def progress_key_stride(plan: Plan) -> int:
+    """Return the stride with which real nodes sample the keys of ``plan`` (``sample_keys``)."""
+    by_operations = plan.estimated_operations // SAMPLED_OPERATIONS_MIN
+    return max(1, min(by_operations, len(plan.keys()) // SAMPLED_KEYS_MIN))
 
 
 @dataclass(slots=True)
@@ -76,6 +86,10 @@ class _ProgressIndex:
                 if node not in timelines:
                     timelines[node] = _ProgressTimeline(node)
                 timelines[node].add(time_ns, progress)
+
+    def covers_key(self, key: str) -> bool:
+        """Return whether ``key`` is in the sample of keys that the nodes report."""
+        return bool(self._logs) or key in self._keys
 
     def locate(self, write: Operation) -> Location | None:
         """Return the timelines in which to look for ``write``, and a test for a report having it.
@@ -177,6 +191,7 @@ def replication_lag_samples(
         and operation.outcome is Outcome.OK
         and operation.phase is Phase.LOAD
     ]
+    writes = [write for write in writes if index.covers_key(write.key)]
     for write in writes[:: 1 + len(writes) // SAMPLES_MAX]:
         located = index.locate(write)
         if located is None:

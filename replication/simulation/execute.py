@@ -8,8 +8,9 @@ from replication.backends.registry import load_backend, model_of
 from replication.errors import ConfigError
 from replication.history import History
 from replication.memory import gc_paused
+from replication.node.admission import RequestQueue
 from replication.node.invariants import Invariants
-from replication.plan.hardware import Liveness, SimulationSettings
+from replication.plan.hardware import Liveness, SimulationSettings, with_default_costs
 from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
 from replication.protocol import Family, NodeId
@@ -137,10 +138,11 @@ def make_world(
     backend = isolate_backend(load_backend(choice.path), choice.path)
     backend = replace(backend, create=implementation(plan, backend.create))
     sim_settings = settings or plan.room
+    processor = implementation(plan, with_default_costs)(sim_settings.processor, backend)
     sim_settings = replace(
         sim_settings,
         disk=replace(sim_settings.disk, sync=sim_settings.disk.sync and plan.sync != "off"),
-        processor=replace(sim_settings.processor, cpu_share=plan.cpu_share),
+        processor=replace(processor, cpu_share=plan.cpu_share),
     )
     if recorder is not None:
         assert backend.create is not None, "real databases are never simulated"
@@ -161,7 +163,11 @@ def make_world(
         if sim_settings.checks.auxiliary_invariants and sim_settings.disk.sync:
             auxiliary = create("auxiliary_invariants")
     link_type = implementation(plan, VirtualLink)
-    world = World(spec, sim_settings, plan.seed, watcher, recorder or traffic, auxiliary, link_type)
+    queue_type: type[RequestQueue[int]] = implementation(plan, RequestQueue)
+    observer = recorder or traffic
+    world = World(
+        spec, sim_settings, plan.seed, watcher, observer, auxiliary, link_type, queue_type
+    )
     if recorder is not None:
         recorder.now_ns = lambda: world.now_ns
     return world

@@ -15,7 +15,7 @@ from typing import Any, Protocol
 from google.protobuf.message import Message
 
 from replication.errors import Indefinite, Overloaded, Unreachable
-from replication.node.admission import check_admission
+from replication.node.admission import RequestQueue
 from replication.node.clock import ClockFault, FaultyClock
 from replication.node.cpu_limit import CpuLimit
 from replication.node.draining import DrainingCore
@@ -70,6 +70,7 @@ class Environment(Protocol):
     settings: SimulationSettings
     seed: int
     costs: CpuCosts
+    queue_type: type[RequestQueue[int]]
     timeline: Timeline
     events: list[tuple[int, NodeId, event_pb2.Event]]
     progress: list[ProgressReport] | None
@@ -126,7 +127,7 @@ class VirtualNode:
 
     def _reset_process_state(self) -> None:
         self._frames: list[Frame] = []  # wait for the next turn
-        self._requests: list[tuple[int, Request, int]] = []  # likewise, with arrival times
+        self._requests = self._world.queue_type(self._settings.cpu_share)  # likewise
         self._submitted: list[tuple[RequestId, RequestBody]] = []  # in this turn
         self.calls: dict[int, ClientCall] = {}  # accepted and not yet answered
         self._next_request = 1
@@ -330,8 +331,8 @@ class VirtualNode:
         number = self._next_request
         self._next_request = number + 1
         self.calls[number] = call
-        deadline_ns = self.clock.monotonic_ns_at(now_ns) + call.timeout_ns
-        self._requests.append((number, Request(call.body, deadline_ns), now_ns))
+        since_ns = self.clock.monotonic_ns_at(now_ns)
+        self._requests.add(number, since_ns, since_ns + call.timeout_ns)
         if not self._turn_due and not self.paused:
             self._schedule_turn()
 
@@ -375,7 +376,7 @@ class VirtualNode:
                     for message in messages:
                         effects += core.receive(instant, sender, message)
                         cost_ns += self.costs.message_ns
-            if self._requests:
+            if not settings.requests_first and self._requests:
                 cost_ns = self._submit_requests(core, instant, effects, cost_ns)
             if due:
                 effects += core.wake(instant)
@@ -385,20 +386,23 @@ class VirtualNode:
             self._end_turn(core, instant, effects, cost_ns, frames, led)
         except Exception as error:
             raise CoreFailed(self.name, error) from error
+        if self._requests and not self._turn_due:
+            self._schedule_turn()
 
     def _submit_requests(
         self, core: Core, instant: Instant, effects: list[Effect], cost_ns: int
     ) -> int:
-        """Pass the queued requests to the protocol; return the turn's processing time so far."""
-        requests, self._requests = self._requests, []
-        for number, request, since_ns in requests:
-            now_ns = self.timeline.now_ns + cost_ns
-            left_ns = request.deadline_ns - self.clock.monotonic_ns_at(now_ns)
-            refusal = check_admission(now_ns - since_ns, left_ns, self._settings.cpu_share)
+        """Pass the admitted requests to the protocol; return the turn's processing time so far."""
+
+        def read_clock() -> int:
+            return self.clock.monotonic_ns_at(self.timeline.now_ns + cost_ns)
+
+        for number, deadline_ns, refusal in self._requests.take_turn(read_clock):
             if refusal is not None:
                 call = self.calls.pop(number)
-                call.answer(call, now_ns, refusal)
+                call.answer(call, self.timeline.now_ns + cost_ns, refusal)
                 continue
+            request = Request(self.calls[number].body, deadline_ns)
             for watcher in self.watchers:
                 watcher.submitted(self.name, request.body)
             self._submitted.append((number, request.body))

@@ -11,6 +11,7 @@ from typing import Any
 from google.protobuf.message import Message
 
 from replication.errors import InvalidRequest
+from replication.node.admission import RequestQueue
 from replication.node.invariants import Frame, Invariants
 from replication.node.message_kinds import message_kinds
 from replication.node.progress import ProgressReport
@@ -89,7 +90,9 @@ class World:
         traffic: TrafficObserver | None = None,
         auxiliary: Invariants[Any] | None = None,
         link_type: type[VirtualLink] = VirtualLink,
+        queue_type: type[RequestQueue[int]] = RequestQueue,
     ) -> None:
+        self.queue_type = queue_type
         self.spec = spec
         self.settings = settings
         self.seed = seed

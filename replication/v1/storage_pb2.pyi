@@ -904,11 +904,16 @@ class PipelineResponse(_message.Message):
     RESULTS_FIELD_NUMBER: _builtins.int
     LEFT_NS_FIELD_NUMBER: _builtins.int
     STOPPING_FIELD_NUMBER: _builtins.int
+    SEND_INTERVAL_NS_FIELD_NUMBER: _builtins.int
     left_ns: _builtins.int
     """when the first result was ready, on the machine's monotonic clock"""
     stopping: _builtins.bool
     """The node is shutting down: close the sending side and read on. If the call has the metadata
     `replication-drain: 1`, the node sends this at once, even without results, and waits for that.
+    """
+    send_interval_ns: _builtins.int
+    """A hint that follows from the duration of the node's recent batches. A client with operations
+    in flight saves both sides work if it sends at most one message in this interval, on average.
     """
     @_builtins.property
     def results(self) -> _containers.RepeatedCompositeFieldContainer[Global___PipelineResult]: ...
@@ -918,10 +923,11 @@ class PipelineResponse(_message.Message):
         results: _abc.Iterable[Global___PipelineResult] | None = ...,
         left_ns: _builtins.int = ...,
         stopping: _builtins.bool = ...,
+        send_interval_ns: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["left_ns", b"left_ns", "results", b"results", "stopping", b"stopping"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["left_ns", b"left_ns", "results", b"results", "send_interval_ns", b"send_interval_ns", "stopping", b"stopping"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

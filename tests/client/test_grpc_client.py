@@ -13,7 +13,7 @@ import pytest
 from replication.client.attempts import Attempt
 from replication.client.channels import AsyncChannels
 from replication.client.driver import Rpc
-from replication.client.grpc_client import BATCH_BYTES_MAX, Pipeline, Pipelines
+from replication.client.grpc_client import BATCH_BYTES_MAX, BURST_MESSAGES, Pipeline, Pipelines
 from replication.cluster.ports import ReservedPorts
 from replication.errors import (
     Conflict,
@@ -53,6 +53,7 @@ class FakeStorageService(storage_pb2_grpc.StorageServiceServicer):
     def __init__(self, answer: Callable[[StorageRequest], Answer]) -> None:
         self.answer = answer
         self.messages: list[int] = []  # number of operations in each message
+        self.send_interval_ns = 0
 
     async def Put(self, request: storage_pb2.PutRequest, _context: Context) -> Any:
         answer = self.answer(request)
@@ -65,7 +66,7 @@ class FakeStorageService(storage_pb2_grpc.StorageServiceServicer):
     async def Pipeline(self, _requests: Any, context: Context) -> None:
         while isinstance(message := await context.read(), storage_pb2.PipelineRequest):
             self.messages.append(len(message.operations))
-            response = storage_pb2.PipelineResponse()
+            response = storage_pb2.PipelineResponse(send_interval_ns=self.send_interval_ns)
             for operation in message.operations:
                 answer = self.answer(operation.put)
                 if isinstance(answer, OperationError):
@@ -149,12 +150,37 @@ def test_operations_of_one_turn_share_a_message() -> None:
     assert with_port(scenario) == [50]
 
 
+@pytest.mark.parametrize("send_interval_ns", [0, 60 * 10**9])
+def test_only_the_nodes_send_interval_holds_operations_back(send_interval_ns: int) -> None:
+    """The node answers only the first operation, as if the others waited for a slow link."""
+
+    async def scenario(port: int) -> None:
+        received: asyncio.Queue[int] = asyncio.Queue()
+
+        def answer(request: Any) -> Answer:
+            received.put_nowait(request.write_id.sequence)
+            return put_response(request) if request.write_id.sequence == 1 else None
+
+        async with serving(answer, port) as server, pipelines(port) as client, asyncio.timeout(30):
+            server.send_interval_ns = send_interval_ns
+            sink = CollectingSink(1)
+            client.submit(attempt(1), sink)
+            await sink.all()
+            assert await received.get() == 1
+            for sequence in range(2, 3 + BURST_MESSAGES):
+                client.submit(attempt(sequence), sink)
+                assert await received.get() == sequence
+            assert (client._pipelines["n1"]._pacing_delay_ns() > 0) == (send_interval_ns > 0)
+
+    with_port(scenario)
+
+
 def test_large_values_are_spread_over_messages() -> None:
     async def scenario(port: int) -> list[int]:
         async with serving(put_response, port) as server, pipelines(port) as client:
             sink = CollectingSink(5)
             for sequence in range(1, 6):
-                client.submit(attempt(sequence, bytes(BATCH_BYTES_MAX // 2)), sink)
+                client.submit(attempt(sequence, bytes(BATCH_BYTES_MAX * 2 // 5)), sink)
             await sink.all()
             return server.messages
 

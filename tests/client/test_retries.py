@@ -1,6 +1,7 @@
 """Retries of writes with an unknown outcome: same write id, bounded, never a false failure."""
 
 from replication.client.attempts import Attempt, Wait
+from replication.client.retry_budget import RETRIES_MAX, SUCCESSES_PER_RETRY
 from replication.client.routing import Topology
 from replication.client.session import FinishedOperation, Session
 from replication.errors import (
@@ -104,3 +105,22 @@ def test_write_to_a_leaderless_cluster_is_never_resent() -> None:
     done = session.on_result(10, Indefinite("CODE"))
     assert isinstance(done, FinishedOperation)
     assert done.operation.outcome is Outcome.UNKNOWN
+
+
+def test_retries_after_overload_are_limited_to_a_fraction_of_the_successes() -> None:
+    session = retrying_session(family=Family.LEADERLESS)
+
+    def is_retried() -> bool:
+        session.begin(0, put(), index=0, phase=Phase.LOAD)
+        step = session.on_result(10, Overloaded())
+        session.abandon()
+        return isinstance(step, Attempt)
+
+    assert sum(is_retried() for _ in range(2 * RETRIES_MAX)) == RETRIES_MAX
+    for _ in range(3 * SUCCESSES_PER_RETRY):
+        session.begin(0, put(), index=0, phase=Phase.LOAD)
+        session.on_result(10, put_response("n1", 0))
+    assert [is_retried() for _ in range(4)] == [True, True, True, False]
+    # A node that is stopping is not overloaded.
+    session.begin(0, put(), index=0, phase=Phase.LOAD)
+    assert isinstance(session.on_result(10, Overloaded(stopping=True)), Attempt)

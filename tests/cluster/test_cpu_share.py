@@ -10,7 +10,6 @@ from replication import api
 from replication.cluster.cpu_contention import process_tree
 from replication.errors import ConfigError
 from replication.history.files import read_history
-from replication.node.admission import QUEUE_DELAY_NS_MAX, check_admission
 from replication.node.cpu_limit import BURST_NS, CpuLimit
 from replication.plan.hardware import UNFITTED_PROCESSOR, ProcessorSettings
 from replication.protocol import CpuCosts, Family
@@ -50,11 +49,6 @@ def test_a_timer_does_not_overtake_messages_that_wait_for_the_share(tmp_path):
         assert set(waiting) == {0}
 
     run_on_one_node(tmp_path, scenario)
-
-
-def test_the_queue_may_be_longer_in_proportion():
-    assert check_admission(9 * QUEUE_DELAY_NS_MAX, 1, 0.1) is None
-    assert check_admission(11 * QUEUE_DELAY_NS_MAX, 1, 0.1) is not None
 
 
 def test_default_timers_are_longer_in_proportion_and_stated_ones_stay():

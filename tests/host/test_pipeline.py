@@ -19,9 +19,9 @@ from tests.support.harness.host_cluster import (
 def test_pipeline_answers_every_operation_and_coalesces_what_completes_together(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(
-        "replication.node.admission.QUEUE_DELAY_NS_MAX", 10**12
-    )  # admit a thousand operations in one turn
+    # Admit a thousand operations in one turn.
+    for limit in "QUEUE_DELAY_NS_MAX", "TURN_BUDGET_NS_MIN", "TURN_BUDGET_NS_MAX":
+        monkeypatch.setattr(f"replication.node.admission.{limit}", 10**12)
 
     async def scenario(nodes: Nodes, client: Client) -> None:
         stream = client.storage.Pipeline()

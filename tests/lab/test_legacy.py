@@ -21,6 +21,8 @@ from tests.support.released_runs import DIGESTS, digest
     "sloppy-stale:strict leaderless 3 12",
     "wan-three-regions leaderless 4 11",
     "majority-lost:available leaderless 4 11",
+    "leader-crash:blind-writes leader 5 11",
+    "sloppy-stale:strict leaderless 5 11",
 )
 @pytest.mark.parametrize("run", DIGESTS["labs"])
 def test_the_run_of_a_question_has_its_released_history(run: str) -> None:

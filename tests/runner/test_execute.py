@@ -15,9 +15,9 @@ import pytest
 from replication.analysis.metrics.staleness import analyse_pbs
 from replication.checker.verdicts import acknowledged_by_fault, inconclusive_reasons
 from replication.checker.view import View
-from replication.cluster.timers import TimerfdClock
 from replication.history import History, Outcome, Phase
 from replication.history.files import read_history
+from replication.host.timers import TimerfdClock
 from replication.protocol import Family
 from replication.runner.execute import Progress, Stage
 from replication.runner.faults import LinkRuleSet

@@ -13,14 +13,14 @@ from replication.analysis.metrics.replication_lag import replication_lag
 from replication.analysis.records.data import ReplicationLag
 from replication.checker.findings import Verdict
 from replication.history import History, LagSamples, Operation, OperationKind, Outcome, Phase
-from replication.node.progress import KeyProgress, LogProgress
+from replication.node.progress import KeyProgress, LogProgress, sample_keys
 from replication.node.progress_file import decode_reports, encode_report
 from replication.plan.model import Expectation
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.report.documents.series import Series
 from replication.report.pages.rows import headline_rows
-from replication.runner.lag import replication_lag_samples
+from replication.runner.lag import progress_key_stride, replication_lag_samples
 from replication.simulation.execute import simulate
 from tests.support.harness import short_runs
 
@@ -212,3 +212,16 @@ def test_real_processes_report_lag_across_a_crash(tmp_path: Path) -> None:
             and write.invoke_ns > fault.injected_ns
         )
         assert max(samples.complete_ns) >= restart_ns - acknowledged_ns
+
+
+@pytest.mark.processes
+def test_real_nodes_report_the_same_sample_of_keys(tmp_path: Path) -> None:
+    plan = short_runs.short_plan(duration="500ms", mix={"put": 1}, keys={"count": 80})
+    assert progress_key_stride(plan) == 1
+    plan = replace(plan, estimated_operations=1_000_000)
+    assert progress_key_stride(plan) == 4
+    history = asyncio.run(short_runs.execute(plan, Family.LEADERLESS, tmp_path)).history
+    writes = [op for op in history.operations if op.phase is Phase.LOAD and op.kind.is_write]
+    keys = [op.key for op in writes if op.outcome is Outcome.OK]
+    assert 0 < len(history.replication_lag.complete_ns) == len([*sample_keys(keys, 4)]) < len(keys)
+    assert not history.replication_lag.censored_ns

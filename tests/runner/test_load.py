@@ -11,9 +11,9 @@ from replication.client.attempts import Attempt, AttemptSink
 from replication.client.routing import Topology
 from replication.client.session import Session
 from replication.cluster.links import ClientLinks
-from replication.cluster.timers import TimerfdClock
 from replication.errors import NotLeader, OperationError
 from replication.history import Operation, OperationKind, Outcome, Phase
+from replication.host.timers import TimerfdClock
 from replication.plan.model import LinkRule, PlannedClient, PlannedOperation, Route
 from replication.protocol import MILLISECOND_NS, Family, StorageResponse
 from replication.runner.load import LoadDriver, LoadWindow, garbage_collector_disabled

@@ -7,8 +7,8 @@ from typing import cast
 import pytest
 
 from replication.api import load_scenario
-from replication.cluster.timers import TimerfdClock
 from replication.history import FaultRecord
+from replication.host.timers import TimerfdClock
 from replication.protocol import Family, NodeId
 from replication.runner import nemesis as nemesis_module
 from replication.runner.nemesis import LinkRuleSet, Nemesis

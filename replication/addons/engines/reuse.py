@@ -5,7 +5,7 @@ from pathlib import Path
 
 from replication.addons.engines.system import PREFIX, DatabaseCluster
 from replication.cluster.cpu_contention import CpuContentionMonitor
-from replication.cluster.timers import TimerfdClock
+from replication.host.timers import TimerfdClock
 from replication.plan.plan import Plan
 from replication.plan.workload import named_rng
 from replication.protocol import Family

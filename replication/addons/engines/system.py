@@ -33,10 +33,10 @@ from replication.client.attempts import AttemptSink
 from replication.cluster.cpu_contention import CpuContentionMonitor
 from replication.cluster.links import ClientLink, ClientLinks
 from replication.cluster.processes import measure_fdatasync
-from replication.cluster.timers import TimerfdClock
 from replication.compat import engine_interface
 from replication.errors import InvalidRequest
 from replication.history import NodeEvent
+from replication.host.timers import TimerfdClock
 from replication.node.events import event_record
 from replication.plan.model import BackendChoice, ClockFault, LinkRule
 from replication.protocol import NodeId

@@ -39,10 +39,10 @@ from replication.client.grpc_client import Pipelines
 from replication.cluster.control import ControlClient
 from replication.cluster.cpu_contention import CpuContentionMonitor
 from replication.cluster.processes import parse_events
-from replication.cluster.timers import TimerfdClock
 from replication.errors import ConfigError
 from replication.history import NodeEvent, OperationKind, Phase
 from replication.host.config import EVENTS_FILE
+from replication.host.timers import TimerfdClock
 from replication.plan.fault_kinds import fault_spec
 from replication.plan.model import PlannedOperation
 from replication.plan.plan import Plan

@@ -20,9 +20,9 @@ from replication.backends.registry import load_backend
 from replication.client.attempts import AttemptSink
 from replication.cluster.cpu_contention import CpuContentionMonitor
 from replication.cluster.links import ClientLink, ClientLinks
-from replication.cluster.timers import TimerfdClock
 from replication.errors import InvalidRequest, OperationError
 from replication.history import NodeEvent, OperationKind
+from replication.host.timers import TimerfdClock
 from replication.node.events import event_record
 from replication.plan.model import ClockFault, FaultKind, LinkRule
 from replication.plan.plan import Plan

@@ -6,6 +6,7 @@ of their own release. The scenarios that grade code set ``run.lab_format``, so t
 
 releases  what differs in each release: CPU costs, links, Dynamo's forwarding
 client    the routing and retry policy of lock formats 1 to 4
+nodes     the CPU costs and the admission control of lock formats 4 and 5
 metrics   earlier definitions of metrics, and the tolerances for formats 1 and 2
 
 The behaviour of this package must not change: ``tests/lab/test_legacy.py`` compares its histories

@@ -13,6 +13,9 @@ from replication.client.session import Session
 from replication.errors import OperationError
 from replication.lab.catalogue import Lab, Task
 from replication.lab.legacy.client import LegacySession
+from replication.lab.legacy.nodes import UnboundedTurnQueue, with_earlier_costs
+from replication.node.admission import RequestQueue
+from replication.plan.hardware import with_default_costs
 from replication.plan.model import PlannedClient
 from replication.plan.plan import Plan
 from replication.plan.regions import longest_round_trip_ns
@@ -21,9 +24,10 @@ from replication.protocol import Family
 from replication.runner.load import session_factory
 from replication.simulation.network import VirtualLink
 
-# A release is identified by the format of its ``lab.lock``. These two are reproduced exactly.
+# A release is identified by the format of its ``lab.lock``. These three are reproduced exactly.
 UNFITTED_RELEASE = 3
 FITTED_RELEASE = 4
+UNBOUNDED_TURNS_RELEASE = 5  # it has today's clients, links and Dynamo nodes
 
 # Stating this cost selects all of ``replication.plan.hardware.UNFITTED_PROCESSOR``.
 _UNFITTED_COSTS = "simulation.processor.turn=100us"
@@ -38,7 +42,7 @@ _EARLIER_DEFAULTS = {
 
 def earlier_releases(lock_format: int) -> range:
     """Return the earlier releases whose runs count for a lock; its student may have upgraded."""
-    return range(max(lock_format, UNFITTED_RELEASE), FITTED_RELEASE + 1)
+    return range(max(lock_format, UNFITTED_RELEASE), UNBOUNDED_TURNS_RELEASE + 1)
 
 
 def with_model_of_release(lab: Lab, task: Task) -> Lab:
@@ -65,15 +69,24 @@ def overrides_of_release(scenario: str, release: int) -> tuple[str, ...]:
 
 
 def as_in_release(plan: Plan, release: int) -> Plan:
-    """Return ``plan`` with the clients, the links and the Dynamo nodes of ``release``."""
-    if release > FITTED_RELEASE:
+    """Return ``plan`` with the clients, the links and the nodes of ``release``."""
+    if release > UNBOUNDED_TURNS_RELEASE:
         return plan
+    if release == UNBOUNDED_TURNS_RELEASE:
+        return replace(plan, lab_format=release)
     return replace(plan, lab_format=max(release, UNFITTED_RELEASE), adds_clients=False)
 
 
 def substitutes(plan: Plan) -> list[tuple[object, object]]:
     """Return today's classes and factories, each with its substitute for ``plan.lab_format``."""
+    nodes: list[tuple[object, object]] = [
+        (RequestQueue, UnboundedTurnQueue),
+        (with_default_costs, with_earlier_costs),
+    ]
+    if plan.lab_format == UNBOUNDED_TURNS_RELEASE:
+        return nodes
     return [
+        *nodes,
         (session_factory, _session_factory),
         (Session, _session_type(plan)),
         (VirtualLink, _StopAndWaitLink),

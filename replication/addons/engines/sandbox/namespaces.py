@@ -30,7 +30,7 @@ from replication.system import Link, NodeFailed
 from replication.tasks import gather_to_completion
 
 if TYPE_CHECKING:
-    from replication.cluster.timers import TimerfdClock
+    from replication.host.timers import TimerfdClock
 
 RUNNER: Final = "runner"
 RUNNER_HOST_NUMBER: Final = 254
@@ -288,7 +288,7 @@ class NamespaceNetwork:
         await self._run_batch(node, "ip", neighbours)
 
     def _packet_delay(self, node: str, peer: str) -> PacketDelay:
-        from replication.cluster.timers import TimerfdClock  # needs Linux
+        from replication.host.timers import TimerfdClock  # needs Linux
 
         if (node, peer) not in self._delays:
             self._delay_clock = self._delay_clock or TimerfdClock()

@@ -1,4 +1,4 @@
-"""The clock of a run on real nodes: many timers multiplexed onto one kernel timer.
+"""Precise timers for the load generator and the nodes, multiplexed onto one kernel timer.
 
 asyncio rounds its timers up to whole milliseconds and uvloop to the nearest one. Comparing
 latencies of about 1 ms needs more precision, and busy-waiting would use up one of two cores. A
@@ -16,6 +16,8 @@ from replication.protocol import SECOND_NS
 
 _TFD_TIMER_ABSTIME = 1
 LEAD_IN_NS = 20_000_000
+# Overdue timers run for this long at a time, so that they cannot keep the loop from its sockets.
+TIME_SLICE_NS = 1_000_000
 
 
 class _Timespec(ctypes.Structure):
@@ -90,13 +92,15 @@ class TimerfdClock:
             os.read(self._descriptor, 8)
         except BlockingIOError:
             return
-        self._armed_ns = 0
-        heap = self._heap
+        # The kernel timer is armed once at the end, not for each timer that the callbacks set.
+        self._armed_ns = 1
+        heap, end_ns = self._heap, time.monotonic_ns() + TIME_SLICE_NS
         try:
-            while heap and heap[0][0] <= time.monotonic_ns():
+            while heap and heap[0][0] <= time.monotonic_ns() < end_ns:
                 heappop(heap)[2]()
         finally:
-            if heap and not 0 < self._armed_ns <= heap[0][0]:
+            self._armed_ns = 0
+            if heap:
                 self._arm_kernel_timer(heap[0][0])
 
     def _arm_kernel_timer(self, when_ns: int) -> None:

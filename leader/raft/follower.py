@@ -50,7 +50,7 @@ def _append(replica: Replica, append: raft_pb2.AppendEntries) -> Index:
     """
     log = replica.log
     index = append.prev_log_index
-    for data in append.entries:
+    for data in append.entries[:]:
         index += 1
         if index <= log.start_index:
             continue  # in our snapshot

@@ -8,6 +8,7 @@ coordinates.
 """
 
 from dataclasses import replace
+from itertools import filterfalse
 
 from leaderless.dynamo.compare_and_set import PaxosProposer
 from leaderless.dynamo.hints import HintedHandoff
@@ -74,15 +75,13 @@ class Coordinator:
                 self.require_capacity()
                 self._proposers.start_operation(now, origin, body, deadline_ns)
                 return
-            assert not isinstance(body, storage_pb2.CompareAndSetRequest), (
-                "compare-and-set uses Paxos"
-            )
+            assert type(body) is not storage_pb2.CompareAndSetRequest, "compare-and-set uses Paxos"
             quorum = self._quorums.get(body)
             targets = self._choose_targets(body)
             quorum, targets = restrict_to_regions(self._node, body, quorum, targets)
             dead = self._require_live_quorum(targets, quorum)
             self.require_capacity()
-            if isinstance(body, storage_pb2.GetRequest):
+            if type(body) is storage_pb2.GetRequest:
                 read = PendingRead(
                     origin, quorum, targets, body.key, now.monotonic_ns, targets.recipients
                 )
@@ -132,7 +131,7 @@ class Coordinator:
                 store = build_store_request(number, item.write, encoded)
                 for replica in targets.recipients:
                     if replica != node.name and replica not in item.acknowledged:
-                        node.outbox.request_batch(replica, len(encoded)).stores.append(store)
+                        node.outbox.request_store(replica, store, len(encoded))
 
     def _choose_targets(self, body: KeyRequestBody) -> TargetReplicas:
         node = self._node
@@ -157,7 +156,7 @@ class Coordinator:
         Raises QuorumUnreachable, before any side effect, if too few targets are alive.
         """
         node = self._node
-        dead = [replica for replica in targets.recipients if not node.is_alive(replica)]
+        dead = [*filterfalse(node.is_alive, targets.recipients)]
         if not dead and not targets.primary_by_fallback:
             return dead
         alive = [replica for replica in targets.recipients if replica not in dead]

@@ -1,7 +1,7 @@
 """State shared by the components of one node, and the outbox that collects their effects."""
 
 from collections import Counter, OrderedDict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, MutableSequence
 from copy import deepcopy
 from dataclasses import dataclass, field
 from heapq import heappush
@@ -116,6 +116,16 @@ COUNTER_BY_EVENT = {
 MESSAGE_BYTES_MAX = 512 * 1024
 
 
+@dataclass(slots=True)
+class _OpenMessage:
+    """A message that still takes items. Protobuf creates a part again unless it is referenced."""
+
+    message: dynamo_pb2.DynamoMessage
+    batch: dynamo_pb2.Batch
+    stores: MutableSequence[dynamo_pb2.Store]
+    payload_bytes: int = 0
+
+
 class Outbox:
     """Collects a node's outgoing messages, replies and events until ``flush`` returns them.
 
@@ -135,8 +145,7 @@ class Outbox:
     def __init__(self, lifetime_id: int) -> None:
         self._lifetime_id = lifetime_id
         self.epoch = 0  # of the current ring
-        self._open_messages: dict[NodeId, dynamo_pb2.DynamoMessage] = {}
-        self._open_bytes: dict[NodeId, int] = {}
+        self._open_messages: dict[NodeId, _OpenMessage] = {}
         # The peers whose open message must wait for the disk.
         self._peers_awaiting_sync: set[NodeId] = set()
         self._peers_asked: set[NodeId] = set()  # for a heartbeat, in this round
@@ -156,14 +165,11 @@ class Outbox:
 
         The batch has room for ``payload_bytes`` more bytes.
         """
-        message = self._open_messages.get(peer)
-        if message is None:
-            message = self._open_message(peer)
-        elif self._open_bytes[peer] + payload_bytes > MESSAGE_BYTES_MAX:
-            self._sends.append(Send(peer, message))
-            message = self._open_message(peer)
-        self._open_bytes[peer] += payload_bytes
-        return message.batch
+        return self._message_with_room(peer, payload_bytes).batch
+
+    def request_store(self, peer: NodeId, store: dynamo_pb2.Store, payload_bytes: int) -> None:
+        """Add a copy of ``store`` to the batch for ``peer``."""
+        self._message_with_room(peer, payload_bytes).stores.append(store)
 
     def request_load(self, peer: NodeId, number: int, key: str, *, digest: bool = False) -> None:
         self.request_batch(peer, len(key)).loads.add(number=number, key=key, digest=digest)
@@ -212,11 +218,11 @@ class Outbox:
         if writes:
             for peer in list(self._open_messages):
                 if peer not in self._peers_awaiting_sync:
-                    effects.append(Send(peer, self._open_messages.pop(peer)))
+                    effects.append(Send(peer, self._open_messages.pop(peer).message))
             effects.append(Persist([*writes]))
         # Closed messages are older than open ones.
         effects += self._sends
-        effects += [Send(peer, message) for peer, message in self._open_messages.items()]
+        effects += [Send(peer, each.message) for peer, each in self._open_messages.items()]
         effects += self._replies
         effects += self._observations
         self._open_messages, self._sends, self._replies, self._observations = {}, [], [], []
@@ -224,13 +230,18 @@ class Outbox:
         self._peers_asked.clear()
         return effects
 
-    def _open_message(self, peer: NodeId) -> dynamo_pb2.DynamoMessage:
-        message = dynamo_pb2.DynamoMessage(
-            life=self._lifetime_id, batch=dynamo_pb2.Batch(), epoch=self.epoch
-        )
-        self._open_messages[peer] = message
-        self._open_bytes[peer] = 0
-        return message
+    def _message_with_room(self, peer: NodeId, payload_bytes: int) -> _OpenMessage:
+        current = self._open_messages.get(peer)
+        if current is None or current.payload_bytes + payload_bytes > MESSAGE_BYTES_MAX:
+            if current is not None:
+                self._sends.append(Send(peer, current.message))
+            message = dynamo_pb2.DynamoMessage()
+            message.life, message.epoch = self._lifetime_id, self.epoch
+            batch = message.batch
+            batch.SetInParent()
+            current = self._open_messages[peer] = _OpenMessage(message, batch, batch.stores)
+        current.payload_bytes += payload_bytes
+        return current
 
 
 class FailureDetector(Protocol):
@@ -318,9 +329,9 @@ class Node:
         actor = self.actor
         return actor, 1 + max(
             self.dropped_dot_counters.get(key, 0),
-            self.replica.siblings(key).vector.max_counter(actor),
-            self.fallback_store.siblings(key).vector.max_counter(actor),
-            context.max_counter(actor),
+            self.replica.siblings(key).vector.tops.get(actor, 0),
+            self.fallback_store.siblings(key).vector.tops.get(actor, 0),
+            context.tops.get(actor, 0),
         )
 
     def drop_key(self, key: str, replica: ReplicaStore) -> None:

@@ -67,6 +67,8 @@ class QuorumRequirement:
         While data moves, the old and the new owners each need a quorum. So an operation during a
         ring change overlaps with those under both the previous and the next ring.
         """
+        if len(answered) < self.replicas:
+            return False
         if self.regions:
             return self.count(answered) >= self.replicas
         if targets.joint_groups:
@@ -89,10 +91,10 @@ class QuorumRequirement:
 
 
 def requires_paxos(body: KeyRequestBody) -> TypeGuard[ConditionalBody]:
-    if isinstance(body, storage_pb2.CompareAndSetRequest):
+    if type(body) is storage_pb2.CompareAndSetRequest:
         return True
     is_linearizable = body.consistency == storage_pb2.CONSISTENCY_LINEARIZABLE
-    return is_linearizable and isinstance(body, storage_pb2.GetRequest)
+    return is_linearizable and type(body) is storage_pb2.GetRequest
 
 
 _REGIONAL_LEVELS = frozenset(
@@ -153,13 +155,14 @@ class QuorumCache:
         self._quorums: dict[tuple[bool, int, int, int], QuorumRequirement] = {}
 
     def get(self, body: ReadOrWriteBody) -> QuorumRequirement:
-        if isinstance(body, storage_pb2.GetRequest):
+        if type(body) is storage_pb2.GetRequest:
             asked = True, body.consistency, body.r, body.pr
         else:
             asked = False, body.consistency, body.w, body.pw
-        if asked not in self._quorums:
-            self._quorums[asked] = required_quorum(body, self._settings)
-        return self._quorums[asked]
+        quorum = self._quorums.get(asked)
+        if quorum is None:
+            quorum = self._quorums[asked] = required_quorum(body, self._settings)
+        return quorum
 
 
 def _replicas_for_level(body: ReadOrWriteBody, settings: DynamoSettings, default: int) -> int:
@@ -195,9 +198,8 @@ def operation_timeout_ns(body: KeyRequestBody, settings: DynamoSettings) -> int:
 
 def allows_fallback_nodes(body: KeyRequestBody, settings: DynamoSettings) -> bool:
     """Return whether fallback nodes (non-primaries) may count toward this request's quorum."""
-    if requires_paxos(body):
-        return False
-    return settings.quorum is Quorum.SLOPPY or body.consistency == storage_pb2.CONSISTENCY_ANY
+    is_sloppy = settings.quorum is Quorum.SLOPPY or body.consistency == storage_pb2.CONSISTENCY_ANY
+    return is_sloppy and not requires_paxos(body)
 
 
 @dataclass(slots=True)

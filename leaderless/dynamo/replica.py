@@ -88,7 +88,7 @@ class ReplicaStore:
         If nothing changed, the same object is returned twice. Otherwise the next ``take_writes``
         includes the change.
         """
-        stored = self.siblings(key)
+        stored = self._decoded.get(key) or self.siblings(key)
         merged = self._versioning.merge(stored, incoming)
         if merged is not stored:
             self._encoded[key] = encoded if merged is incoming else None
@@ -116,7 +116,7 @@ class ReplicaStore:
         """
         writes: list[Write] = []
         for key in self.changed:
-            name, encoded = key.encode(), self.encoded_versions(key)
+            name, encoded = key.encode(), self._encoded.get(key) or self.encoded_versions(key)
             if self._forest is not None:
                 self._forest.update(key, encoded)
             if key in self._dropped:

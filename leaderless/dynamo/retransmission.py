@@ -103,7 +103,7 @@ class Retransmitter:
             encoded = encode(operation.write.siblings)
             store = build_store_request(number, operation.write, encoded)
             store.hint_for = operation.targets.primary_by_fallback.get(peer, "")
-            outbox.request_batch(peer, len(encoded)).stores.append(store)
+            outbox.request_store(peer, store, len(encoded))
         elif operation.has_quorum:
             repair = operation.repairs[peer]
             outbox.batch_after_sync(peer, len(repair.siblings)).repairs.append(repair)

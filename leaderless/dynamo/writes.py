@@ -34,7 +34,8 @@ from replication.values.write_ids import require_retry_of
 def build_store_request(
     number: int, write: AcceptedWrite | ChosenWrite, encoded: bytes
 ) -> dynamo_pb2.Store:
-    store = dynamo_pb2.Store(number=number, key=write.key, siblings=encoded)
+    store = dynamo_pb2.Store()
+    store.number, store.key, store.siblings = number, write.key, encoded
     if isinstance(write, ChosenWrite):
         store.chosen.CopyFrom(write.proposal)
     return store
@@ -108,10 +109,9 @@ class WriteCoordinator:
         store = build_store_request(number, pending.write, encoded)
         for replica in targets.recipients:
             if replica != node.name:
-                stores = node.outbox.request_batch(replica, len(encoded)).stores
-                stores.append(store)
-                if replica in targets.primary_by_fallback:
-                    stores[-1].hint_for = targets.primary_by_fallback[replica]
+                if targets.primary_by_fallback:
+                    store.hint_for = targets.primary_by_fallback.get(replica, "")
+                node.outbox.request_store(replica, store, len(encoded))
         for replica in pending.hinted:
             # A suspected replica may be alive, so the loop above sends it the write as well.
             self._handoff.store_hint(now, replica, pending.write.key)
@@ -151,22 +151,22 @@ class WriteCoordinator:
         Raises InvalidRequest if the stored version with this write id has a different value.
         """
         node = self._node
-        context = decode_context(body.key, body.context)
-        replica = node.fallback_store if stand_in else node.replica
-        stored = replica.siblings(body.key)
+        key, replica = body.key, node.fallback_store if stand_in else node.replica
+        stored = replica.siblings(key)
+        context = decode_context(key, body.context, stored.seen)
         if isinstance(body, storage_pb2.PutRequest) and body.update:
-            size = len(replica.encoded_versions(body.key))
+            size = len(replica.encoded_versions(key))
             return self._accept_update(now, body, stored, context, size)
         version = stored.find_write(body.write_id) if stored.versions else None
         if version is not None:
             require_retry_of(version, body)
             node.counters["writes_recognised"] += 1
         else:
-            self._enforce_sibling_limit(body.key, stored, context)
+            self._enforce_sibling_limit(key, stored, context)
             version = self._new_version(now, body, stored, context)
         write, seen = node.versioning.accept_write(stored, version, context)
         is_delete = not isinstance(body, storage_pb2.PutRequest)
-        return AcceptedWrite(body.key, dot_of(version), write, seen, is_delete)
+        return AcceptedWrite(key, dot_of(version), write, seen, is_delete)
 
     def _accept_update(
         self,
@@ -205,7 +205,8 @@ class WriteCoordinator:
         self, now: Instant, body: WriteBody, stored: Siblings, context: VersionVector
     ) -> Version:
         # Setting fields takes half as long as passing messages to the constructor.
-        version = Version(timestamp_ns=self._timestamp_ns(now, body, stored))
+        version = Version()
+        version.timestamp_ns = self._timestamp_ns(now, body, stored)
         version.write_id.CopyFrom(body.write_id)
         dot = version.dot
         dot.actor, dot.counter = self._node.next_dot(body.key, context)
@@ -224,7 +225,7 @@ class WriteCoordinator:
             return timestamp_ns
         # Sibling versioning needs no timestamp, but ``resolve = "lww"`` and tombstone purging do.
         is_delete = (
-            isinstance(body, storage_pb2.DeleteRequest) or body.update == storage_pb2.UPDATE_REMOVE
+            type(body) is storage_pb2.DeleteRequest or body.update == storage_pb2.UPDATE_REMOVE
         )
         if settings.resolve is Resolve.LWW or (is_delete and settings.purge is not Purge.NEVER):
             return now.wall_ns

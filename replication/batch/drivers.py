@@ -9,6 +9,7 @@ from replication.backends.registry import load_addon
 from replication.batch.rounds import Sources, followed_faults, source_of
 from replication.batch.runs import PlannedRun
 from replication.batch.sides import Side
+from replication.batch.start_offsets import start_offsets_ns
 from replication.cluster.driver_messages import Job, SideResult
 from replication.cluster.event_loop import run_until_signal
 from replication.cluster.execute import create_system, execute_side
@@ -79,7 +80,8 @@ class Drivers:
         wanted = Counter(side.cluster_identity for side in upcoming if self._clusters)
         del wanted[None]
         assignments: dict[Side, Assignment] = {}
-        for side, (plan, folder) in sides.items():
+        offsets_ns = start_offsets_ns([plan for plan, _ in sides.values()])
+        for (side, (plan, folder)), offset_ns in zip(sides.items(), offsets_ns, strict=True):
             process, source = self._assign(side), source_of(side, [*sides], self._sources)
             followed = followed_faults(side, source) if source else []
             keeps = wanted[side.cluster_identity] > 0
@@ -97,7 +99,7 @@ class Drivers:
             wanted -= Counter([process.cluster])
             on_progress = partial(self._on_progress, side.run)
             assignments[side] = Assignment(
-                process, job, on_progress, assignments[source] if source else None
+                process, job, on_progress, assignments[source] if source else None, offset_ns
             )
         outcomes, self.is_interrupted = run_until_signal(
             partial(execute_together, [*assignments.values()])

@@ -24,10 +24,7 @@ from replication.runner.lockstep import FaultTarget, Ready, Start
 
 # Not ``multiprocessing``, which would execute the user's script again.
 COMMAND = sys.executable, "-m", "replication.cluster.driver"
-LEAD_IN_NS = 60_000_000  # for all drivers to prepare their clients
-# Equal seeds give equal arrival times. Without an offset, every request would compete for the
-# cores with its counterparts in the other clusters.
-START_SPREAD_NS = 20_000_000
+LEAD_IN_NS = 60_000_000  # for all drivers to receive their start time
 
 SideOutcome = SideResult | ReplicationError | OSError
 
@@ -79,6 +76,7 @@ class Assignment:
     job: Job
     on_progress: ProgressCallback
     source: "Assignment | None" = None  # chooses the nodes of ``job.followed_faults``
+    start_offset_ns: int = 0  # see ``batch.start_offsets``
 
 
 async def execute_together(
@@ -162,9 +160,8 @@ class _Coordinator:
         self.send_jobs()
         if was_last:
             start_ns = time.monotonic_ns() + LEAD_IN_NS
-            for position, each in enumerate(self._assignments):
-                offset_ns = START_SPREAD_NS * position // len(self._assignments)
-                each.driver.send(Start(start_ns + offset_ns))
+            for each in self._assignments:
+                each.driver.send(Start(start_ns + each.start_offset_ns))
         if not self._starting:
             self._release_followers()
 

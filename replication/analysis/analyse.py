@@ -291,7 +291,6 @@ def _is_data_correctness_expectation(expectation: Expectation) -> bool:
     return expectation.check is not None or (metric is not None and metric.counts_anomalies)
 
 
-_TOO_BUSY = " (inconclusive: the machine was too busy)"
 _MEASURED_WHILE_SETTLING = ("convergence.", "replication_lag.", "handoffs.")
 
 
@@ -321,8 +320,8 @@ def _evaluate_check(expectation: Expectation, side: SideFindings) -> tuple[Verdi
     observed = f"{finding.verdict.value}: {finding.summary}"
     if finding.verdict.value == expectation.verdict:
         return Verdict.VALID, observed
-    if finding.verdict is Verdict.VALID and side.machine.too_busy:
-        return Verdict.UNKNOWN, observed + _TOO_BUSY
+    if finding.verdict is Verdict.VALID and side.has_unreliable_timing:
+        return Verdict.UNKNOWN, f"{observed} (inconclusive: {side.timing_doubt})"
     if finding.verdict is Verdict.UNKNOWN:
         return Verdict.UNKNOWN, f"{observed} ({finding.reason})"
     return Verdict.VIOLATED, observed
@@ -365,8 +364,8 @@ def _evaluate_metric(expectation: Expectation, side: SideFindings) -> tuple[Verd
     observed = format_metric(name, value)
     metric = find_metric(name)
     is_harm = value > 0 and metric is not None and metric.counts_anomalies
-    if side.machine.too_busy and not is_harm:
-        return Verdict.UNKNOWN, observed + _TOO_BUSY
+    if side.has_unreliable_timing and not is_harm:
+        return Verdict.UNKNOWN, f"{observed} (inconclusive: {side.timing_doubt})"
     if met is None:
         advice = _describe_longer_run(expectation, side, LowerBound(value))
         return Verdict.UNKNOWN, f"{observed}, {advice}"

@@ -40,6 +40,7 @@ from replication.checker.findings import Verdict as Verdict
 from replication.compat import old_names, with_old_members
 from replication.errors import ConfigError, check_format
 from replication.history import DriverReport, FaultRecord, MachineReport
+from replication.wording.amounts import format_rate
 
 
 @dataclass(slots=True)
@@ -168,14 +169,25 @@ class SideFindings:
         return not (self.beyond_tolerance or any(f.promised for f in self.findings.values()))
 
     @property
+    def timing_doubt(self) -> str | None:
+        """Why latencies and rates describe this machine and not the system, or None."""
+        if self.driver.limit_per_s is not None:
+            return f"the load generator was the limit, at {format_rate(self.driver.limit_per_s)}"
+        return "the machine was too busy" if self.machine.too_busy else None
+
+    @property
+    def has_unreliable_timing(self) -> bool:
+        return self.timing_doubt is not None
+
+    @property
     def inconclusive_reason(self) -> str | None:
         """Why the run proves nothing about this system even if all checks pass, or None."""
         if self.interrupted:
             return "the run was interrupted"
         if self.machine.failure:
             return self.machine.failure
-        if self.machine.too_busy:
-            return "the machine was too busy"
+        if self.timing_doubt is not None:
+            return self.timing_doubt
         if self.unserved is None and self.has_no_guarantees and not self.has_data_expectations:
             return "it makes no guarantees that can be checked"
         return self.unserved
@@ -224,7 +236,7 @@ class RunFindings:
 FORMAT = 3  # of findings.json
 # Incremented when a metric gets another value for the same history (see docs/reference/results.md).
 # ``tests/analysis/test_metric_definitions.py`` enforces that.
-METRIC_DEFINITIONS = 4
+METRIC_DEFINITIONS = 5
 
 
 def findings_to_json(run: RunFindings) -> str:

@@ -233,6 +233,8 @@ class DriverReport:
     extra_clients: int = 0  # clients that were added because the planned ones were busy
     queued: int = 0  # operations that waited over 1 ms for their client's previous operation
     queued_ns_max: int = 0  # the longest of those waits
+    # The operations per second that it sent, if it could not offer the planned rate; else None.
+    limit_per_s: float | None = None
 
 
 # Above this limit, durations, rates and percentages reflect the machine rather than the cluster.

@@ -204,12 +204,12 @@ class Plan:
         asks for on that side; without one it carries neither. Raises ValueError for a name that is
         not a client of this plan.
         """
-        names = [client.name for client in self.clients]
-        if client_name not in names:
+        # The n-th client is called "cn". Searching for each of thousands would take seconds.
+        digits = client_name.removeprefix("c")
+        index = int(digits) - 1 if digits.isdecimal() else -1
+        if not (0 <= index < len(self.clients) and self.clients[index].name == client_name):
             raise ValueError(f"the plan has no client {client_name!r}")
-        operations = self.workload.operations(
-            self.seed, names.index(client_name), self.timing.duration_ns
-        )
+        operations = self.workload.operations(self.seed, index, self.timing.duration_ns)
         return operations if family is None else self.adapt_operations(operations, family)
 
     def adapt_operations(

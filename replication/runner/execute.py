@@ -10,6 +10,7 @@ from contextlib import AsyncExitStack, contextmanager
 from dataclasses import asdict, dataclass
 from enum import StrEnum
 from functools import partial
+from itertools import chain, islice
 from typing import TYPE_CHECKING, Any
 
 from replication.backends.registry import load_backend
@@ -235,16 +236,17 @@ class SideRun:
 
     async def _run_load(self, contexts: dict[str, CausalContext]) -> None:
         history, timing = self.history, self._plan.timing
+        # Preparing many clients takes long, so the window's times are set afterwards.
+        window = LoadWindow(0, None, Phase.LOAD)
+        load = self._prepare_load(contexts, window)
         if self._lockstep is None:
             history.load_start_ns = self._clock.earliest_start_ns()
         else:
             history.load_start_ns = await self._lockstep.agree_on_start_ns(self._clock)
         history.measure_start_ns = history.load_start_ns + timing.warmup_ns
         history.load_end_ns = history.load_start_ns + timing.duration_ns
-        window = LoadWindow(
-            history.load_start_ns, history.load_end_ns, Phase.LOAD, history.measure_start_ns
-        )
-        load = self._prepare_load(contexts, window)
+        window.start_ns, window.end_ns = history.load_start_ns, history.load_end_ns
+        window.measure_start_ns = history.measure_start_ns
         faults = asyncio.create_task(self.nemesis.run(history.load_start_ns))
         self._enter_stage(Stage.LOADING)
         try:
@@ -270,9 +272,9 @@ class SideRun:
             return session, with_conflict_retries(plan, family, client.name, operations)
 
         clients = plan.clients_of(family, promises)
-        planned = [(client, plan.operations(client.name, family)) for client in clients]
+        planned = [(client, _prefetch(plan.operations(client.name, family))) for client in clients]
         if plan.adds_clients:
-            return partial(self.driver.run_with_extra_clients, planned, prepare, window)
+            return self.driver.with_extra_clients(planned, prepare, window)
         return partial(self.driver.run, [prepare(*each) for each in planned], window)
 
     @contextmanager
@@ -447,6 +449,11 @@ class SideRun:
                 fault=self.nemesis.describe_active_faults(),
             )
         )
+
+
+def _prefetch(operations: Iterator[PlannedOperation]) -> Iterator[PlannedOperation]:
+    """Generate the first operation now, which also seeds the client's random streams."""
+    return chain([*islice(operations, 1)], operations)
 
 
 async def _run_unless_background_fails(

@@ -2,7 +2,8 @@
 
 In an open loop an operation starts when it is due. If its client is busy, an extra client sends it
 (``extra_clients``); with a fixed number of clients, it waits. Latency always counts from the due
-time. In a closed loop an operation starts when the previous one has completed.
+time, which ``schedule`` postpones if this process cannot keep up. In a closed loop an operation
+starts when the previous one has completed.
 
 There is no task per client or per operation: a client is an object that is called when a response
 arrives or a timer fires.
@@ -12,7 +13,7 @@ import asyncio
 import gc
 from array import array
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Coroutine, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
@@ -37,11 +38,13 @@ from replication.history import (
 from replication.plan.model import CLIENTS_MAX, PlannedClient, PlannedOperation
 from replication.plan.plan import Plan
 from replication.promises import Promises
-from replication.protocol import MILLISECOND_NS, Family, StorageResponse
+from replication.protocol import MILLISECOND_NS, SECOND_NS, Family, StorageResponse
 from replication.runner.extra_clients import OperationQueue, split_arrivals
+from replication.runner.schedule import ArrivalSchedule
 from replication.system import Clock, Connection
 
 QUEUED_NS_MIN = MILLISECOND_NS  # a shorter wait for a busy client is not reported
+DELAYED_FRACTION_MAX = 0.01  # of the load's duration; a longer delay has lowered its rate
 
 Work: TypeAlias = tuple[Session, Iterator[PlannedOperation]]
 PrepareClient: TypeAlias = Callable[[PlannedClient, Iterator[PlannedOperation]], Work]
@@ -69,6 +72,9 @@ class LoadWindow:
     end_ns: int | None  # no operation starts later; None: until the plan ends
     phase: Phase
     measure_start_ns: int = 0  # earlier operations of a load are warm-up
+
+    def has_ended(self, time_ns: int) -> bool:
+        return self.end_ns is not None and time_ns >= self.end_ns
 
     def phase_at(self, intended_ns: int) -> Phase:
         """Return the phase of an operation that was scheduled to start at ``intended_ns``."""
@@ -100,10 +106,11 @@ class LoadDriver:
     def __init__(self, target: LoadTarget) -> None:
         self.target = target
         self.clock = target.clock
+        self.schedule = ArrivalSchedule(self.clock)
         self.operations: list[Operation] = []  # in the order in which they completed
         self.counts = dict.fromkeys(Outcome, 0)
         self.sent = 0
-        self.unsent = 0  # due before the end of the load, but their client was busy until then
+        self.unsent = 0  # planned before the end of the load, but not started by then
         self.failure: BaseException | None = None  # an internal error that ended the load
         self.active_clients = 0
         self.send_lags_ns = array("q")  # send lag of operations started by a timer
@@ -120,19 +127,24 @@ class LoadDriver:
         conflicts (``RetryingOperations.must_run``). On cancellation, operations in progress stay in
         the history without a completion (see ``Session.abandon``).
         """
-        await self._run([_Client(self, *session_work, window) for session_work in work])
+        await self._run([_Client(self, *session_work, window) for session_work in work], window)
 
-    async def run_with_extra_clients(
+    def with_extra_clients(
         self,
         planned: Sequence[tuple[PlannedClient, Iterator[PlannedOperation]]],
         prepare: PrepareClient,
         window: LoadWindow,
-    ) -> None:
-        """Run an open loop like ``run``, but add clients as needed, up to ``CLIENTS_MAX``."""
-        size_max = CLIENTS_MAX // len(planned)
-        await self._run([_ClientPool(self, *each, prepare, window, size_max) for each in planned])
+    ) -> Callable[[], Coroutine[Any, Any, None]]:
+        """Return a function like ``run`` for an open loop that adds clients, up to ``CLIENTS_MAX``.
 
-    async def _run(self, clients: "Sequence[_Client | _ClientPool]") -> None:
+        The planned clients are created now, since thousands of them would delay the first requests.
+        """
+        size_max = CLIENTS_MAX // len(planned)
+        pools = [_ClientPool(self, *each, prepare, window, size_max) for each in planned]
+        return partial(self._run, pools, window)
+
+    async def _run(self, clients: "Sequence[_Client | _ClientPool]", window: LoadWindow) -> None:
+        self.schedule = ArrivalSchedule(self.clock, window.end_ns)
         self._clients = clients
         self._idle.clear()
         self.active_clients = len(self._clients)
@@ -175,9 +187,11 @@ class LoadDriver:
         lags = sorted(self.send_lags_ns)
         p50, p99 = (lags[int(len(lags) * quantile)] if lags else 0 for quantile in (0.5, 0.99))
         cpu_share = cpu_seconds / seconds if seconds > 0 else 0.0
+        sent = self.sent - self._sent_before
+        is_limit = self.schedule.delay_ns > DELAYED_FRACTION_MAX * seconds * SECOND_NS > 0
         return DriverReport(
-            planned=self.sent - self._sent_before + self.unsent,
-            sent=self.sent - self._sent_before,
+            planned=sent + self.unsent,
+            sent=sent,
             send_lag_ns_p50=p50,
             send_lag_ns_p99=p99,
             cpu_share=round(cpu_share, 4),
@@ -186,6 +200,7 @@ class LoadDriver:
             extra_clients=self.extra_clients,
             queued=len(self.queue_times_ns),
             queued_ns_max=max(self.queue_times_ns, default=0),
+            limit_per_s=sent / seconds if is_limit else None,
         )
 
 
@@ -226,16 +241,21 @@ class _ClientPool:
 
     def _schedule_next_arrival(self) -> None:
         offset_ns, operations = next(self._arrivals, (0, None))
-        due_ns, end_ns = self._window.start_ns + offset_ns, self._window.end_ns
-        if operations is None or (end_ns is not None and due_ns >= end_ns):
+        due_ns = self._window.start_ns + offset_ns
+        if operations is None or self._window.has_ended(due_ns):
             self._driver.mark_client_finished()
         else:
-            self._driver.clock.at(due_ns, partial(self._on_arrival, operations, due_ns))
+            self._driver.schedule.at(due_ns, partial(self._on_arrival, operations))
 
     def _on_arrival(self, operations: list[PlannedOperation], due_ns: int) -> None:
         if self._stopped:
             return
         try:
+            if self._window.has_ended(due_ns):
+                self._driver.unsent += len(operations)
+                self._driver.unsent += sum(len(later) for _, later in self._arrivals)
+                self._driver.mark_client_finished()
+                return
             member, queue = self._choose_member()
             if member.is_running:
                 queue.pending.extend(operations)
@@ -390,7 +410,13 @@ class _Client:
         if end_ns is not None and due_ns >= end_ns:
             self._finish(None)
             return None
-        if due_ns > now_ns:
+        if planned.due_ns is not None:
+            planned_ns, due_ns = due_ns, due_ns + self._driver.schedule.delay_ns
+            if due_ns > now_ns:
+                self._driver.schedule.at(planned_ns, partial(self._on_operation_due, planned))
+                return None
+            self._driver.schedule.record_overdue(planned_ns)
+        elif due_ns > now_ns:
             self._clock.at(due_ns, partial(self._on_operation_due, planned, due_ns))
             return None
         if self._idle_since_ns - due_ns > QUEUED_NS_MIN:
@@ -400,6 +426,9 @@ class _Client:
     def _on_operation_due(self, planned: PlannedOperation, due_ns: int) -> None:
         now_ns = self._clock.now_ns()
         if planned.due_ns is not None:
+            if self.is_running and self._window.has_ended(due_ns):
+                self._finish(planned)
+                return
             self._driver.send_lags_ns.append(now_ns - due_ns)
         self._run_steps(self._begin_operation, planned, now_ns, due_ns)
 

@@ -171,7 +171,7 @@ class Results:
             f"A run of {series.name} is inconclusive: {run.side.inconclusive_reason}."
             for series in ran
             for run in series.runs
-            if run.side.unserved or run.side.machine.too_busy
+            if run.side.unserved or run.side.has_unreliable_timing
         ]
         limited = sum(is_driver_saturated(run.side) for series in ran for run in series.measured)
         if limited:

@@ -65,7 +65,7 @@ def describe_partial_availability(
     clauses = [
         clause
         for side in sides
-        if not side.machine.too_busy
+        if not side.has_unreliable_timing
         and (clause := _success_rate_clause(side, "writes-acknowledged" in named))
     ]
     if clauses:

@@ -73,7 +73,7 @@ def find_harms(side: SideFindings, named: Set[str] = frozenset()) -> list[Harm]:
     if side.problems:
         return []
     harms = [*_violations(side), *_data_harms(side, named), *_conflicts(side, named)]
-    if not side.machine.too_busy:
+    if not side.has_unreliable_timing:
         harms += [*_outages(side, named), *_failures(side), *_slowdowns(side)]
     return sorted(harms, key=lambda harm: (harm.is_minor, harm.severity))
 

@@ -43,6 +43,7 @@ from replication.plan.metrics import (
     SYSTEM,
     find_metric,
 )
+from replication.wording.amounts import format_rate
 from replication.wording.phrases import join_names, plural, pluralize, upper_first
 
 BUSY_MACHINE_WARNING = "This machine was too busy: latencies and success rates are unreliable."
@@ -70,7 +71,7 @@ def build_headline(
     whole_form = [sentence for form in forms.values() for sentence in form]
     named = metric_names_in(whole_form)
     harms = [(side, _harms_to_add(side, named, has_template=bool(template))) for side in served]
-    is_busy = any(side.machine.too_busy for side in served)
+    is_busy = any(side.has_unreliable_timing for side in served)
     for severity in Severity:
         for sentence in forms.get(severity, ()):
             sentences += _fill_sentence(sentence, whole_form, served)
@@ -88,10 +89,28 @@ def build_headline(
         sentences = _with_pronouns(sentences, served[0].title)
     if is_busy:
         sentences += (text for side in served for text in _describe_checks_passed(side))
-        sentences.append(BUSY_MACHINE_WARNING)
+        sentences += timing_warnings(served)
     if sentences and any(side.control for side in served):
         sentences.insert(0, CONTROL_RUN_PREFIX)
     return " ".join(sentences)
+
+
+def timing_warnings(sides: Collection[SideFindings]) -> list[str]:
+    """Return the sentences that say why the latencies and rates of ``sides`` are unreliable."""
+    limits: dict[str, float] = {}
+    for side in sides:
+        if side.driver.limit_per_s is not None:
+            limits[side.title] = max(side.driver.limit_per_s, limits.get(side.title, 0))
+    warnings = []
+    if limits:
+        rates = join_names([f"{title} {format_rate(rate)}" for title, rate in limits.items()], None)
+        warnings.append(
+            f"The load generator was the limit: it could only offer {rates}, "
+            "so latencies and success rates are unreliable."
+        )
+    if any(side.machine.too_busy for side in sides):
+        warnings.append(BUSY_MACHINE_WARNING)
+    return warnings
 
 
 def _with_pronouns(sentences: Sequence[str], title: str) -> list[str]:
@@ -129,7 +148,7 @@ def _applicable(template: str, sides: Collection[SideFindings]) -> list[Sentence
         for sentence in reveal_hidden_losses(parse_template(template), sides)
         if not sentence.conditions or any(_meets_conditions(sentence, side) for side in sides)
     ]
-    if any(side.machine.too_busy for side in sides):
+    if any(side.has_unreliable_timing for side in sides):
         form = [*filter(_is_independent_of_timing, form)]
     if have_mixed_disks(sides):
         form = [one for one in form if not any(m.is_latency for m in metrics_in([one]))]

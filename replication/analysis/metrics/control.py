@@ -65,7 +65,7 @@ def _unaffected_metrics(
     """Return the metrics on which the faults had no effect, of those that can be compared."""
     if side.problems or control.problems:
         return []
-    busy = side.machine.too_busy or control.machine.too_busy
+    busy = side.has_unreliable_timing or control.has_unreliable_timing
     comparable = [
         metric
         for metric in metrics

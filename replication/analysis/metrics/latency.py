@@ -132,6 +132,7 @@ def throughput_per_s(view: View) -> float:
 
     In a closed loop, whole batches of clients can finish just before or after an edge of that
     interval. There an operation counts with the part of its duration that lies in the interval.
+    In an open loop, a backlog from the warm-up cannot raise the result above the offered rate.
     """
     history = view.history
     duration_ns = history.load_end_ns - history.measure_start_ns
@@ -145,7 +146,9 @@ def throughput_per_s(view: View) -> float:
         parts = (np.clip(ended, *edges) - np.clip(begun, *edges)) / (ended - begun)
         return math.fsum(parts.tolist()) * 1e9 / duration_ns
     inside = view.columns.ok & (ended > history.measure_start_ns) & (ended <= history.load_end_ns)
-    return int(np.count_nonzero(inside)) * 1e9 / duration_ns
+    intended = view.columns.intended
+    offered = (intended >= history.measure_start_ns) & (intended < history.load_end_ns)
+    return int(min(np.count_nonzero(inside), np.count_nonzero(offered))) * 1e9 / duration_ns
 
 
 def latency_points(view: View) -> tuple[list[LatencyPoint], str | None]:

@@ -11,6 +11,7 @@ from replication.wording.amounts import (
     format_duration_ns,
     format_exact_duration,
     format_percentage,
+    format_rate,
 )
 from replication.wording.phrases import join_names, pluralize
 
@@ -148,6 +149,15 @@ def is_driver_bottleneck(side: SideFindings) -> bool:
 
 def _driver_caveats(name: str, side: SideFindings) -> Iterable[Caveat]:
     driver = side.driver
+    if driver.limit_per_s is not None:
+        message = (
+            f"The load generator was the limit: it sent {format_rate(driver.limit_per_s)}, and "
+            f"never started {format_count(driver.planned - driver.sent)} of "
+            f"{pluralize(driver.planned, 'planned operation')}. Lower the rate, or saturate the "
+            "nodes sooner with cluster.cpu_share."
+        )
+        yield Caveat(name, message, True, about_load=True)
+        return
     if side.generator_bound:
         significant = is_driver_bottleneck(side)
         share = format_percentage(side.lag_share)

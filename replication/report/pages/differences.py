@@ -80,7 +80,7 @@ def measure_difference(first: Series, second: Series, metric: Metric) -> Differe
     pairs = []
     for runs in pair_runs(first.runs, second.runs):
         ours, theirs = (metric_value(run.side, metric.path) for run in runs)
-        is_valid = not any(run.side.problems or run.side.machine.too_busy for run in runs)
+        is_valid = not any(run.side.problems or run.side.has_unreliable_timing for run in runs)
         if is_valid and ours is not None and theirs is not None:
             pairs.append((ours, theirs))
     return Difference(metric, (first.name, second.name), pairs)

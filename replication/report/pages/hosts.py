@@ -24,7 +24,9 @@ _METHOD = (
 
 
 def is_driver_saturated(side: SideFindings) -> bool:
-    """Return whether the load driver's CPU limited a run on several machines."""
+    """Return whether the load driver's CPU limited a run."""
+    if side.driver.limit_per_s is not None:
+        return True
     return bool(side.machine.hosts) and side.driver.cpu_share > CPU_SHARE_MAX
 
 

@@ -28,7 +28,7 @@ from replication.plan.quantity import bounded_max
 from replication.report.documents import formats
 from replication.report.documents.model import Cell, Line, Span, Table, plain_text
 from replication.report.documents.series import Series
-from replication.wording.amounts import DASH
+from replication.wording.amounts import DASH, format_rate
 from replication.wording.phrases import pluralize, upper_first
 
 _GROUP_NOTES = {
@@ -86,11 +86,16 @@ def metrics_table(columns: Columns, rows: Sequence[Row], *, with_settings: bool 
     return Table(["", *heads], lines, content="numbers")
 
 
-def busy_row(columns: Columns) -> Row:
-    """Return the row that says for which columns the timings are not valid."""
+def unreliable_timing_rows(columns: Columns) -> Iterator[Row]:
+    """Yield the rows that say for which columns the timings are not valid, and why."""
+    limits = [[run.side.driver.limit_per_s or 0 for run in column.runs] for column in columns]
+    if any(map(any, limits)):
+        texts = [format_rate(max(rates, default=0) or None) for rates in limits]
+        yield Row("Load generator's limit", [[Span(text)] for text in texts])
     counts = [(sum(run.side.machine.too_busy for run in c.runs), len(c.runs)) for c in columns]
-    texts = [f"{busy} of {pluralize(runs, 'run')}" if busy else DASH for busy, runs in counts]
-    return Row("Machine too busy", [[Span(text)] for text in texts])
+    if any(busy for busy, _ in counts):
+        texts = [f"{busy} of {pluralize(runs, 'run')}" if busy else DASH for busy, runs in counts]
+        yield Row("Machine too busy", [[Span(text)] for text in texts])
 
 
 def leading_metrics(columns: Columns, measures: Sequence[str], *, has_template: bool) -> list[str]:
@@ -240,7 +245,7 @@ def _metric_row(metric: Metric, columns: Columns, requested: Collection[str]) ->
     if not (any(samples) or is_expected or metric.name in requested):
         return None
     # On a busy machine the sides take turns, so they ran under different background load.
-    busy = any(side.machine.too_busy for side in sides)
+    busy = any(side.has_unreliable_timing for side in sides)
     is_exact = None not in medians and not any(is_lower_bound(s, metric.path) for s in sides)
     return Row(
         label=_metric_row_label(metric, columns),

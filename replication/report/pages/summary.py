@@ -7,7 +7,7 @@ those that fit a terminal.
 from collections.abc import Iterator, Sequence
 
 from replication.analysis.findings import RunFindings
-from replication.analysis.headline.template import BUSY_MACHINE_WARNING
+from replication.analysis.headline.template import timing_warnings
 from replication.backends.models import load_models
 from replication.backends.registry import LIKE
 from replication.checker.findings import Verdict
@@ -75,8 +75,9 @@ def headline_blocks(runs: Sequence[RunFindings], answers_max: int = ANSWERS_MAX)
     """Yield the headlines; more than ``answers_max`` variants share one. 1 is the shortest form."""
     if len(runs) == 1:
         yield Paragraph(Span(headline(runs[0]), "strong"))
-        if is_too_busy(runs) and BUSY_MACHINE_WARNING not in runs[0].answer:
-            yield Paragraph(BUSY_MACHINE_WARNING, "warning")
+        for warning in timing_warnings(runs[0].sides.values()):
+            if warning not in runs[0].answer:
+                yield Paragraph(warning, "warning")
         return
     if notice := stretch_notice(run.stretch for run in runs):
         factors = {variant_name(run): run.stretch for run in split_controls(runs)[0]}
@@ -108,8 +109,8 @@ def main_metrics(runs: Sequence[RunFindings]) -> tuple[list[Series], list[list[r
     # The metrics of a single run that failed would describe the failure.
     columns = [c.series for c in columns_of(runs) if len(runs) > 1 or not c.sides[0].problems]
     groups = rows.headline_groups(columns, first_metrics(runs[0], columns)) if columns else []
-    if len(runs) > 1 and is_too_busy(runs):
-        groups.insert(0, [rows.busy_row(columns)])
+    if len(runs) > 1 and has_unreliable_timing(runs):
+        groups.insert(0, [*rows.unreliable_timing_rows(columns)])
     return columns, groups
 
 
@@ -176,8 +177,8 @@ def result_remarks(runs: Sequence[RunFindings]) -> Iterator[str]:
     yield from recovery_remarks(runs)
 
 
-def is_too_busy(runs: Sequence[RunFindings]) -> bool:
-    return any(side.machine.too_busy for run in runs for side in run.sides.values())
+def has_unreliable_timing(runs: Sequence[RunFindings]) -> bool:
+    return any(side.has_unreliable_timing for run in runs for side in run.sides.values())
 
 
 def describe_source(runs: Sequence[RunFindings]) -> str:
@@ -193,7 +194,7 @@ def describe_source(runs: Sequence[RunFindings]) -> str:
 def advice_blocks(runs: Sequence[RunFindings]) -> Iterator[Block]:
     """Yield the commands that give a better answer: after a busy machine, or a model's warning."""
     yield from (Command(command, "Check on the database") for command in database_commands(runs))
-    if is_too_busy(runs) and (command := simulate_command(runs)):
+    if has_unreliable_timing(runs) and (command := simulate_command(runs)):
         yield Command(command, "Try")
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 
 from replication.analysis.findings import RunFindings
-from replication.analysis.headline.template import BUSY_MACHINE_WARNING
+from replication.analysis.headline.template import timing_warnings
 from replication.analysis.metrics.control import headline_metrics
 from replication.analysis.metrics.lookup import have_mixed_disks, metric_value
 from replication.plan.metrics import Metric
@@ -36,7 +36,8 @@ def sweep_report(runs: Sequence[RunFindings]) -> Document:
     columns = columns_of(runs)
     variants = [sweep.Variant(c.series, changes[c.variant], c.is_control) for c in columns]
     blocks: list[Block] = [*summary.headline_blocks(runs)]
-    blocks += [Paragraph(BUSY_MACHINE_WARNING, "warning")] if summary.is_too_busy(runs) else []
+    sides = [side for run in runs for side in run.sides.values()]
+    blocks += [Paragraph(warning, "warning") for warning in timing_warnings(sides)]
     blocks += summary.advice_blocks(runs)
     source = f"{summary.describe_source(runs)} {pluralize(len(runs), 'run')}."
     blocks += [Paragraph(source, "small"), *summary.command_blocks(runs)]

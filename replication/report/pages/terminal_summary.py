@@ -59,7 +59,7 @@ def short_summary(
 
     One run on a busy machine gets only the results that do not depend on timing.
     """
-    is_unreliable = len(runs) == 1 and summary.is_too_busy(runs)
+    is_unreliable = len(runs) == 1 and summary.has_unreliable_timing(runs)
     caveats = run_caveats(runs[0]) if len(runs) == 1 else []
     caveats = [c for c in caveats if c.serious and not (is_unreliable and c.about_load)]
     warnings = [Paragraph(str(caveat), "warning") for caveat in caveats]

@@ -9,6 +9,7 @@ from replication.report.pages.caveats import queueing_warning
 from replication.report.pages.conflict_report import conflict_blocks, key_history_blocks
 from replication.report.pages.failover_report import failover_blocks, timeout_note
 from replication.report.pages.variants import series_of
+from replication.wording.phrases import upper_first
 
 
 def reports_of_run(run: RunFindings, run_page: str) -> Iterator[tuple[str, Document]]:
@@ -47,10 +48,10 @@ def _introduction(run: RunFindings) -> Iterator[Block]:
     first = next(iter(run.sides.values()))
     source = "Simulated" if first.simulated else "Measured on real processes"
     yield Command(run.again, f"{source}, one run. Reproduce")
-    if any(side.machine.too_busy for side in run.sides.values()):
-        yield Paragraph(
-            [Span("The machine was too busy, so the timings are not valid.")], "warning"
-        )
+    doubts = (side.timing_doubt for side in run.sides.values())
+    for doubt in dict.fromkeys(filter(None, doubts)):
+        text = f"{upper_first(doubt)}, so the timings are not valid."
+        yield Paragraph([Span(text)], "warning")
     yield Paragraph([Span(run.answer)])
     if warning := queueing_warning((side.title, side) for side in run.sides.values()):
         yield Paragraph([Span(warning)], "warning")

@@ -39,7 +39,7 @@ def describe_side_verdict(side: SideFindings) -> str:
 
 
 def _advice_without_guarantees(side: SideFindings) -> str:
-    has_other_doubt = side.interrupted or side.machine.too_busy or side.unserved
+    has_other_doubt = side.interrupted or side.has_unreliable_timing or side.unserved
     return (
         "" if has_other_doubt else ", so the verdict is unknown without an [[expect]] on its data"
     )

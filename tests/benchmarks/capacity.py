@@ -1,0 +1,140 @@
+"""Three nodes under load, relative to an earlier commit and to etcd. It needs an idle machine.
+
+    uv run python -m tests.benchmarks.capacity 3887bec4                  # about 20 minutes
+    uv run python -m tests.benchmarks.capacity 3887bec4 --only cpu idle --rounds 5
+
+capacity   the highest open-loop rate of puts with a p99 under 50 ms (``open_load.toml``)
+etcd       the same for etcd, which ``replication systems --get etcd`` installs, with its Go client
+unbatched  the same for Raft, on a bare stream with one operation in each message
+cpu        the busiest node's CPU time per write, saturated by a closed loop
+idle       latencies at 70 requests per second
+overload   the throughput at two and five times the capacity, and the recovery afterwards
+
+The commits take turns. Each figure is the median of the rounds, followed by their range. A ratio
+compares measurements of the same round.
+"""
+
+import argparse
+import json
+import os
+import subprocess
+import sys
+from collections import defaultdict
+from pathlib import Path
+from statistics import median
+from tempfile import TemporaryDirectory
+
+from tests.benchmarks.command_times import export_commit
+from tests.benchmarks.etcd_capacity import build_client, etcd_capacity
+from tests.benchmarks.open_load import FIRST_RATE
+from tests.support.paths import ROOT
+
+PARTS = ("capacity", "etcd", "unbatched", "cpu", "idle", "overload")
+# The load generator cannot offer five times the capacity of unlimited nodes.
+OVERLOAD_SHARE = 0.15
+
+
+def measure(sources, *words):
+    script = Path(__file__).with_name("open_load.py")
+    environment = {**os.environ, "PYTHONPATH": str(sources)}
+    environment.pop("PYTHONDONTWRITEBYTECODE", None)
+    return json.loads(
+        subprocess.check_output([sys.executable, "-P", script, *words], env=environment)
+    )
+
+
+def summary(values, form):
+    return f"{median(values):{form}} ({min(values):{form}} to {max(values):{form}})"
+
+
+def ratios(values, references):
+    return summary([a / b for a, b in zip(values, references, strict=True)], ".2f")
+
+
+class Benchmark:
+    def __init__(self, earlier, systems):
+        self.earlier, self.systems = earlier, systems
+        self.values = defaultdict(lambda: defaultdict(list))  # by figure, then by sources
+
+    def last(self, figure, sources):
+        """Return the rate of the previous round, where the next search begins."""
+        return next(reversed(self.values[figure][sources]), 0) or FIRST_RATE
+
+    def run_round(self, number, parts, etcd_client):
+        order = (ROOT, self.earlier) if number % 2 else (self.earlier, ROOT)
+        searches = [("capacity", system) for system in self.systems] * ("capacity" in parts)
+        for part, system in searches + [("unbatched", "raft")] * ("unbatched" in parts):
+            for sources in order:
+                figure = f"{system}: {part}, puts/s"
+                rate = measure(sources, part, system, f"rate={self.last(figure, sources)}")
+                self.values[figure][sources].append(rate)
+        if "etcd" in parts:
+            rate = etcd_capacity(etcd_client, self.last("etcd", "etcd"))
+            self.values["etcd"]["etcd"].append(rate)
+        for system in self.systems:
+            for sources in order * ("cpu" in parts):
+                busiest_us = measure(sources, "cpu", system)[0]
+                self.values[f"{system}: CPU µs per write"][sources].append(busiest_us)
+            for sources in order * ("idle" in parts):
+                for name, latency_ms in measure(sources, "idle", system).items():
+                    self.values[f"{system}: idle {name}, µs"][sources].append(1000 * latency_ms)
+
+    def print_figures(self):
+        etcd = self.values.pop("etcd", {}).get("etcd")
+        for figure, by_sources in self.values.items():
+            now, before = by_sources[ROOT], by_sources[self.earlier]
+            print(figure)
+            print(f"  now {summary(now, ',.0f')}, before {summary(before, ',.0f')}")
+            print(f"  ratio {ratios(now, before)}")
+            if "unbatched" in figure and (rates := self.values.get("raft: capacity, puts/s")):
+                print(f"  ratio to the earlier capacity {ratios(now, rates[self.earlier])}")
+            if etcd and "capacity" in figure:
+                print(f"  ratio to etcd {ratios(now, etcd)}")
+        if etcd:
+            print(f"etcd: capacity, puts/s\n  {summary(etcd, ',.0f')}")
+
+
+def print_overload(system, share):
+    """Offer multiples of the peak rate, which is never below the capacity."""
+    limit = f"cluster.cpu_share={share}"
+    peak, rate = 0, FIRST_RATE / 2
+    while (step := measure(ROOT, "step", system, f"rate={rate}", limit))["acknowledged"] > peak:
+        peak, rate = step["acknowledged"], 1.4 * rate
+        if peak < 0.9 * step["rate"]:
+            break
+    later_rate = peak / 5
+    normal_ms = measure(ROOT, "step", system, f"rate={later_rate}", limit)["p99"]
+    print(f"{system}: overload at {share:.0%} of a core; peak {peak:,.0f} puts/s")
+    for factor in 2, 5:
+        rates = f"rate={factor * peak}", f"later_rate={later_rate}"
+        result = measure(ROOT, "overload", system, *rates, limit)
+        print(
+            f"  offered {result['offered'] / peak:.1f}, acknowledged "
+            f"{result['acknowledged'] / peak:.2f} of it, with {result['attempts']} attempts each; "
+            f"p99 after 2 s {result['later_p99']:.0f} ms, normally {normal_ms:.0f} ms"
+        )
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
+    parser.add_argument("commit")
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--only", nargs="+", choices=PARTS, default=PARTS)
+    parser.add_argument("--systems", nargs="+", default=["raft", "dynamo"])
+    parser.add_argument("--share", type=float, default=OVERLOAD_SHARE, help="for the overload")
+    options = parser.parse_args()
+    with TemporaryDirectory() as name:
+        earlier = Path(name) / "earlier"
+        earlier.mkdir()
+        export_commit(options.commit, earlier)
+        client = build_client(Path(name) / "client") if "etcd" in options.only else None
+        benchmark = Benchmark(earlier, options.systems)
+        for number in range(options.rounds):
+            benchmark.run_round(number, options.only, client)
+        benchmark.print_figures()
+    for system in options.systems * ("overload" in options.only):
+        print_overload(system, options.share)
+
+
+if __name__ == "__main__":
+    main()

@@ -8,6 +8,7 @@
     │   ├── NotLeader           definite
     │   ├── QuorumUnreachable   definite
     │   ├── Overloaded          definite
+    │   ├── WrongCluster        definite
     │   ├── Unreachable         definite, raised only by the client
     │   ├── Expired             definite, raised only by the client
     │   ├── NothingRead         definite, raised only by the client
@@ -236,6 +237,16 @@ class Overloaded(OperationError):
         self.stopping = bool(stopping)  # it is text when the error is decoded
 
 
+class WrongCluster(OperationError):
+    """The node refused the request, because its cluster is not the one that the client named."""
+
+    definite = True
+    grpc_status = "FAILED_PRECONDITION"
+
+    def __init__(self) -> None:
+        super().__init__("the node belongs to another cluster, or its cluster was replaced")
+
+
 class Unreachable(OperationError):
     """The client has no connection to the node: nothing was sent."""
 
@@ -305,7 +316,7 @@ class Indefinite(OperationError):
 
 _NODE_ERRORS = (
     *(InvalidRequest, NoMember, Conflict, NotLeader, QuorumUnreachable),
-    *(Overloaded, LeadershipLost, QuorumTimeout),
+    *(Overloaded, WrongCluster, LeadershipLost, QuorumTimeout),
 )
 
 

@@ -80,6 +80,7 @@ class Cluster:
         self.corrupt_nodes: dict[NodeId, NodeFailed] = {}
         self._long_running = long_running
         self.secret = secrets.token_hex(16)
+        self._nonce = secrets.token_hex(16)
         self.endpoints: Mapping[NodeId, str] = {}
         self.control = ControlClient({}, self.secret)
         self.failures: list[NodeFailed] = []  # nodes that exited unexpectedly
@@ -137,6 +138,10 @@ class Cluster:
             for index, (node, address) in enumerate(self.endpoints.items())
         }
 
+    def change_identity(self) -> None:
+        """Make clients see another cluster. Call it only while all nodes are down."""
+        self._nonce = secrets.token_hex(16)
+
     def _node_config(self, node: NodeId) -> NodeConfig:
         spec = self.spec
         return NodeConfig(
@@ -147,6 +152,7 @@ class Cluster:
             backend=spec.backend.path,
             folder="",  # the machine chooses it
             secret=self.secret,
+            cluster_nonce=self._nonce,
             settings=asdict(spec.backend.settings),
             sync=spec.sync,
             seed=spec.seed,

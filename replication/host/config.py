@@ -93,6 +93,7 @@ EXIT_DATA_LOSS = 74  # the store is corrupt: the log says DATA_LOSS
 
 LOOPBACK = "127.0.0.1"
 REDIRECT_METADATA = "replication-redirect"  # a follower answers NotLeader instead of forwarding
+CLUSTER_METADATA = "replication-cluster"  # a node of another cluster refuses the request
 DRAIN_METADATA = "replication-drain"  # "1": the client ends its stream when the node is stopping
 
 # The largest message on any connection. Clients need it too: siblings of 1 MiB each exceed gRPC's
@@ -140,6 +141,7 @@ class NodeConfig:
     wall_correction_ns: int = 0  # added to the machine's wall clock
     data_folder: str = ""  # holds the store instead of ``folder``; "": ``folder`` does
     key_stride: int = 1  # the progress of one in this many keys is recorded
+    cluster_nonce: str = ""  # the same on all nodes, and new for each start of the whole cluster
 
     @property
     def members(self) -> tuple[str, ...]:

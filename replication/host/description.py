@@ -1,5 +1,6 @@
 """A node's answer to ``Describe``, from which clients choose their routing and retries."""
 
+from hashlib import blake2b
 from math import ceil
 
 from replication.host.config import NodeConfig
@@ -13,6 +14,7 @@ def describe_cluster(
 ) -> storage_pb2.DescribeResponse:
     """Return the description of the cluster that the node ``config`` belongs to."""
     session_timeout_ns: int = getattr(settings, "session_timeout_ns", 0)
+    identity = config.cluster_nonce, config.backend, sorted(config.settings.items())
     return storage_pb2.DescribeResponse(
         node=config.node,
         members=[
@@ -25,4 +27,5 @@ def describe_cluster(
         keeps_siblings=promises.keeps_siblings,
         deduplicates=promises.deduplicates,
         session_timeout_ms=ceil(session_timeout_ns / MILLISECOND_NS),
+        cluster_id=blake2b(repr(identity).encode(), digest_size=8).hexdigest(),
     )

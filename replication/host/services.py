@@ -16,10 +16,10 @@ from typing import Any
 import grpc
 import grpc.aio
 
-from replication.errors import InvalidRequest, NotLeader, OperationError
+from replication.errors import InvalidRequest, NotLeader, OperationError, WrongCluster
 from replication.host import large_batches
 from replication.host.clock import validate_clock_fault
-from replication.host.config import DRAIN_METADATA, REDIRECT_METADATA
+from replication.host.config import CLUSTER_METADATA, DRAIN_METADATA, REDIRECT_METADATA
 from replication.host.forwarding import Forwarder, FutureSink, Result
 from replication.host.message_limits import (
     PIPELINE_OPERATIONS_MAX,
@@ -257,6 +257,9 @@ class StorageService(storage_pb2_grpc.StorageServiceServicer):
         return all(stream.is_drained for stream in self._streams) and self._forwarder.is_idle
 
     async def _handle_unary(self, request: Any, context: _Context) -> Any:
+        for name, value in context.invocation_metadata() or ():
+            if name == CLUSTER_METADATA and value != self._description.cluster_id:
+                raise WrongCluster()
         deadline_ns = self._node.now_ns() + _core_timeout_ns(context)
         result = await _execute_request(self._node, self._check, request, deadline_ns)
         if isinstance(result, NotLeader) and not _has_flag(context, REDIRECT_METADATA):

@@ -8,7 +8,8 @@ result, not an error. Errors carry google.rpc.ErrorInfo (domain "replication", r
 of the error) in rich details; replication/errors.py is the table of classes.
 
 Any node serves any request: a follower forwards it to the leader. With the metadata
-"replication-redirect: 1", a follower answers NotLeader instead.
+"replication-redirect: 1", a follower answers NotLeader instead. With the metadata
+"replication-cluster: ID", a node with another `cluster_id` refuses a unary request.
 
 This is the public API: a client written for an earlier release keeps working. The other services
 are for nodes and tools of the same release, and answer UNIMPLEMENTED to what they don't know.
@@ -767,6 +768,7 @@ class DescribeResponse(_message.Message):
     KEEPS_SIBLINGS_FIELD_NUMBER: _builtins.int
     DEDUPLICATES_FIELD_NUMBER: _builtins.int
     SESSION_TIMEOUT_MS_FIELD_NUMBER: _builtins.int
+    CLUSTER_ID_FIELD_NUMBER: _builtins.int
     node: _builtins.str
     """the node that answers"""
     leaderless: _builtins.bool
@@ -778,6 +780,8 @@ class DescribeResponse(_message.Message):
     """A write that is resent to any node with the same id takes effect once."""
     session_timeout_ms: _builtins.int
     """for how long that holds; 0: time does not limit it"""
+    cluster_id: _builtins.str
+    """The same on all nodes. It changes when the cluster is started again, erased or reconfigured."""
     @_builtins.property
     def members(self) -> _containers.RepeatedCompositeFieldContainer[Global___MemberAddress]:
         """with which the cluster was started, including `node`"""
@@ -792,10 +796,11 @@ class DescribeResponse(_message.Message):
         keeps_siblings: _builtins.bool = ...,
         deduplicates: _builtins.bool = ...,
         session_timeout_ms: _builtins.int = ...,
+        cluster_id: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["deduplicates", b"deduplicates", "keeps_siblings", b"keeps_siblings", "leaderless", b"leaderless", "members", b"members", "multi_leader", b"multi_leader", "node", b"node", "session_timeout_ms", b"session_timeout_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_id", b"cluster_id", "deduplicates", b"deduplicates", "keeps_siblings", b"keeps_siblings", "leaderless", b"leaderless", "members", b"members", "multi_leader", b"multi_leader", "node", b"node", "session_timeout_ms", b"session_timeout_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

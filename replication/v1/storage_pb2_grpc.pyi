@@ -8,7 +8,8 @@ result, not an error. Errors carry google.rpc.ErrorInfo (domain "replication", r
 of the error) in rich details; replication/errors.py is the table of classes.
 
 Any node serves any request: a follower forwards it to the leader. With the metadata
-"replication-redirect: 1", a follower answers NotLeader instead.
+"replication-redirect: 1", a follower answers NotLeader instead. With the metadata
+"replication-cluster: ID", a node with another `cluster_id` refuses a unary request.
 
 This is the public API: a client written for an earlier release keeps working. The other services
 are for nodes and tools of the same release, and answer UNIMPLEMENTED to what they don't know.

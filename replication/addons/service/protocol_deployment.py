@@ -150,5 +150,6 @@ class ProtocolDeployment:
                 if path.name not in (CONFIG_FILE, LOG_FILE):
                     shutil.rmtree(path) if is_real_folder(path) else path.unlink()
         self._roles.clear()
+        self.system.cluster.change_identity()
         await gather_to_completion(map(self.system.start_node, nodes))
         return ""

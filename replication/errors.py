@@ -45,6 +45,16 @@ ERROR_DOMAIN = "replication"
 class ReplicationError(Exception):
     """The base class of all errors that this project raises. Catch it only at entry points."""
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Pickle without the constructor, whose parameters differ from ``args`` in subclasses."""
+        return _new_error, (type(self), self.args), self.__dict__
+
+
+def _new_error(error_type: type[ReplicationError], args: tuple[object, ...]) -> ReplicationError:
+    error = error_type.__new__(error_type)
+    error.args = args
+    return error
+
 
 class ConfigError(ReplicationError):
     """Invalid user input. Carries every problem found, one line each, with its location."""
@@ -53,10 +63,6 @@ class ConfigError(ReplicationError):
         assert problems, "a ConfigError names at least one problem"
         super().__init__("\n".join(problems))
         self.problems = tuple(problems)
-
-    def __reduce__(self) -> tuple[type["ConfigError"], tuple[tuple[str, ...]]]:
-        """Preserve ``problems`` when the error is pickled to cross a process boundary."""
-        return ConfigError, (self.problems,)
 
 
 class UnknownName(ConfigError):

@@ -309,6 +309,12 @@ def can_fork_to_another_core() -> bool:
     return is_safe and usable_cores() > 1
 
 
+def call_after_fork(in_child: Callable[[], None]) -> None:
+    """Call ``in_child`` in each process that is forked from now on. Windows has no fork."""
+    if sys.platform != "win32":
+        os.register_at_fork(after_in_child=in_child)
+
+
 def usable_cores() -> int:
     """Return the number of cores that this process may run on."""
     return len(os.sched_getaffinity(0)) if sys.platform == "linux" else os.cpu_count() or 1

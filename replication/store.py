@@ -11,12 +11,12 @@ import asyncio
 import threading
 import time
 from collections.abc import Coroutine, Mapping
-from typing import Any, Self, TypeAlias, TypeVar, Unpack
+from typing import Any, Generic, Self, TypeAlias, TypeVar, Unpack, cast
 from weakref import WeakKeyDictionary
 
-from replication.client.attempts import Wait
-from replication.client.channels import AsyncChannels, Channels
-from replication.client.driver import Driver, Rpc, Steps
+from replication.client.channels import AsyncChannels, Channels, is_main_thread, process_identity
+from replication.client.contexts import Contexts
+from replication.client.driver import Admission, Driver, Rpc, Steps
 from replication.client.operations import (
     Consistency,
     Operations,
@@ -26,10 +26,10 @@ from replication.client.operations import (
     WriteOptions,
     timeout_problem,
 )
+from replication.client.permits import TaskPermits, ThreadPermits, seconds_until
 from replication.client.results import ReadResult, WriteResult
 from replication.client.targets import Target, Tls, load_credentials, parse_contacts, parse_token
 from replication.errors import ConfigError, Conflict, OperationError, Siblings
-from replication.protocol import SECOND_NS
 from replication.v1.storage_pb2 import UPDATE_ADD, UPDATE_REMOVE
 
 __all__ = [
@@ -47,6 +47,7 @@ __all__ = [
 
 Values: TypeAlias = Mapping[str, bytes | None]  # None: the key is deleted, or missing
 _T = TypeVar("_T")
+_ChannelsT = TypeVar("_ChannelsT", bound=Channels | AsyncChannels)
 
 
 def connect(
@@ -72,38 +73,63 @@ def connect_async(
     return AsyncStore(driver, AsyncChannels(parse_token(token), load_credentials(tls)), timeout_s)
 
 
-class _BaseStore:
-    def __init__(self, driver: Driver, timeout_s: float) -> None:
+class _ProcessState(Generic[_ChannelsT]):
+    """The part of a store that a forked process must not share with its parent."""
+
+    def __init__(self, driver: Driver, channels: _ChannelsT) -> None:
+        self.driver = driver
+        self.channels: _ChannelsT = channels
+        self.write_ids = WriteIds()
+        self.driver_lock = threading.Lock()  # held between calls, never during one
+        self.busy_threads: set[int] = set()
+        self.task_permits = TaskPermits()
+        self.thread_permits = ThreadPermits()
+
+    def for_child(self) -> "_ProcessState[_ChannelsT]":
+        channels = cast(_ChannelsT, self.channels.without_connections())
+        return _ProcessState(self.driver.without_state(), channels)
+
+
+class _BaseStore(Generic[_ChannelsT]):
+    def __init__(self, driver: Driver, channels: _ChannelsT, timeout_s: float) -> None:
         if problem := timeout_problem(timeout_s):
             raise ConfigError([f"connect: {problem}"])
-        self._shared = driver, WriteIds(), timeout_s
-        self._by_caller: WeakKeyDictionary[object, Operations] = WeakKeyDictionary()
+        self._timeout_s = timeout_s
+        # A child keeps its parent's entry, so that it never closes the parent's connections.
+        self._by_process: dict[object, _ProcessState[_ChannelsT]] = {}
+        self._by_process[process_identity()] = _ProcessState(driver, channels)
+        self._by_caller: WeakKeyDictionary[object, Contexts] = WeakKeyDictionary()
+
+    def _state(self) -> _ProcessState[_ChannelsT]:
+        process = process_identity()
+        state = self._by_process.get(process)
+        if state is None:
+            parent = [*self._by_process.values()][-1]
+            state = self._by_process.setdefault(process, parent.for_child())
+        return state
 
     def _operations(self) -> Operations:
         """Return the operations of the calling task or thread."""
-        caller = self._caller()
-        return self._by_caller.get(caller) or self._by_caller.setdefault(
-            caller, Operations(*self._shared)
-        )
+        state, caller = self._state(), self._caller()
+        contexts = self._by_caller.get(caller) or self._by_caller.setdefault(caller, Contexts())
+        driver = state.driver
+        if threading.get_ident() in state.busy_threads:
+            # A signal handler has interrupted an operation, which may be changing the driver.
+            driver = driver.without_state()
+        return Operations(driver, state.write_ids, contexts, self._timeout_s)
 
     def _caller(self) -> object:
         return threading.current_thread()
 
 
-def _seconds_until(step: Wait) -> float:
-    return max(0, step.until_ns - time.monotonic_ns()) / SECOND_NS
+class Store(_BaseStore[Channels]):
+    """A connection to a cluster. ``connect`` creates it.
 
-
-class Store(_BaseStore):
-    """A connection to a cluster, which threads may share. ``connect`` creates it."""
-
-    def __init__(self, driver: Driver, channels: Channels, timeout_s: float) -> None:
-        super().__init__(driver, timeout_s)
-        self._channels = channels
-        self._lock = threading.Lock()  # held between calls, never during one
+    Threads, signal handlers and forked processes may share it.
+    """
 
     def get(self, key: str, **options: Unpack[ReadOptions]) -> ReadResult:
-        """Read ``key``. A missing key is a result whose ``value`` is None."""
+        """Read ``key``. A missing key is a result that is false, and whose ``value`` is None."""
         return self._run(self._operations().get(key, options))
 
     def put(self, key: str, value: bytes, **options: Unpack[WriteOptions]) -> WriteResult:
@@ -115,7 +141,7 @@ class Store(_BaseStore):
         return self._run(self._operations().put(key, value, options))
 
     def delete(self, key: str, **options: Unpack[WriteOptions]) -> WriteResult:
-        """Delete what ``put`` would replace; without a causal context, what a read finds."""
+        """Delete the value that this thread or task last read or put; else what a read finds."""
         return self._run(self._operations().delete(key, options))
 
     def compare_and_set(
@@ -148,7 +174,7 @@ class Store(_BaseStore):
 
     def close(self) -> None:
         """Close the connections. Operations in progress fail."""
-        self._channels.close()
+        self._state().channels.close()
 
     def __enter__(self) -> Self:
         try:
@@ -162,34 +188,43 @@ class Store(_BaseStore):
         self.close()
 
     def _run(self, steps: Steps[_T]) -> _T:
+        state, thread = self._state(), threading.get_ident()
+        is_reentrant = thread in state.busy_threads
+        lock = threading.Lock() if is_reentrant else state.driver_lock  # it has its own driver
+        has_permit = False
         result: object = None
         try:
+            state.busy_threads.add(thread)
             while True:
-                with self._lock:
+                with lock:
                     step = steps.send(result)
                 if isinstance(step, Rpc):
-                    result = self._channels.call(step)
-                else:
-                    time.sleep(_seconds_until(step))
+                    result = state.channels.call(step)
+                elif not isinstance(step, Admission):
+                    time.sleep(seconds_until(step.until_ns))
+                elif not is_main_thread():  # an interrupt could make that thread lose a permit
+                    state.thread_permits.acquire(step.deadline_ns)
+                    has_permit = True
         except StopIteration as end:
             value: _T = end.value
             return value
         except BaseException:
-            with self._lock:
+            with lock:
                 steps.close()
             raise
+        finally:
+            if not is_reentrant:
+                state.busy_threads.discard(thread)
+            if has_permit:
+                state.thread_permits.release()
 
 
-class AsyncStore(_BaseStore):
+class AsyncStore(_BaseStore[AsyncChannels]):
     """A ``Store`` for the tasks of one event loop. ``connect_async`` creates it.
 
     An operation has the causal contexts of the task that calls its method, even if ``gather`` or
     ``wait_for`` then runs it in another one. A cancelled write may still take effect.
     """
-
-    def __init__(self, driver: Driver, channels: AsyncChannels, timeout_s: float) -> None:
-        super().__init__(driver, timeout_s)
-        self._channels = channels
 
     def get(self, key: str, **options: Unpack[ReadOptions]) -> Coroutine[Any, Any, ReadResult]:
         """See ``Store.get``."""
@@ -243,7 +278,7 @@ class AsyncStore(_BaseStore):
 
     async def close(self) -> None:
         """Close the connections. Operations in progress fail or are cancelled."""
-        await self._channels.close()
+        await self._state().channels.close()
 
     async def __aenter__(self) -> Self:
         try:
@@ -263,16 +298,23 @@ class AsyncStore(_BaseStore):
             return super()._caller()
 
     async def _run(self, steps: Steps[_T]) -> _T:
+        state = self._state()
+        has_permit = False
         result: object = None
         try:
             while True:
                 step = steps.send(result)
                 if isinstance(step, Rpc):
-                    result = await self._channels.call(step)
+                    result = await state.channels.call(step)
+                elif isinstance(step, Admission):
+                    await state.task_permits.acquire(step.deadline_ns)
+                    has_permit = True
                 else:
-                    await asyncio.sleep(_seconds_until(step))
+                    await asyncio.sleep(seconds_until(step.until_ns))
         except StopIteration as end:
             value: _T = end.value
             return value
         finally:
             steps.close()
+            if has_permit:
+                state.task_permits.release()

@@ -11,8 +11,11 @@
 
 The public client, ``replication.store``, adds these to ``routing`` and ``retries``:
 
-    operations    requests, write ids and causal contexts
+    operations    requests and write ids
+    contexts      the causal contexts of a thread or task
     driver        finds the nodes, and executes a request
+    cluster_view  what the driver knows about one cluster
+    permits       limits the operations in flight
     channels      unary gRPC calls
 
 This file imports none of them, so that importing the pure modules does not load gRPC.

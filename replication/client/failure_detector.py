@@ -27,6 +27,7 @@ class FailureDetector:
         self.timeout_ns = self._timeout_ns_min = ATTEMPT_TIMEOUT_NS_MIN + network_ns
         self._peak_ns = 0
         self._silent_since_ns: int | None = None  # the first request after the last answer
+        self._waited_ns = 0  # since the last answer, by callers that have left
         self._overdue_ns = 0  # when the answer to that request became, or will become, overdue
         self._timed_out_ns = 0
         self._suspicion_ns = 0  # from then on; 0: no timeout since the last answer
@@ -35,14 +36,14 @@ class FailureDetector:
     def record_request(self, now_ns: int) -> None:
         self.in_flight += 1
         if self._silent_since_ns is None:
-            self._silent_since_ns = now_ns
-            self._overdue_ns = now_ns + self.timeout_ns * 4 // 5
+            self._silent_since_ns = now_ns - self._waited_ns
+            self._overdue_ns = self._silent_since_ns + self.timeout_ns * 4 // 5
 
     def record_answer(self, now_ns: int) -> None:
         """Record a response or an error of the node, which may be its own timeout."""
         self.in_flight -= 1
         self.answered_ns = now_ns
-        self._silent_since_ns, self._suspicion_ns = None, 0
+        self._silent_since_ns, self._suspicion_ns, self._waited_ns = None, 0, 0
 
     def record_success(self, now_ns: int, latency_ns: int) -> None:
         """Record a response. Errors are no samples of the latency, as in Karn's algorithm."""
@@ -63,9 +64,21 @@ class FailureDetector:
         if not self.in_flight and not self._suspicion_ns:
             self._silent_since_ns = None
 
+    def record_unanswered_wait(self, now_ns: int, sent_ns: int) -> None:
+        """Record the silence that a caller has seen, before the cancellation of its request.
+
+        These waits add up, so a dead node is suspected even if no caller waits for a timeout.
+        """
+        if self._silent_since_ns is not None:
+            self._waited_ns = now_ns - self._silent_since_ns
+        self._suspect_if_overdue(now_ns, sent_ns)
+
     def record_timeout(self, now_ns: int, sent_ns: int) -> None:
         """Record that a request got no answer. Concurrent timeouts count as one."""
         self.in_flight -= 1
+        self._suspect_if_overdue(now_ns, sent_ns)
+
+    def _suspect_if_overdue(self, now_ns: int, sent_ns: int) -> None:
         if self._silent_since_ns is None or now_ns < self._overdue_ns:
             return
         if not self._suspicion_ns or sent_ns >= self._timed_out_ns:

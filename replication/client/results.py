@@ -49,6 +49,10 @@ class ReadResult:
         """The causal context with which a write replaces exactly these versions."""
         return self.response.context
 
+    def __bool__(self) -> bool:
+        """Return whether the key has a value, even an empty one."""
+        return bool(self.values)
+
     def __repr__(self) -> str:
         return f"ReadResult(key={self.key!r}, values={self.values})"
 

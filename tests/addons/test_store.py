@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from itertools import count
 from select import select
 
+import grpc
 import pytest
 
 import replication
@@ -18,6 +19,7 @@ from replication.addons.service.state import list_states
 from replication.errors import InvalidRequest
 from replication.store import Conflict, OperationError, Siblings
 from replication.testing import Cluster
+from replication.v1 import storage_pb2, storage_pb2_grpc
 from tests.support.harness.shell import cluster
 
 pytestmark = [pytest.mark.long, pytest.mark.processes]
@@ -48,6 +50,21 @@ def test_every_operation_works_with_threads_and_with_asyncio(system):
             )
             loop.run(aio.close())
 
+        if system == "raft":
+            nodes.switchover()
+            store.put("cart", b"milk")
+            cluster_id = describe(nodes).cluster_id
+            nodes.renew()
+            assert describe(nodes).cluster_id != cluster_id
+            store.put("cart", b"tea")
+            assert store.put("cart", b"tea").attempts == 1
+
+
+def describe(nodes):
+    with grpc.insecure_channel(nodes.url) as channel:
+        stub = storage_pb2_grpc.StorageServiceStub(channel)
+        return stub.Describe(storage_pb2.DescribeRequest(), timeout=60)
+
 
 def use_every_operation(do, system, suffix=""):
     key, lock, counter, tags = (name + suffix for name in ("key", "lock", "counter", "tags"))
@@ -71,6 +88,11 @@ def use_every_operation(do, system, suffix=""):
     for name, element in ("add", b"a"), ("add", b"b"), ("add", b"c"), ("remove", b"a"):
         do(name, tags, element)
     assert do("get", tags).elements == {b"b", b"c"}
+
+    do("increment", counter)
+    for written in lock, counter, tags:
+        do("put", written, b"mine")
+        assert do("get", written).values == [b"mine"]
 
     if system == "dynamo":
         with pytest.raises(InvalidRequest, match="no transactions"):

@@ -18,6 +18,7 @@ from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 from grpc_status import rpc_status
 
 from replication.host.authentication import PROOF_METADATA
+from replication.host.config import CLUSTER_METADATA
 from replication.host.process import HostProcess
 from replication.protocol import Send
 from replication.v1 import control_pb2, event_pb2, storage_pb2
@@ -52,6 +53,19 @@ def test_get_returns_the_value_that_was_put(tmp_path: Path) -> None:
         assert await client.get("k") == b"v"
         await client.put("large", bytes(1024 * 1024))
         assert len(await client.get("large") or b"") == 1024 * 1024
+
+    run_on_one_node(tmp_path, scenario)
+
+
+def test_a_request_that_names_another_cluster_is_refused(tmp_path: Path) -> None:
+    async def scenario(nodes: Nodes, client: Client) -> None:
+        own = (await client.storage.Describe(storage_pb2.DescribeRequest())).cluster_id
+        await client.storage.Put(client.put_request("own"), metadata=[(CLUSTER_METADATA, own)])
+        code, info = await call_error(
+            client.storage.Put(client.put_request("other"), metadata=[(CLUSTER_METADATA, "other")])
+        )
+        assert (code, info.reason) == (grpc.StatusCode.FAILED_PRECONDITION, "WrongCluster")
+        assert (await client.get("own"), await client.get("other")) == (b"value", None)
 
     run_on_one_node(tmp_path, scenario)
 

@@ -1,7 +1,8 @@
 """Tells the files that this tool wrote from the user's, before one is overwritten or deleted.
 
-A file is recognised by its contents, or by an entry in the manifest of its output folder. A link is
-never followed: it belongs to the user, and so does its target.
+A file is ours if the manifest of its output folder records it. Earlier releases wrote some files
+without recording them; see ``OutputFolder.inherit``. A link is never followed: it belongs to the
+user, and so does its target.
 """
 
 import hashlib
@@ -70,16 +71,24 @@ def require_own(folder: Path, names: Iterable[str], is_own: Recogniser) -> None:
     """
     foreign: dict[Path, None] = {}
     for name in names:
-        parents = (folder / parent for parent in reversed(Path(name).parents[:-1]))
-        obstacles = [path for path in parents if os.path.lexists(path) and not is_real_folder(path)]
-        if obstacles or not is_writable(folder / name, is_own):
-            foreign[obstacles[0] if obstacles else folder / name] = None
+        if obstacle := _obstacle(folder, name):
+            foreign[obstacle] = None
+        elif not is_writable(folder / name, is_own):
+            foreign[folder / name] = None
     problem = "was not written by this command, or was edited; move it away"
     problems = [f"{path} {problem}" for path in foreign]
     if len(problems) > _REFUSALS_MAX:
         problems[_REFUSALS_MAX:] = [f"and so were {len(problems) - _REFUSALS_MAX} more files"]
     if problems:
         raise ConfigError(problems)
+
+
+def _obstacle(folder: Path, name: str) -> Path | None:
+    """Return the first link or file that is in the place of a parent folder of ``name``."""
+    for parent in reversed(Path(name).parents[:-1]):
+        if os.path.lexists(folder / parent) and not is_real_folder(folder / parent):
+            return folder / parent
+    return None
 
 
 def writable_path(path: Path, is_own: Recogniser = lambda _: False) -> Path:
@@ -119,34 +128,45 @@ def write_new_file(path: Path, text: str) -> Path:
 class OutputFolder:
     """A folder that the tool shares with the user, with a manifest of the files that it wrote.
 
-    A file that the user has edited since counts as the user's. ``is_unlisted_own`` recognises the
-    files of earlier releases, which wrote no manifest. Raises ConfigError if the manifest is
-    unreadable.
+    A file that the user has edited since counts as the user's, and so does an unlisted one.
+    Commands that must leave each other's files alone use a different ``manifest``. Raises
+    ConfigError if the manifest is unreadable.
     """
 
-    def __init__(self, root: Path, is_unlisted_own: Recogniser = lambda _: False) -> None:
-        self.root, self._is_unlisted_own = root, is_unlisted_own
+    def __init__(self, root: Path, manifest: str = MANIFEST) -> None:
+        self.root = root
+        self.had_manifest = False  # when the folder was opened
+        self._manifest = path = root / manifest
         self._digests: dict[str, str] = {}
-        path = root / MANIFEST
         try:
-            manifest = msgspec.json.decode(path.read_bytes(), type=_Manifest)
-        except FileNotFoundError:
+            record = msgspec.json.decode(path.read_bytes(), type=_Manifest)
+        except (FileNotFoundError, NotADirectoryError):
             return
         except msgspec.DecodeError as error:
             raise ConfigError([f"{path} is not a list of files ({error}); delete it"]) from None
-        check_format(path, manifest.format, MANIFEST_FORMAT)
-        self._digests = manifest.files
+        check_format(path, record.format, MANIFEST_FORMAT)
+        self.had_manifest, self._digests = True, record.files
+
+    def inherit(self, names: Iterable[str], is_own: Recogniser = lambda _: True) -> None:
+        """Take over the files ``names``, which an earlier release wrote without recording them.
+
+        Only for a folder without a manifest. A file stays the user's if ``is_own`` rejects it. The
+        next ``write`` records the others, so this happens only once.
+        """
+        assert not self.had_manifest, "an unlisted file belongs to the user"
+        for name in names:
+            path = self.root / name
+            is_inside = path.is_relative_to(self.root) and ".." not in Path(name).parts
+            if is_inside and not _obstacle(self.root, name) and is_real_file(path) and is_own(path):
+                self._digests.setdefault(self._name(path), _sha256(path.read_bytes()))
 
     def owns(self, path: Path) -> bool:
         """Return whether the tool wrote ``path``, which exists below the root."""
         if self.has_adopted(path):
             return True
-        if not is_real_file(path):
+        if not (self.lists(path) and is_real_file(path)):
             return False
-        digest = self._digests.get(self._name(path))
-        return (
-            self._is_unlisted_own(path) if digest is None else digest == _sha256(path.read_bytes())
-        )
+        return self._digests[self._name(path)] == _sha256(path.read_bytes())
 
     def require_writable(self, files: Mapping[str, bytes]) -> None:
         """Raise ConfigError if ``write`` would change a file of the user."""
@@ -181,6 +201,16 @@ class OutputFolder:
             self._digests |= new
             self._save()
 
+    def forget(self, paths: Iterable[Path]) -> None:
+        """Remove ``paths`` from the manifest, so that a later file with such a name is not ours."""
+        for path in paths:
+            self._digests.pop(self._name(path), None)
+        self._save()
+
+    def listed(self) -> list[Path]:
+        """Return the paths that the manifest names, which need not exist any more."""
+        return [self.root / name for name in self._digests]
+
     def lists(self, path: Path) -> bool:
         """Return whether the manifest names ``path``, even if the user has edited it since."""
         return self._name(path) in self._digests
@@ -194,7 +224,7 @@ class OutputFolder:
 
     def _save(self) -> None:
         record = {"format": MANIFEST_FORMAT, "files": self._digests}
-        write_atomically(self.root / MANIFEST, json.dumps(record, indent=1, sort_keys=True) + "\n")
+        write_atomically(self._manifest, json.dumps(record, indent=1, sort_keys=True) + "\n")
 
 
 def _sha256(content: bytes) -> str:

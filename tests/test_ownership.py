@@ -11,12 +11,20 @@ from random import Random
 import pytest
 
 from replication import api
+from replication.addons.browser.packages import Packages
 from replication.errors import ConfigError
 from replication.lab import grader
-from replication.ownership import MANIFEST, OutputFolder, walk, write_new_file
+from replication.ownership import (
+    MANIFEST,
+    OutputFolder,
+    is_real_file,
+    walk,
+    writable_path,
+    write_new_file,
+)
 from replication.report.storage.run_directory import RUN_NAME
 from tests.support.harness.small_suite import invoke
-from tests.support.paths import TESTS
+from tests.support.paths import ROOT, TESTS
 
 SCENARIO = """
 title = "Tiny"
@@ -87,10 +95,12 @@ class Foreign:
         path.write_text(self.rng.choice(['{"verdict": "good", "runs": 5}', "[1]", "# Mine"]))
         self.remember(path)
 
-    def scatter(self, root):
+    def scatter(self, root, names=NAMES, skipped=()):
         folders = [root, *(path for path in walk(root) if state(path) == "folder")]
         for folder in (folder for folder in folders if folder not in self.paths):
-            for name in self.rng.sample(NAMES, 3):
+            if any(map(folder.is_relative_to, skipped)):
+                continue
+            for name in self.rng.sample(names, 3):
                 path, kind = folder / name, self.rng.randrange(5)
                 if os.path.lexists(folder / Path(name).parts[0]):
                     continue
@@ -174,6 +184,106 @@ def test_no_command_changes_what_the_user_has_put_among_its_outputs(
         assert any(map(path.is_relative_to, kept)), f"{path} was not reported"
 
 
+SITE_NAMES = [
+    *("_static/exam.pdf", "_images/map.png", "browser/extra.js", "slides.zip", "week2.html"),
+    *("redis-2025.md", "n7/node.log", "store.log.bak", "token.txt"),
+]
+NO_PACKAGES = Packages("3.14", "any", [], [])
+
+
+def scatter_lookalikes(foreign, root):
+    """Add the user's things to ``root``, among them edited copies of the files that are there."""
+    written = [path for path in walk(root) if is_real_file(path) and path not in foreign.paths]
+    for path in foreign.rng.sample(written, min(5, len(written))):
+        copy = writable_path(path.with_name(f"my-{path.name}"))
+        copy.write_bytes(b"Mine\n" + path.read_bytes())
+        foreign.remember(copy)
+    foreign.scatter(root, NAMES + SITE_NAMES)
+
+
+def run_each_twice(commands, foreign, root):
+    for command in commands:
+        for _ in range(2):
+            succeed(*command)
+            foreign.assert_unchanged(command)
+        scatter_lookalikes(foreign, root)
+
+
+@pytest.mark.needs("linux")
+@pytest.mark.core_cases("1")
+@pytest.mark.parametrize("seed", range(1, 11))
+def test_no_command_changes_what_the_user_has_put_into_a_site(seed, tmp_path, monkeypatch):
+    """The downloads and Sphinx are replaced, because they take seconds."""
+
+    def write_runtime(folder, *inputs):
+        folder.mkdir(parents=True)
+        for name in ("main.js", "python.zip.bin"):
+            (folder / name).write_text(repr(inputs))
+
+    def build_manual(root, folder, reports, *, browser_pages, labs):
+        pages = ["index.html", "genindex.html", *(f"docs/labs/{lab}.html" for lab in labs)]
+        for name in (*pages, "_static/record.css", "_images/live.png"):
+            (folder / name).parent.mkdir(parents=True, exist_ok=True)
+            (folder / name).write_text(f'<link href="_static/record.css">{labs}')
+        return []
+
+    monkeypatch.setattr("replication.addons.browser.packages.fetch_packages", lambda _: NO_PACKAGES)
+    monkeypatch.setattr("replication.addons.browser.catalogue.make_catalogue", lambda *_: {})
+    monkeypatch.setattr("replication.addons.browser.site._write_runtime", write_runtime)
+    monkeypatch.setattr("replication.addons.record.site.build_site", build_manual)
+    monkeypatch.setattr("replication.addons.record.site.require_sphinx", lambda: None)
+    monkeypatch.setattr("replication.addons.record.databases.installed_components", lambda _: {})
+    monkeypatch.chdir(ROOT)
+    site, course = tmp_path / "site", tmp_path / "course"
+    foreign = Foreign(Random(seed), tmp_path / "outside")
+    succeed("lab", "new", course)
+    site.mkdir()
+    shutil.copy(TESTS / "earlier/record-3.json", site / "record.json")
+    commands = [
+        ("publish", site, "--no-reports", "--lab", 1, "--lab", 5),
+        ("publish", site, "--no-manual", "--lab", 5),
+        ("publish", site, "--course", course, "--lab", 11),
+        ("publish", site, "--course", course, "--lab", 5, "--no-browser"),
+        ("live", "shopping-cart", "--export", site),
+        ("live", "leader-crash", "--seed", 2, "--export", site),
+        ("record", site, "--systems", "redis"),
+        ("record", site, "--systems", "etcd", "--runs", 1),
+    ]
+    foreign.rng.shuffle(commands)
+    last = "publish", site, "--no-manual", "--lab", 1
+    run_each_twice([*commands, last], foreign, site)
+    outdated = "_static/record.css", "course.zip", "main.js"
+    assert [name for name in outdated if (site / name).exists()] == []
+    assert (site / "record.md").is_file(), "the pages of another command are not outdated"
+
+
+@pytest.mark.long
+@pytest.mark.processes
+@pytest.mark.core_cases("raft-1")
+@pytest.mark.parametrize("seed", range(1, 4))
+@pytest.mark.parametrize(
+    "system", ["raft", pytest.param("redis", marks=pytest.mark.needs("redis"))]
+)
+def test_up_and_down_leave_the_files_of_the_user(system, seed, tmp_path):
+    runs, foreign = tmp_path / "runs", Foreign(Random(seed), tmp_path / "outside")
+    folder = runs / "up" / system
+    changed = ("--sync", "off") if system == "raft" else ("--nodes", 3)
+    first = ("--nodes", 1) if system == "raft" else ("--nodes", 4)
+    # The folder of a database's node is its data directory.
+    data = set() if system == "raft" else {folder / f"n{number}" for number in range(1, 5)}
+    for options in (first, changed):
+        up = "up", system, *options, "--out", runs
+        try:
+            succeed(*up)
+            assert invoke(*up).exit_code == 2, "it is already up"
+            foreign.scatter(runs, NAMES + SITE_NAMES, skipped=data)
+        finally:
+            succeed("down", "--out", runs)
+        invoke("down", "--out", runs)
+        foreign.assert_unchanged(options)
+        foreign.scatter(runs, skipped=data - {folder / "n4"})
+
+
 def test_an_output_folder_replaces_and_deletes_only_what_it_wrote_unchanged(tmp_path):
     OutputFolder(tmp_path).write({"a": b"1", "old/b": b"1", "old/edited": b"1"})
     (tmp_path / "old/edited").write_bytes(b"mine")
@@ -231,6 +341,35 @@ def test_a_command_refuses_to_overwrite_a_file_of_the_user(
     result = invoke(*command)
     assert (result.exit_code, Path(name).read_text()) == (2, "mine")
     assert str(Path(name)) in result.stderr
+
+
+@pytest.mark.parametrize(
+    ("name", "command"),
+    [
+        ("lab/results.json", ("lab", "check", "lab")),
+        ("lab/ada-05-quorums.zip", ("lab", "submit", "lab")),
+        ("grades/ada/grade.json", ("lab", "grade", "submissions", "--workers", 1)),
+    ],
+)
+def test_a_lab_file_of_an_earlier_release_is_replaced_but_an_edited_one_is_not(
+    name, command, outputs, tmp_path, monkeypatch
+):
+    def check_nothing(*_, on_results, **__):
+        on_results([])
+        return []
+
+    monkeypatch.setattr(grader, "check_lab", check_nothing)
+    monkeypatch.setattr("replication.lab.checker.check_lab", check_nothing)
+    monkeypatch.setattr("replication.lab.fork_server.start_fork_server", lambda: None)
+    ignored = shutil.ignore_patterns("runs")
+    monkeypatch.chdir(shutil.copytree(outputs, tmp_path / "work", ignore=ignored))
+    invoke(*command)
+    Path(name).with_name(".replication-lab.json").unlink()
+    Path("submissions/ada/quorum.py").write_text("# submitted again\n")
+    assert invoke(*command).exit_code in (0, 1)
+    edited = Path(name).read_bytes() + b"\n"
+    Path(name).write_bytes(edited)
+    assert (invoke(*command).exit_code, Path(name).read_bytes()) == (2, edited)
 
 
 def test_a_lab_can_start_in_a_repository_with_a_readme(tmp_path):

@@ -93,7 +93,7 @@ def _print_labs(folder_or_code: str | None) -> None:
 def _read_lab_scores() -> dict[str, int]:
     """Return the latest score by lab name, for labs in the current folder or its subfolders."""
     from replication.lab.catalogue import LOCK, read_task
-    from replication.lab.checker import RESULTS
+    from replication.lab.outputs import RESULTS
 
     scores = {}
     for lock in (*Path().glob(LOCK), *Path().glob(f"*/{LOCK}")):
@@ -204,14 +204,9 @@ def check_command(
     if node is None and any(folder.glob("*.py")):
         start_fork_server()
     from replication.lab.catalogue import LOCK, Task, find_task, read_task
-    from replication.lab.checker import (
-        RESULTS,
-        check_lab,
-        is_results_file,
-        total_points,
-        write_results,
-    )
+    from replication.lab.checker import check_lab, encode_results, total_points
     from replication.lab.courses import course_of_student, open_course
+    from replication.lab.outputs import RESULTS, open_work_folder, submission_name
 
     if node is not None:
         require_linux("external programs", "omit --node to check a solution in Python")
@@ -233,12 +228,15 @@ def check_command(
     lab = task.assigned(chosen.find(wanted)) if wanted else chosen.lab_of(task)
     if part is not None and part > len(lab.part):
         raise ConfigError([f"{lab.name} has no part {part}, only 1 to {len(lab.part)}"])
-    if results is None and part is None and seed is None:
-        require_own(folder, [RESULTS], is_results_file)
+    is_complete = part is None and seed is None
+    if is_complete and results is None:
+        require_own(folder, [RESULTS], open_work_folder(folder, submission_name(task)).owns)
 
     def keep(found: "Sequence[PartResult]") -> None:
-        if part is None and seed is None:
-            write_results(results or folder / RESULTS, found)
+        if is_complete and results is not None:
+            write_atomically(results, encode_results(found), is_chosen=True)
+        elif is_complete:
+            open_work_folder(folder, submission_name(task)).write({RESULTS: encode_results(found)})
 
     if node is not None:
         from replication.lab.programs import check_program

@@ -11,7 +11,6 @@ from click.core import ParameterSource
 
 from replication.cli.exit_codes import ExitCode, exit_with_error
 from replication.cli.options import WorkersType, format_option
-from replication.ownership import require_own
 from replication.portability import shell_quote
 
 if TYPE_CHECKING:
@@ -186,12 +185,15 @@ def gradescope_command(lab: str, course: str | None, out: Path, timeout_minutes:
     $ replication lab gradescope 5
     """
     from replication.lab.courses import open_course
-    from replication.lab.grader import is_autograder, pack_autograder
+    from replication.lab.grader import pack_autograder
+    from replication.lab.outputs import open_work_folder
 
-    if click.get_current_context().get_parameter_source("out") is ParameterSource.DEFAULT:
-        require_own(out.parent, [out.name], is_autograder)
     chosen = open_course(course)
-    pack_autograder(out, chosen.find(lab), chosen, timeout_minutes)
+    packed = pack_autograder(chosen.find(lab), chosen, timeout_minutes)
+    if click.get_current_context().get_parameter_source("out") is ParameterSource.DEFAULT:
+        open_work_folder(out.parent).write({out.name: packed})
+    else:
+        out.write_bytes(packed)
     click.echo(f"{out}: upload it under Configure Autograder")
 
 

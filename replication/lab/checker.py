@@ -38,7 +38,6 @@ from replication.lab.scheduling.search import Search
 from replication.lab.scripted import MEMBERS, HintedFailure, ScriptedNode
 from replication.lab.student_toml import parse_student_toml
 from replication.lab.submission import OUT_OF_TIME, PRINTED_MAX, SeedResult, Source
-from replication.ownership import contains, write_atomically
 from replication.plan.files import read_text, read_toml
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
@@ -46,10 +45,8 @@ from replication.plan.triggers import StepEffects
 from replication.portability import interval_timer
 from replication.protocol import Backend
 
-RESULTS = "results.json"
 PRIVATE_REASON = "This part is private: it runs only in grading."
 SCHEDULE_ACTIONS_PER_S = 1_000  # sets the CPU limit; a typical solution is ten times as fast
-is_results_file = contains('"stdout_visibility": "hidden"', '"tests": []')
 _LINE_OF_CODE = re.compile(r"\.py, line \d+")  # hints are about protocols, and not about Python
 ALLOWED_IMPORTS = {
     *("replication.promises", "replication.replica"),
@@ -482,8 +479,8 @@ def failure_reasons(result: PartResult) -> Iterator[str]:
         yield f"Hint: {hint}"
 
 
-def write_results(path: Path, results: Sequence[PartResult]) -> None:
-    """Atomically write the results in Gradescope's format."""
+def encode_results(results: Sequence[PartResult]) -> bytes:
+    """Return the results as a file in Gradescope's format."""
     tests = [
         {
             "number": str(result.number),
@@ -498,4 +495,4 @@ def write_results(path: Path, results: Sequence[PartResult]) -> None:
         for result in results
     ]
     record = {"score": total_points(results)[0], "tests": tests, "stdout_visibility": "hidden"}
-    write_atomically(path, json.dumps(record, indent=2) + "\n", is_chosen=True)
+    return json.dumps(record, indent=2).encode() + b"\n"

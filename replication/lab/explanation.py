@@ -27,7 +27,7 @@ from replication.lab.sandbox import SubmissionError, sandbox
 from replication.lab.scheduling.stepped_cluster import Schedule
 from replication.lab.scripted import MEMBERS, TRACE_PREFIX
 from replication.lab.submission import OUT_OF_TIME, ReplicaHost, Source, load_submission, send
-from replication.ownership import writable_path, write_atomically
+from replication.ownership import OutputFolder, writable_path
 from replication.plan.scenario import make_plan, read_scenario
 from replication.protocol import Family
 from replication.report.charts.trace import trace_page
@@ -194,9 +194,9 @@ def write_failure_report(
     if miss.findings is None or miss.history is None:
         if trace is None:
             return None
-        runs.mkdir(parents=True, exist_ok=True)
-        written = writable_path(runs / f"part-{number}.html", run_directory.is_report_page)
-        write_atomically(written, trace_page(trace))
+        output = OutputFolder(runs)
+        written = writable_path(runs / f"part-{number}.html", output.owns)
+        output.write({written.name: trace_page(trace).encode(errors="backslashreplace")})
         return written
     miss.findings.started_unix_ns = now_ns = time.time_ns()
     folder = run_directory.create(runs, miss.findings.name, miss.findings.seed, now_ns)

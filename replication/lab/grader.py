@@ -20,32 +20,32 @@ from replication.batch.workers import open_workers, submit_in_order
 from replication.errors import ConfigError
 from replication.history.files import write_history
 from replication.lab.catalogue import LOCK, Lab, Task, find_task, read_task
-from replication.lab.checker import (
-    RESULTS,
-    check_lab,
-    failure_reasons,
-    is_results_file,
-    write_results,
-)
+from replication.lab.checker import PartResult, check_lab, encode_results, failure_reasons
 from replication.lab.courses import Course, built_in_course, course_of_student
 from replication.lab.handout import course_files
+from replication.lab.outputs import (
+    GRADE,
+    GRADES,
+    KEY,
+    RESULTS,
+    open_grades,
+    open_work_folder,
+    record_earlier_submission,
+    submission_name,
+)
 from replication.lab.unpacking import (
     FILE_BYTES_MAX,
     describe_oversized_file,
     find_shared_locks,
     infer_task,
-    safe_file_name,
+    lab_file_names,
     submission_names,
     unpack,
 )
-from replication.ownership import MANIFEST, OutputFolder, contains, require_own, write_atomically
+from replication.ownership import require_own
 from replication.version import COMMIT_FILE, describe_version, installed_commit
 
-GRADES = "grades.csv"
-GRADE = "grade.json"  # of one submission
-KEY = "seeds.key"  # the hidden seeds are derived from it
 CELL_CHARACTERS_MAX = 500
-_is_grade = contains('"points":[')
 
 
 class Grade(msgspec.Struct, frozen=True):
@@ -71,21 +71,13 @@ def submit(folder: Path) -> tuple[Path, list[str]]:
     oversized = [name for name in names if (folder / name).stat().st_size > FILE_BYTES_MAX]
     if oversized:
         raise ConfigError([describe_oversized_file(name) for name in oversized])
-    path = folder / f"{safe_file_name(task.student or 'nobody')}-{safe_file_name(task.lab)}.zip"
-    require_own(folder, [path.name], lambda earlier: _zipped_names(earlier) == set(names))
-    with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED, strict_timestamps=False) as archive:
+    packed = io.BytesIO()
+    with zipfile.ZipFile(packed, "w", zipfile.ZIP_DEFLATED, strict_timestamps=False) as archive:
         for name in names:
             archive.write(folder / name, name)
-    return path, names
-
-
-def _zipped_names(path: Path) -> set[str]:
-    """Return the names of the files in a zip; none if ``path`` is not a zip."""
-    try:
-        with zipfile.ZipFile(path) as archive:
-            return set(archive.namelist())
-    except zipfile.BadZipFile:
-        return set()
+    zip_name = submission_name(task)
+    open_work_folder(folder, zip_name).write({zip_name: packed.getvalue()})
+    return folder / zip_name, names
 
 
 def grade(
@@ -101,24 +93,14 @@ def grade(
     for lab in course.labs:
         require_private_checks(lab)
     entries = _find_submissions(submissions, out)
-    is_of_earlier_release = (out / KEY).is_file() and not (out / MANIFEST).exists()
-
-    def is_unlisted_own(path: Path) -> bool:
-        is_graded = _is_grade(path.with_name(GRADE)) or is_of_earlier_release
-        return is_graded and not path.with_name(MANIFEST).exists()
-
-    def is_own_result(path: Path) -> bool:
-        if path.name == RESULTS:
-            return is_results_file(path)
-        return path.with_name(MANIFEST).exists() or is_unlisted_own(path)
-
-    require_own(out, [GRADES], _open_grades(out).owns)
-    require_own(out, [KEY], lambda _: True)
-    results = [f"{name}/{file}" for name in entries.values() for file in (GRADE, RESULTS)]
-    require_own(out, results, is_own_result)
-    errors = {
-        name: unpack(path, out / name, course, is_unlisted_own) for path, name in entries.items()
-    }
+    require_own(out, [GRADES], open_grades(out).owns)
+    require_own(out, [KEY], lambda _: True)  # an existing key is only read
+    for name in entries.values():
+        output = open_work_folder(out / name)
+        require_own(out, [f"{name}/{GRADE}", f"{name}/{RESULTS}"], output.owns)
+    for name in entries.values():
+        record_earlier_submission(out / name, lab_file_names(course))
+    errors = {name: unpack(path, out / name, course) for path, name in entries.items()}
     folders = [out / name for name, message in errors.items() if not message]
     _require_their_course(folders, course)
     key = _load_or_create_key(out / KEY)
@@ -128,8 +110,8 @@ def grade(
         task, note = (message, "") if message else infer_task(out / name, course)
         task = borrowed.get(name, task)
         if isinstance(task, str):
-            for stale in (GRADE, RESULTS):  # of an earlier submission with this name
-                (out / name / stale).unlink(missing_ok=True)
+            # These are the results of an earlier submission with this name.
+            open_work_folder(out / name).write({}, [out / name / GRADE, out / name / RESULTS])
             yield Grade(name, words=_one_line(task))
             continue
         remarks = (note, duplicates.get(name), _describe_course_mismatch(task, course.code))
@@ -220,7 +202,7 @@ def _one_line(text: str) -> str:
 
 def _load_or_create_key(path: Path) -> str:
     if not path.is_file():
-        OutputFolder(path.parent).write({path.name: secrets.token_hex().encode()})
+        open_grades(path.parent).write({path.name: secrets.token_hex().encode()})
     return path.read_text(encoding="utf-8")
 
 
@@ -233,7 +215,11 @@ def grade_one(folder: Path, lab: Lab, task: Task, key: str) -> Grade:
 
     The hidden seeds are derived from the secret ``key``.
     """
-    save = partial(write_results, folder / RESULTS)
+    output = open_work_folder(folder)
+
+    def save(results: Sequence[PartResult]) -> None:
+        output.write({RESULTS: encode_results(results)})
+
     results = check_lab(lab, task, folder, key=key, on_results=save)
     for result in results:
         if result.failure is not None and result.failure.tampered_history is not None:
@@ -246,7 +232,7 @@ def grade_one(folder: Path, lab: Lab, task: Task, key: str) -> Grade:
     record = Grade(
         folder.name, _one_line(task.student), lab.name, points, _one_line(first_error), digest
     )
-    write_atomically(folder / GRADE, msgspec.json.encode(record))
+    output.write({GRADE: msgspec.json.encode(record)})
     return record
 
 
@@ -277,12 +263,8 @@ def write_grades(out: Path, grades: Sequence[Grade]) -> Path:
             identity = map(_escape_spreadsheet_cell, (record.name, record.student, record.lab))
             remarks = map(_escape_spreadsheet_cell, (record.words, record.note))
             table.writerow([*identity, sum(record.points), *padded, *remarks])
-        _open_grades(out).write({GRADES: stream.getvalue().encode("utf-8-sig")})
+        open_grades(out).write({GRADES: stream.getvalue().encode("utf-8-sig")})
     return out / GRADES
-
-
-def _open_grades(out: Path) -> OutputFolder:
-    return OutputFolder(out, contains("submission,student,lab,", '"submission","student","lab",'))
 
 
 def _grading_digest(folder: Path, lab: Lab, task: Task, key: str) -> str:
@@ -337,8 +319,8 @@ cd /autograder/source
 """
 
 
-def pack_autograder(path: Path, lab: Lab, course: Course, timeout_minutes: int) -> None:
-    """Write a Gradescope autograder zip for ``lab`` to ``path``.
+def pack_autograder(lab: Lab, course: Course, timeout_minutes: int) -> bytes:
+    """Return a Gradescope autograder zip for ``lab``.
 
     The zip contains the installed ``replication`` code, the lab with its private parts if it is a
     lecturer's, a setup script and a run script. The run script ends before ``timeout_minutes``,
@@ -355,7 +337,8 @@ def pack_autograder(path: Path, lab: Lab, course: Course, timeout_minutes: int) 
     options = shlex.join(
         ["--lab", lab.name, "--key", "key", "--course", chosen, "--time-limit", str(limit_s)]
     )
-    with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED) as archive:
+    packed = io.BytesIO()
+    with zipfile.ZipFile(packed, "w", zipfile.ZIP_DEFLATED) as archive:
         _add_script(archive, "setup.sh", SETUP_SCRIPT)
         _add_script(archive, "run_autograder", RUN_SCRIPT.format(options=options))
         archive.writestr("key", secrets.token_hex())
@@ -372,11 +355,7 @@ def pack_autograder(path: Path, lab: Lab, course: Course, timeout_minutes: int) 
         for name in ("METADATA", "entry_points.txt"):
             folder = f"replication-{package.version}.dist-info"
             archive.writestr(f"{folder}/{name}", package.read_text(name) or "")
-
-
-def is_autograder(path: Path) -> bool:
-    """Return whether ``pack_autograder`` has written the file ``path``."""
-    return {"run_autograder", "replication/__init__.py"} <= _zipped_names(path)
+    return packed.getvalue()
 
 
 def _add_script(archive: zipfile.ZipFile, name: str, text: str) -> None:

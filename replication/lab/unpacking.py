@@ -15,7 +15,7 @@ from replication.lab.catalogue import ANSWERS, FORMAT, LOCK, Lab, Task, find_tas
 from replication.lab.courses import Course
 from replication.lab.legacy.metrics import LAST_FORMAT_WITH_TOLERANCE
 from replication.lab.student_toml import read_student_toml
-from replication.ownership import OutputFolder, Recogniser, require_own
+from replication.ownership import OutputFolder, require_own
 
 FILE_BYTES_MAX = 1_000_000
 _NAME_BYTES_MAX = 200  # file systems allow 255, and suffixes are added
@@ -68,9 +68,7 @@ def _strip_extension(name: str) -> str:
     return name[: -len(extension)] if extension else PurePosixPath(name).stem
 
 
-def unpack(
-    submission: Path, folder: Path, course: Course, is_unlisted_own: Recogniser = lambda _: False
-) -> str:
+def unpack(submission: Path, folder: Path, course: Course) -> str:
     """Copy the lab files from a submitted archive, directory or file into ``folder``.
 
     The files may be nested at any depth. They replace those of an earlier submission. Returns an
@@ -81,9 +79,9 @@ def unpack(
         files, problem = _select_lab_files(submission, course), ""
     except ConfigError as error:
         files, problem = {}, error.problems[0]
-    output = OutputFolder(folder, is_unlisted_own)
+    output = OutputFolder(folder)
     # A file that stayed would be graded as part of the submission.
-    others = [name for name in _lab_file_names(course) if name not in files]
+    others = [name for name in lab_file_names(course) if name not in files]
     require_own(folder, others, output.owns)
     output.write(files, [folder / name for name in others])
     return problem
@@ -93,7 +91,7 @@ def _select_lab_files(submission: Path, course: Course) -> dict[str, bytes]:
     """Return the contents of a submission's lab files by name; raise ConfigError if it has none."""
     best: dict[str, tuple[tuple[bool, int], bytes | None]] = {}  # rank, and contents unless too big
     sources: list[bytes] = []  # of the first two other Python files
-    others, skip_reason, wanted = set(), "", _lab_file_names(course)
+    others, skip_reason, wanted = set(), "", lab_file_names(course)
     for file in list_files(submission):
         fits = file.size <= FILE_BYTES_MAX
         if name := _match_lab_file(file.name, wanted):
@@ -122,7 +120,8 @@ def describe_oversized_file(name: str) -> str:
     return f"{name} is larger than the limit of {format_limit(FILE_BYTES_MAX)} for a lab file"
 
 
-def _lab_file_names(course: Course) -> tuple[str, ...]:
+def lab_file_names(course: Course) -> tuple[str, ...]:
+    """Return the names of the files that a submission to any lab of ``course`` may have."""
     return (LOCK, *dict.fromkeys(name for lab in course.labs for name in lab.files))
 
 

@@ -15,9 +15,10 @@ from click.testing import CliRunner
 from replication.cli import ExitCode, main
 from replication.lab import checker, grader, sandbox
 from replication.lab.catalogue import Lab, Task, read_task
-from replication.lab.checker import RESULTS, check_lab, read_source
+from replication.lab.checker import check_lab, read_source
 from replication.lab.courses import all_labs, built_in_course, find_lab, open_course
 from replication.lab.grader import Grade, grade, submit, write_grades
+from replication.lab.outputs import RESULTS
 from replication.lab.unpacking import (
     find_shared_locks,
     infer_task,

@@ -28,10 +28,11 @@ from replication.addons.service.cluster import ManagedCluster
 from replication.addons.service.control import SOCKET_FILE
 from replication.addons.service.deployment import Deployment
 from replication.addons.service.messages import DaemonConfig, Reply, Request, error_reply
+from replication.addons.service.node_folders import release_data_folders
 from replication.addons.service.protocol_deployment import ProtocolDeployment
 from replication.addons.service.state import STATE_FILE
 from replication.backends.registry import load_backend
-from replication.errors import ReplicationError
+from replication.errors import ConfigError, ReplicationError
 from replication.portability import require_open_files
 
 REQUEST_BYTES_MAX = 1 << 30  # a request may contain a database schema
@@ -180,6 +181,9 @@ def _remove_runtime_files(config: DaemonConfig) -> None:
         (folder / name).unlink(missing_ok=True)
     if config.owner_pidfd is not None:
         shutil.rmtree(folder, ignore_errors=True)
+    else:
+        with contextlib.suppress(OSError, ConfigError):  # the folder may have been deleted
+            release_data_folders(folder, config.nodes)
 
 
 if __name__ == "__main__":

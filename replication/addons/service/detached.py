@@ -6,8 +6,6 @@ This module implements the commands ``up``, ``down``, ``status`` and ``fault``.
 import contextlib
 import json
 import os
-import re
-import shutil
 import signal
 import time
 from collections.abc import Mapping, Sequence
@@ -38,7 +36,6 @@ from replication.cluster.process import LOG_FILE as NODE_LOG_FILE
 from replication.errors import ConfigError, Unreachable
 from replication.host.config import CONFIG_FILE
 from replication.node.messages import unpack_result, wrap_request
-from replication.ownership import is_real_folder, require_own
 from replication.plan.model import Route
 from replication.portability import require_linux, require_open_files
 from replication.protocol import MILLISECOND_NS, Family, NodeId
@@ -64,11 +61,14 @@ def start_protocol_cluster(name: str, spec: ClusterSpec) -> ClusterState:
     """
     # The launcher is slow to import, and ``kv`` does not need it.
     from replication.addons.service.launcher import start_daemon
+    from replication.addons.service.node_folders import require_no_foreign_files
 
     require_linux()
     folder = spec.folder.resolve()
     remove_stale_state(name, folder)
     folder.mkdir(parents=True, exist_ok=True)
+    if not (folder / SPEC_FILE).exists():
+        require_no_foreign_files(folder, spec.nodes)
     write_spec(name, replace(spec, folder=folder))
     daemon = start_daemon(spec.backend.name, spec.nodes, folder, {})
     processes = send_request(folder, Request("processes"), dict[NodeId, ProcessInfo])
@@ -90,6 +90,7 @@ def start_database_cluster(
     It is empty, or has the data that ``script`` creates.
     """
     from replication.addons.service.launcher import load_startable_backend, node_names, start_daemon
+    from replication.addons.service.node_folders import claim_data_folders
 
     folder = folder.resolve()
     remove_stale_state(name, folder)
@@ -99,7 +100,7 @@ def start_database_cluster(
         )
     load_startable_backend(backend, nodes)
     folder.mkdir(parents=True, exist_ok=True)
-    _delete_earlier_nodes(folder, node_names(nodes))
+    claim_data_folders(folder, node_names(nodes))
     daemon = start_daemon(backend, node_names(nodes), folder, settings)
     endpoints = {node: f"{daemon.hosts[node]}:{daemon.ports[0]}" for node in node_names(nodes)}
     state = replace(_new_cluster_state(name, backend, daemon), endpoints=endpoints)
@@ -113,20 +114,6 @@ def start_database_cluster(
         raise
     state.write()
     return state
-
-
-def _delete_earlier_nodes(folder: Path, nodes: Sequence[NodeId]) -> None:
-    """Delete the data of an earlier database; raise ConfigError if a user's file is in the way."""
-    earlier = [
-        path
-        for path in folder.iterdir()
-        if re.fullmatch(r"n\d+", path.name)
-        and is_real_folder(path)
-        and ((path / NODE_LOG_FILE).is_file() or not any(path.iterdir()))
-    ]
-    require_own(folder, [node for node in nodes if folder / node not in earlier], lambda _: False)
-    for path in earlier:
-        shutil.rmtree(path)
 
 
 def remove_stale_state(name: str, folder: Path) -> None:

@@ -50,7 +50,10 @@ class Kind(Enum):
 # The paths of files and folders within a run. A folder's path ends with a slash.
 _PAGES = r"findings\.json|report\.(html|md)"
 _SIDE = "leader(less)?/"
-_NODE_FILES = r"config\.json|store\.(log|made|new)|(events|progress)\.jsonl|node\.log|raftos/.*"
+_NODE_FILES = (
+    r"config\.json|store\.(log|made|new)|(events|progress)\.jsonl|node\.log"
+    r"|raftos/(n\d+([:_]\d+)?\.(log|storage|state_machine))?"
+)
 _SHARED_CLUSTERS = rf"clusters/([^/]+-\w{{8}}/(n\d+/({_NODE_FILES})?)?)?"
 _LAYOUTS = {
     Kind.RUN: (

@@ -23,15 +23,36 @@ def test_pages_show_the_finding_its_control_and_its_command(tmp_path):
     assert "--set 'fault[2].at=4118ms' --seed 2" in page
 
 
-def test_only_generated_pages_are_deleted(tmp_path):
+@pytest.mark.parametrize("has_manifest", [True, False])
+def test_only_generated_pages_are_deleted(has_manifest, tmp_path):
     runs.write_runs(tmp_path, failures(LOSSY, 1, 1, 1))
-    files.write_pages(tmp_path, [REDIS])
+    summary = files.write_pages(tmp_path, [REDIS])
     (tmp_path / "record" / "my-notes.md").write_text("# Notes\n\n[Back](../record.md)\n")
-    earlier = "# Redis lost 3\n\n| seed | release |\n|---|---|\n\n[The record](../record.md)\n"
-    (tmp_path / "record" / "redis-cut.md").write_text(earlier)
+    anomaly = "# Redis lost 3\n\n| seed | release |\n|---|---|\n\n[The record](../record.md)\n"
+    (tmp_path / "record" / "my-copy.md").write_text(anomaly)
+    if not has_manifest:
+        (tmp_path / files.MANIFEST).unlink()
+        (tmp_path / "record" / "redis-cut.md").write_text(anomaly)
+        links = b"[3](record/redis-cut.md) [Notes](record/my-notes.md)\n"
+        summary.write_bytes(links + summary.read_bytes())
     runs.write_runs(tmp_path, [])
     files.write_pages(tmp_path, [REDIS])
-    assert [path.name for path in (tmp_path / "record").iterdir()] == ["my-notes.md"]
+    assert {path.name for path in (tmp_path / "record").iterdir()} == {"my-notes.md", "my-copy.md"}
+
+
+def test_an_edited_page_is_not_overwritten(tmp_path):
+    page = files.write_pages(tmp_path, [REDIS])
+    page.write_bytes(b"Our remarks\n" + page.read_bytes())
+    with pytest.raises(ConfigError, match="was edited"):
+        files.write_pages(tmp_path, [REDIS])
+    assert page.read_bytes().startswith(b"Our remarks")
+
+
+def test_the_published_pages_are_taken_over(tmp_path):
+    shutil.copytree(ROOT / "docs/record", tmp_path / "record")
+    shutil.copy(ROOT / "docs/record.md", tmp_path)
+    files.write_pages(tmp_path, load_databases())
+    assert list((tmp_path / "record").iterdir()) == []
 
 
 def test_a_copy_of_a_generated_page_is_kept(tmp_path):

@@ -15,7 +15,6 @@ import pytest
 from replication import connect
 from replication.addons.service.control import SOCKET_FILE
 from replication.addons.service.detached import (
-    _delete_earlier_nodes,
     run_fault_action,
     start_protocol_cluster,
     stop_cluster,
@@ -125,17 +124,6 @@ def test_data_of_another_kind_of_cluster_is_not_touched(tmp_path: Path) -> None:
     )
     with pytest.raises(ConfigError, match="1-node raft cluster"):
         start_protocol_cluster("x", five)
-
-
-def test_a_new_database_deletes_only_the_nodes_of_an_earlier_one(tmp_path: Path) -> None:
-    for name in ("n1/node.log", "n4/node.log", "notes/node.log", "n2/mine.txt"):
-        (tmp_path / name).parent.mkdir()
-        (tmp_path / name).touch()
-    with pytest.raises(ConfigError, match="n2 was not written by this command"):
-        _delete_earlier_nodes(tmp_path, ["n1", "n2"])
-    assert len(os.listdir(tmp_path)) == 4
-    _delete_earlier_nodes(tmp_path, ["n1"])
-    assert sorted(os.listdir(tmp_path)) == ["n2", "notes"]
 
 
 def test_a_process_that_reuses_the_pid_is_not_the_daemon(tmp_path: Path) -> None:

@@ -12,7 +12,7 @@ and findings are rendered into a report. Data flows only in that direction.
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from replication import compat
+from replication import compat, module_path
 
 if TYPE_CHECKING:
     from replication.api import (
@@ -68,4 +68,5 @@ def __dir__() -> list[str]:
     return [*globals(), *__all__]
 
 
+module_path.adopt_parent_path()
 compat.install()

@@ -24,6 +24,7 @@ from typing import Any, TypeVar
 
 from replication.batch.dask_cluster import dask_executor
 from replication.errors import ReplicationError
+from replication.module_path import inherited_by_children
 from replication.portability import (
     die_with_launcher,
     leave_process_group,
@@ -181,7 +182,7 @@ class _Worker:
         self.process = context.Process(target=_work, args=(other_end, isolated))
         # A terminal sends Ctrl-C to the whole process group, but only the parent should handle it.
         # An isolated worker leaves the group instead, because its nodes would inherit the mask.
-        with other_end, nullcontext() if isolated else sigint_blocked():
+        with other_end, inherited_by_children(), nullcontext() if isolated else sigint_blocked():
             self.process.start()
 
     def call(self, work: Callable[[], Any]) -> Any:

@@ -16,6 +16,7 @@ from replication.cli.commands import ARGUMENTS, COMMANDS, GROUPS, LISTED_COMMAND
 from replication.cli.exit_codes import ErrorHandlingCommand, ExitCode, enable_ascii_fallback
 from replication.errors import ConfigError
 from replication.memory import collect_rarely
+from replication.module_path import child_environment
 from replication.portability import (
     is_linux,
     require_linux,
@@ -176,7 +177,7 @@ def _print_all_commands(context: click.Context, option: click.Parameter, request
 def main(context: click.Context) -> None:
     """Compare leader-based and leaderless replication under the same faults."""
     if os.getcwd() not in sys.path:
-        sys.path.append(os.getcwd())  # finds a user's own backend, like `python -m`
+        sys.path.append(os.getcwd())  # for a user's own backend; last, so that it hides no module
     if context.invoked_subcommand in LINUX_COMMANDS.keys() - {"publish"}:
         require_open_files()
 
@@ -194,7 +195,7 @@ def run() -> None:
     """
     command = expand_aliases(sys.argv[1:])[:1]
     if command in SIMULATING_COMMANDS and os.environ.get("PYTHONHASHSEED") != HASH_SEED:
-        restart_interpreter({**os.environ, "PYTHONHASHSEED": HASH_SEED})
+        restart_interpreter({**child_environment(), "PYTHONHASHSEED": HASH_SEED})
     from replication.cli.closed_pipe import ignore_closed_pipes
 
     if command in (["compare"], ["simulate"]):

@@ -13,7 +13,7 @@ import socket
 import subprocess
 import sys
 from collections import deque
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -31,6 +31,7 @@ from replication.host.pidfd import send_signal
 from replication.host.procfs import has_exited as has_exited
 from replication.host.procfs import process_stat as process_stat
 from replication.host.procfs import process_state as process_state
+from replication.module_path import child_environment
 from replication.system import Evidence, NodeFailed
 
 EXIT_TIMEOUT_S = 1.0  # a zygote and its nodes normally exit immediately
@@ -204,17 +205,6 @@ class ForkServerProcess:
             self._on_child_exit(child, -signal.SIGKILL)
         while self._pending_forks:
             self._on_fork_failed("the fork server has exited")
-
-
-def child_environment() -> Mapping[str, str]:
-    """Return an environment in which a child process finds the same modules as this one.
-
-    A backend may be anywhere on ``sys.path``. Paths inside the interpreter's installation are left
-    out, since the child finds them anyway.
-    """
-    own = (sys.prefix, sys.base_prefix)
-    paths = [path for path in sys.path if path and not path.startswith(own)]
-    return {**os.environ, "PYTHONPATH": os.pathsep.join(dict.fromkeys(paths))}
 
 
 LOG_FILE = "node.log"

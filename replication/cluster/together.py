@@ -17,8 +17,8 @@ from multiprocessing.connection import Connection
 
 from replication.backends.registry import load_addon
 from replication.cluster.driver_messages import Job, SideResult, watch_connection
-from replication.cluster.process import child_environment
 from replication.errors import ReplicationError
+from replication.module_path import child_environment
 from replication.runner.execute import Progress, ProgressCallback
 from replication.runner.lockstep import FaultTarget, Ready, Start
 

@@ -4,6 +4,8 @@ import sys
 from multiprocessing import get_context
 from typing import Any
 
+from replication.module_path import inherited_by_children
+
 PRELOADED = (
     "replication.lab.scheduling.scheduler",
     "leader.raft",  # every scenario loads its other side too
@@ -24,4 +26,5 @@ def start_fork_server() -> None:
         from multiprocessing.forkserver import ensure_running
 
         fork_server_context()
-        ensure_running()
+        with inherited_by_children():
+            ensure_running()

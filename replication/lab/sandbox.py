@@ -27,6 +27,7 @@ from replication.lab.submission import (
     send,
     send_error,
 )
+from replication.module_path import inherited_by_children
 from replication.portability import cpu_ticks, is_linux, system_name
 
 IDLE_S = 20.0  # this long without a response and without CPU use counts as a hang
@@ -177,7 +178,8 @@ def sandbox(
     process = context.Process(
         target=run_with_limits, args=(theirs, cpu_s, unreadable, work, *arguments), daemon=True
     )
-    process.start()
+    with inherited_by_children():
+        process.start()
     theirs.close()
     try:
         assert process.pid is not None, "a started process must have a pid"

@@ -1,5 +1,6 @@
 """Finds the installation of ``replication`` that runs the clusters."""
 
+import json
 import os
 import shutil
 import sys
@@ -23,13 +24,15 @@ class Installation:
 def python_environment() -> dict[str, str]:
     """Return the environment for a child of this interpreter that runs the full package.
 
-    A backend of the user's may be anywhere on ``sys.path``, so the child gets those folders too.
-    A folder in which the application has a module such as ``leader.py`` is left out.
+    A backend of the user's may be anywhere on ``sys.path``, so the child searches the same folders.
+    One in which the application has a module such as ``leader.py`` comes last. The child restores
+    the user's variables: see ``replication.module_path``, which this package cannot import.
     """
-    own = (os.path.join(sys.prefix, "lib"), os.path.join(sys.base_prefix, "lib"))  # found anyway
-    folders = dict.fromkeys(os.path.abspath(path) for path in sys.path)
-    paths = [path for path in folders if not path.startswith(own) and not _shadows(Path(path))]
-    return {**os.environ, "PYTHONPATH": os.pathsep.join(paths), "PYTHONSAFEPATH": "1"}
+    folders = [*dict.fromkeys(os.path.abspath(path) for path in sys.path)]
+    folders.sort(key=lambda folder: _shadows(Path(folder)))
+    changed = {"PYTHONPATH": os.pathsep.join(folders), "PYTHONSAFEPATH": "1"}
+    original = {name: os.environ.get(name) for name in changed}
+    return {**os.environ, **changed, "REPLICATION_PARENT_PATH": json.dumps([folders, original])}
 
 
 def _shadows(folder: Path) -> bool:

@@ -57,7 +57,7 @@ def test_the_full_package_is_not_shadowed_by_a_module_of_the_application(
     (tmp_path / "leader.py").touch()
     monkeypatch.setattr(sys, "path", [str(tmp_path), str(tmp_path / "backends"), str(ROOT)])
     environment = installation.python_environment()
-    assert environment["PYTHONPATH"] == f"{tmp_path / 'backends'}:{ROOT}"
+    assert environment["PYTHONPATH"] == f"{tmp_path / 'backends'}:{ROOT}:{tmp_path}"
     assert environment["PYTHONSAFEPATH"], "nor through the working directory"
 
 

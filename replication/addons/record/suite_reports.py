@@ -10,6 +10,7 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from replication.errors import ConfigError, ReplicationError
+from replication.module_path import child_environment
 from replication.report.storage.run_directory import PAGE, SUITE_FILE
 from replication.suite.results import Results, read_results
 
@@ -41,7 +42,8 @@ def simulate_suite(suite: str, runs: Path) -> Path:
     one of its guarantees.
     """
     command = [sys.executable, "-m", "replication", "simulate", suite, "--out", str(runs)]
-    code = subprocess.run(command, stdout=subprocess.DEVNULL, check=False).returncode
+    done = subprocess.run(command, stdout=subprocess.DEVNULL, env=child_environment(), check=False)
+    code = done.returncode
     if code not in _PUBLISHABLE_EXIT_CODES:
         raise ReplicationError(
             f"`replication simulate {suite}` exited with code {code}; run it to see why, "

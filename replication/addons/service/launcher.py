@@ -40,12 +40,12 @@ from replication.cluster.launcher import ClusterSpec
 from replication.compat import engine_interface
 from replication.errors import ConfigError
 from replication.host.pidfd import open_pidfd
+from replication.module_path import child_environment
 from replication.plan.model import BackendChoice
 from replication.plan.schema import PROCESSES_MAX
 from replication.portability import is_connection_from_same_user, open_socket_lookup, require_linux
 from replication.protocol import Backend
 from replication.system import NodeFailed
-from replication.testing.installation import python_environment
 
 LEADER_HOST_NUMBER = 100  # of the address that forwards to the current leader
 READER_HOST_NUMBER = 101  # of the address that forwards to a follower
@@ -231,7 +231,7 @@ def _spawn_daemon(
         pid = os.posix_spawnp(
             "setsid",
             ["setsid", *command],
-            python_environment(),
+            child_environment(),
             file_actions=[
                 (os.POSIX_SPAWN_DUP2, settings.fileno(), 0),
                 (os.POSIX_SPAWN_DUP2, writer, 1),

@@ -20,7 +20,7 @@ from replication.addons.engines.sandbox.namespaces import (
     command_succeeds,
     supports_namespaces,
 )
-from replication.cluster.process import child_environment
+from replication.module_path import child_environment
 from replication.protocol import NodeId
 from replication.system import DiskCounts, DiskState, Evidence, NoAnswer
 from replication.tasks import gather_to_completion

@@ -203,7 +203,7 @@ class Pypi(Source):
 
     def download(self, package: Package, version: str, folder: Path) -> Iterator[str]:
         yield f"downloading {', '.join(package.pypi)} with dependencies"
-        run_tool([sys.executable, "-m", "venv", "--without-pip", str(folder)])
+        run_tool([sys.executable, "-P", "-m", "venv", "--without-pip", str(folder)])
         pip = [*self._pip(), "--python", str(folder / "bin" / "python"), "install", WHEELS_ONLY]
         # A source package is built only if a lock file names it, and with the locked build tools.
         locked = ["--require-hashes", "--no-deps", "--no-build-isolation", "--use-pep517"]
@@ -214,7 +214,7 @@ class Pypi(Source):
 
     def _pip(self) -> list[str]:
         if find_spec("pip") is not None:
-            return [sys.executable, "-m", "pip"]
+            return [sys.executable, "-P", "-m", "pip"]
         return [_require_program("pip3", "pip")]
 
 
@@ -361,8 +361,8 @@ def run_tool(
 
 def _label(command: Sequence[str]) -> str:
     """Return a short name for a command, such as "apt-get download" or "pip"."""
-    if command[1] == "-m":
-        return command[2]
+    if command[1] == "-P":  # Python without the working directory on its path, then "-m"
+        return command[3]
     return command[0] if command[1].startswith("-") else " ".join(command[:2])
 
 

@@ -37,7 +37,7 @@ from replication.addons.engines.sandbox.addresses import (
 )
 from replication.addons.engines.sandbox.relay import Listener, bind_socket, connect_to_node, relay
 from replication.addons.engines.tasks import BackgroundTasks
-from replication.cluster.process import child_environment
+from replication.module_path import child_environment
 from replication.plan.model import LinkRule
 from replication.system import Link, NodeFailed
 

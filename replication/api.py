@@ -60,7 +60,7 @@ def _entry_point(
 
 
 def check(
-    path: Path,
+    path: str | Path,
     *,
     model: str | None = None,
     initial: str | None = None,
@@ -79,7 +79,7 @@ def check(
     from replication.checker.formats.loader import check_file
 
     return check_file(
-        path,
+        Path(path),
         model=model,
         initial=initial,
         steps=steps,
@@ -93,7 +93,7 @@ def check(
 def compare(
     scenario: Scenario | str | Path,
     seed: int | None = None,
-    runs: Path = Path("runs"),
+    runs: str | Path = Path("runs"),
     tell: ProgressCallback | None = None,
     again: str | None = None,
     *,
@@ -131,7 +131,7 @@ def run(
     scenario: Scenario | str | Path,
     families: Sequence[str],
     seed: int | None = None,
-    runs: Path = Path("runs"),
+    runs: str | Path = Path("runs"),
     tell: ProgressCallback | None = None,
     again: str | None = None,
     *,
@@ -154,7 +154,7 @@ def run(
 def simulate(
     scenario: Scenario | str | Path,
     seed: int | None = None,
-    runs: Path = Path("runs"),
+    runs: str | Path = Path("runs"),
     again: str | None = None,
     families: Sequence[str] = tuple(Family),
     *,
@@ -175,7 +175,7 @@ def _execute(
     scenario: Scenario | str | Path,
     families: Sequence[str],
     seed: int | None,
-    runs: Path,
+    runs: str | Path,
     tell: ProgressCallback | None,
     again: str | None,
     *names: str | None,
@@ -189,7 +189,7 @@ def _execute(
         return _execute_suite(command, str(scenario), sides, seed, systems, Path(runs), serial)
     if real := command != "simulate":
         require_linux()
-    batch = Batch(runs and Path(runs), on_progress=tell, serial=serial)
+    batch = Batch(_optional_path(runs), on_progress=tell, serial=serial)
     if isinstance(scenario, Scenario):
         if overrides:
             scenario = load_scenario(scenario.source, [*scenario.overrides, *overrides], sides)
@@ -206,6 +206,10 @@ def _execute(
     if len(planned) == 1:
         return DisplayedFindings(finished[0])
     return _report_of_variants(finished, Path(runs), interrupted)
+
+
+def _optional_path(path: str | Path | None) -> Path | None:
+    return None if path is None else Path(path)
 
 
 def _report_of_variants(finished: Sequence[RunFindings], runs: Path, interrupted: bool) -> Report:
@@ -256,10 +260,12 @@ def _execute_suite(
 
 @running_loop_suspended()
 def simulate_each(
-    requests: Sequence[PlannedRun], runs: Path | None = Path("runs"), workers: WorkerSpec = None
+    requests: Sequence[PlannedRun],
+    runs: str | Path | None = Path("runs"),
+    workers: WorkerSpec = None,
 ) -> list[RunFindings]:
     """Execute many runs as a ``Batch`` does; return their findings in the order of ``requests``."""
-    finished = dict(Batch(runs, workers).execute(requests))
+    finished = dict(Batch(_optional_path(runs), workers).execute(requests))
     return [finished[request] for request in requests]
 
 
@@ -270,7 +276,7 @@ def sweep(
     *,
     seeds: Iterable[int] | None = None,
     families: Sequence[str] = tuple(Family),
-    runs: Path | None = None,
+    runs: str | Path | None = None,
     workers: WorkerSpec = None,
 ) -> list[dict[str, Any]]:
     """Simulate every combination of ``values`` with every seed; return one row per run and side.
@@ -289,7 +295,7 @@ def sweep(
     numbers = None if seeds is None else [int(seed) for seed in seeds]
     planned = sweeps.plan_runs("simulate", families, variants, numbers)
     rows = {}
-    for each, findings in Batch(runs, workers).execute(planned):
+    for each, findings in Batch(_optional_path(runs), workers).execute(planned):
         for family, side in findings.sides.items():
             if side.problems:
                 problem = side.problems[0]
@@ -303,22 +309,24 @@ def sweep(
     ]
 
 
-def analyse(folder: Path) -> RunFindings:
+def analyse(folder: str | Path) -> RunFindings:
     """Analyse a stored run again from its histories, and rewrite its reports.
 
     Raises ConfigError when the folder holds no run, or its files cannot be read.
     """
+    folder = Path(folder)
     with using_run(folder):
         findings = check_run(folder)
         run_directory.write_reports(folder, findings)
     return findings
 
 
-def check_run(folder: Path) -> RunFindings:
+def check_run(folder: str | Path) -> RunFindings:
     """Analyse a stored run again from its histories, and write nothing.
 
     Raises ConfigError when the folder holds no run, or its files cannot be read.
     """
+    folder = Path(folder)
     sides = [family for family in Family if has_history(folder / family.value)]
     if not sides and run_directory.is_compressed(folder):
         again = run_directory.read_findings(folder).again

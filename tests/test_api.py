@@ -3,13 +3,25 @@
 import asyncio
 import pickle
 import re
+import shutil
 import signal
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from replication import ConfigError, Report, load_scenario, run, simulate
+from replication import (
+    ConfigError,
+    Report,
+    analyse,
+    check,
+    check_run,
+    load_scenario,
+    run,
+    simulate,
+    sweep,
+)
+from replication.addons.decide.needs import read_needs
 from replication.analysis.findings import findings_from_json, findings_to_json
 from replication.results import DisplayedFindings
 from replication.runner.execute import Stage
@@ -159,3 +171,14 @@ def test_a_notebook_runs_in_a_jupyter_kernel_and_can_be_interrupted(
     for output in outputs:
         assert len(output.data["text/plain"]) < REPR_CHARACTERS_MAX
         assert "report.html" in output.data["text/html"]
+
+
+def test_every_function_takes_a_string_as_a_path(tmp_path):
+    folder = str(shutil.copytree(ROOT / "tests/earlier/d679dd64/run", tmp_path / "run"))
+    assert check(f"{folder}/leader/history.jsonl").verdict == "valid"
+    assert check_run(folder).verdict == analyse(folder).verdict == "valid"
+    scenario, runs = str(ROOT / "tests/earlier/d679dd64/small.toml"), tmp_path / "runs"
+    sweep(scenario, families=["leader"], runs=str(runs), workers=1)
+    assert (runs / "results.db").is_file()
+    (tmp_path / "needs.toml").touch()
+    assert read_needs(str(tmp_path / "needs.toml")) == read_needs(tmp_path / "needs.toml")

@@ -40,7 +40,7 @@ from replication.report.storage.run_file import write_json
 @with_old_keywords
 def decide(
     needs: Needs,
-    runs: Path,
+    runs: str | Path,
     on_progress: Callable[[str], None],
     *,
     real: bool = False,
@@ -57,6 +57,7 @@ def decide(
     """
     designs, names = candidates(needs), trial_names(needs)
     check_simulatable(needs, designs, source, real=real)
+    runs = Path(runs)
     run_directory.require_disk_space(runs)
     with ExitStack() as stack:
         pool = None

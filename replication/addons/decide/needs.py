@@ -107,9 +107,9 @@ def _distances_ns(
     return merge_round_trips(complete_round_trips(regions, parsed))
 
 
-def read_needs(path: Path) -> Needs:
+def read_needs(path: str | Path) -> Needs:
     """Read the requirements from a TOML file; raise one ConfigError that lists all problems."""
-    return make_needs(read_toml(path), str(path))
+    return make_needs(read_toml(Path(path)), str(path))
 
 
 def make_needs(tables: Mapping[str, Any], source: str) -> Needs:

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
 
 import click
+from rich.cells import cell_len
 from rich.console import Console
 
 from replication.batch.runs import format_reproduce_command
@@ -31,6 +32,7 @@ from replication.errors import ConfigError
 from replication.ownership import write_new_file
 from replication.portability import shell_join
 from replication.protocol import Family
+from replication.report.documents.cells import align_left, align_right
 from replication.wording.phrases import pluralize
 
 if TYPE_CHECKING:
@@ -141,9 +143,9 @@ def _table_lines(campaign: "Campaign", markdown: bool) -> Iterator[str]:
         yield f"|---|{'---:|' * (len(HEADINGS) - 1)}"
         yield from (f"| {' | '.join(row)} |" for row in rows[1:])
         return
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    widths = [max(map(cell_len, column)) for column in zip(*rows, strict=True)]
     for side, *figures in rows:
-        yield "  ".join([side.ljust(widths[0]), *map(str.rjust, figures, widths[1:])])
+        yield "  ".join([align_left(side, widths[0]), *map(align_right, figures, widths[1:])])
 
 
 def _failure_lines(report: FailureReport) -> Iterator[str]:

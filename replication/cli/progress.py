@@ -4,12 +4,14 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 
+from rich.cells import cell_len
 from rich.console import Console
 from rich.live import Live
 
 from replication.backends.registry import load_backend
 from replication.batch.runs import PlannedRun
 from replication.protocol import Family
+from replication.report.documents.cells import align_left
 from replication.report.documents.model import Line, Span
 from replication.report.documents.terminal import render_lines
 from replication.runner.execute import Progress, ProgressCallback, Stage
@@ -56,7 +58,7 @@ class StatusArea:
 
 def cluster_lines(clusters: Sequence[tuple[str, Progress]]) -> Iterator[Line]:
     """Yield a line for each named cluster, with its requests and its fault or its stage."""
-    name_width = max((len(name) for name, _ in clusters), default=0)
+    name_width = max((cell_len(name) for name, _ in clusters), default=0)
     for name, progress in clusters:
         counts = f"{progress.ok:5,} ok {progress.fail:3,} failed {progress.unknown:3,} unknown"
         state = Span(progress.stage.value, "note")
@@ -65,7 +67,7 @@ def cluster_lines(clusters: Sequence[tuple[str, Progress]]) -> Iterator[Line]:
         elif progress.stage is Stage.LOADING:
             times = f"{progress.elapsed_ns / 1e9:.1f} of {progress.total_ns / 1e9:g} s"
             state = Span(f"no fault, {times}", "note")
-        yield [Span(name.ljust(name_width), "strong"), Span(f" {counts}  "), state]
+        yield [Span(align_left(name, name_width), "strong"), Span(f" {counts}  "), state]
 
 
 @contextmanager

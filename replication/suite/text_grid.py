@@ -4,10 +4,11 @@ The widths of the columns follow from their headings and metrics, and not from t
 that is printed early is aligned with the later ones.
 """
 
-import textwrap
 from collections.abc import Iterator, Sequence, Set
 from dataclasses import dataclass, replace
 from itertools import groupby
+
+from rich.cells import cell_len
 
 from replication.analysis.metrics.lookup import NO_OUTAGE
 from replication.plan.metrics import Unit, metric_unit
@@ -18,6 +19,7 @@ from replication.report.charts.grid import (
     describe_repetitions,
     value_cells,
 )
+from replication.report.documents.cells import align_center, align_left, align_right, wrap_cells
 from replication.report.documents.formats import NO_BREAK_SPACE, join_units
 from replication.report.documents.model import Line, Span, Style
 from replication.report.documents.tables import source_note
@@ -107,18 +109,19 @@ def _widths(chart: ChartTable, results: Results, width: int) -> list[int]:
         value = _NARROW_VALUE if is_narrow else _WIDE_VALUE
         if column.draw == "requests" and units == {Unit.DURATION} and "outage" not in column.metric:
             value = _DURATION_VALUE
-        widths.append(_GAP + max([value, *map(len, column.title.split())]))
+        widths.append(_GAP + max([value, *map(cell_len, column.title.split())]))
     labels = (
         _label(plain_label(row.label, results), row_note(row, results))
         if row.label
         else _label(results.select(row.of)[0].name, row_note(row, results))
         for row in rows
     )
-    label_width = max(min(max(map(len, labels)), width - sum(widths)), _LABEL_WIDTH_MIN)
+    label_width = max(min(max(map(cell_len, labels)), width - sum(widths)), _LABEL_WIDTH_MIN)
+    title_widths = [cell_len(column.title) for column in columns]
     for _ in range(width - label_width - sum(widths)):
-        wrapped = [i for i, column in enumerate(columns) if widths[i] < _GAP + len(column.title)]
+        wrapped = [i for i, title in enumerate(title_widths) if widths[i] < _GAP + title]
         if wrapped:
-            widths[min(wrapped, key=lambda i: widths[i] / len(columns[i].title))] += 1
+            widths[min(wrapped, key=lambda i: widths[i] / title_widths[i])] += 1
     return [label_width, *widths]
 
 
@@ -129,24 +132,27 @@ def _heading_lines(columns: Sequence[Column], widths: Sequence[int]) -> Iterator
     for name, members in groupby(sized, key=lambda each: each[0].group):
         room = sum(width for _, width in members) - _GAP
         rule = ["-" * room] if name else []
-        groups.append(([*(text.center(room) for text in _wrap(name, room)), *rule], room + _GAP))
+        centered = [align_center(text, room) for text in _wrap(name, room)]
+        groups.append(([*centered, *rule], room + _GAP))
     titles = [(_wrap(column.title, width - _GAP), width) for column, width in sized]
     for cells in (groups, titles):
         # Headings of different heights end on the same line.
         for depth in range(max(len(texts) for texts, _ in cells), 0, -1):
-            parts = ((texts[-depth] if depth <= len(texts) else "").rjust(w) for texts, w in cells)
+            parts = []
+            for texts, width in cells:
+                parts.append(align_right(texts[-depth] if depth <= len(texts) else "", width))
             yield [Span(" " * label_width + "".join(parts).rstrip(), "strong")]
 
 
 def _row_lines(row: Row, values: Sequence[Span], widths: Sequence[int]) -> Iterator[Line]:
     label_width, *column_widths = widths
     labels = [_label(row.label, row.note)]
-    if len(labels[0]) > label_width:
+    if cell_len(labels[0]) > label_width:
         labels = _wrap(row.label, label_width)
         labels += (f"  {text}" for text in _wrap(row.note, sum(widths) - 2))
     cells = zip(values, column_widths, strict=True)
-    padded = (replace(value, text=f" {value.text}".rjust(width)) for value, width in cells)
-    line = [Span(labels[0].ljust(label_width)), *padded]
+    padded = (replace(value, text=align_right(f" {value.text}", width)) for value, width in cells)
+    line = [Span(align_left(labels[0], label_width)), *padded]
     while line and line[-1].text.isspace():
         line.pop()
     yield line
@@ -165,7 +171,7 @@ def _short(value: Span) -> Span:
 
 
 def _wrap(text: str, width: int) -> list[str]:
-    lines = textwrap.wrap(join_units(text), width, break_on_hyphens=False)
+    lines = wrap_cells(join_units(text), width)
     return [line.replace(NO_BREAK_SPACE, " ") for line in lines]
 
 

@@ -3,6 +3,7 @@
 import io
 
 import pytest
+from rich.cells import cell_len
 from rich.console import Console
 
 from replication.checker.findings import Verdict
@@ -130,3 +131,19 @@ def test_a_built_in_table_fits_80_by_24_with_three_clusters(name):
     grid = text_grid(suite.figure, Results(suite, Request("", True, {}), cases), 80, {*cases})
     assert max(len(plain_text(line)) for line in grid.lines) <= 80
     assert len(grid.compact) + 3 + 1 < 24
+
+
+@pytest.mark.parametrize("width", [50, 80])
+@pytest.mark.parametrize(
+    "label",
+    ["确认的写入", "E\u0301critures", "確認された書き込み" * 5],
+    ids=["wide", "combining", "wrapped"],
+)
+def test_columns_are_aligned_by_terminal_cells(label, width, results):
+    rows = [{"label": text, "metric": "acknowledged-writes", "of": BOTH} for text in ("A", label)]
+    columns = [{"title": "리더"}, {"title": "リーダーなしの複製"}]
+    chart = ChartTable(kind="grid", title="Wide", column=columns, row=rows)
+    grid = text_grid(chart, results, width)
+    *_, heading, plain, wide = map(plain_text, grid.compact)
+    assert cell_len(heading) == cell_len(plain) == cell_len(wide) <= width
+    assert max(cell_len(plain_text(line)) for line in grid.lines) <= width

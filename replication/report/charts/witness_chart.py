@@ -2,10 +2,13 @@
 
 from collections.abc import Iterable
 
+from rich.cells import cell_len
+
 from replication.analysis.findings import SideFindings
 from replication.checker.findings import Finding, WitnessBar, WitnessDiagram
 from replication.report.charts import svg
 from replication.report.documents import formats
+from replication.report.documents.cells import align_left
 
 WIDTH = 860
 LEFT = 212
@@ -84,7 +87,7 @@ def draw_witness_as_text(side: SideFindings | None, picture: WitnessDiagram) -> 
 
     labels = [f"{bar.client} {bar.words}" for bar in picture.bars]
     labels += [f"fault {band.fault}" for band in picture.bands]
-    width = min(max((len(label) for label in labels), default=0), 34)
+    width = min(max((cell_len(label) for label in labels), default=0), 34)
     begin, end = (
         f"line {at}" if side is None else formats.format_time(at, side.load_start_ns)
         for at in (picture.start_ns, picture.end_ns)
@@ -94,7 +97,7 @@ def draw_witness_as_text(side: SideFindings | None, picture: WitnessDiagram) -> 
         start, stop = column(band.start_ns), column(band.end_ns)
         shade = " " * start + "░" * (stop - start + 1)
         label = f"fault {band.fault}"
-        lines.append(f"  {label:{width}}  {shade}")
+        lines.append(f"  {align_left(label, width)}  {shade}")
     for bar, label in zip(picture.bars, labels, strict=False):
         line = [" "] * TEXT_COLUMNS
         start, stop = column(bar.start_ns), column(bar.end_ns)
@@ -107,7 +110,7 @@ def draw_witness_as_text(side: SideFindings | None, picture: WitnessDiagram) -> 
         mark = "*" if bar.proof else " "
         node = f" {bar.node}" if bar.node else ""
         shown = formats.truncate_text(label, width)
-        lines.append(f"{mark} {shown:{width}}  {''.join(line).rstrip()}{node}")
+        lines.append(f"{mark} {align_left(shown, width)}  {''.join(line).rstrip()}{node}")
     notes = ["* part of the proof"]
     if any(bar.point_ns is not None for bar in picture.bars):
         notes.append("● possible linearization point, ignoring the last operation")

@@ -4,6 +4,9 @@ import re
 from collections.abc import Iterable, Iterator
 from urllib.parse import quote
 
+from rich.cells import cell_len
+
+from replication.report.documents.cells import align_left, align_right
 from replication.report.documents.formats import NO_BREAK_SPACE, escape_unprintable
 from replication.report.documents.model import (
     Block,
@@ -77,11 +80,14 @@ def _table_parts(table: Table) -> Iterator[str]:
 
 def _aligned(rows: list[list[str]], table: Table) -> list[list[str]]:
     """Pad the cells of a table of numbers, so that it also reads as plain text."""
-    widths = [max(map(len, column)) for column in zip(*rows, strict=False)]
+    widths = [max(map(cell_len, column)) for column in zip(*rows, strict=False)]
     if table.content != "numbers" or sum(widths) > _ALIGNED_WIDTH_MAX:
         return rows
     rows[1] = [rule.rjust(width, "-") for rule, width in zip(rows[1], widths, strict=True)]
-    return [[label.ljust(widths[0]), *map(str.rjust, cells, widths[1:])] for label, *cells in rows]
+    return [
+        [align_left(label, widths[0]), *map(align_right, cells, widths[1:])]
+        for label, *cells in rows
+    ]
 
 
 def _cell(cell: Cell) -> str:

@@ -11,6 +11,8 @@ from functools import cache
 from itertools import zip_longest
 from typing import Any
 
+from rich.cells import cell_len
+
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.checker.findings import Verdict
 from replication.report.documents.formats import SYMBOLS, sanitize_prose
@@ -201,14 +203,15 @@ def _tables(
     variants = [*by_label.items()]
     if others or len(variants) == 1:
         corner, variants = "", [(column.name, [index]) for index, column in enumerate(columns)]
-        if max(len(name) for name, _ in variants) > width // 3 and len(by_label) == len(columns):
+        is_too_wide = max(cell_len(name) for name, _ in variants) > width // 3
+        if is_too_wide and len(by_label) == len(columns):
             variants = [(label or columns[row[0]].system, row) for label, row in by_label.items()]
     cells = [
         [" / ".join(_median(metric.cells[index]) for index in row) for metric in metrics]
         for _, row in variants
     ]
-    label_width = max(len(name) for name, _ in variants)
-    cell_width = max([_COLUMN_WIDTH, *(len(cell) for row in cells for cell in row)]) + 3
+    label_width = max(cell_len(name) for name, _ in variants)
+    cell_width = max([_COLUMN_WIDTH, *(cell_len(cell) for row in cells for cell in row)]) + 3
     count = max((width - label_width) // cell_width, 1)
     tables = []
     for first in range(0, max(needed, 1), count):

@@ -1,5 +1,6 @@
 """Reduces a suite to one of its sections, and to the cases that this section needs."""
 
+import re
 from collections.abc import Iterable, Sequence
 
 from replication.errors import ConfigError
@@ -67,12 +68,20 @@ def select_section(suite: Suite, cases: Sequence[Case], title: str) -> tuple[Sui
     return suite.model_copy(update=reduced), [case for case in cases if case.id in needed]
 
 
+def _without_punctuation(title: str) -> str:
+    return " ".join(re.findall(r"\w+", title.casefold()))
+
+
 def _find_section(suite: Suite, title: str) -> SectionTable:
     if not suite.section:
         raise ConfigError(["--section: this suite has no sections; run it without the option"])
-    wanted = title.casefold()
-    matches = [section for section in suite.section if section.title.casefold() == wanted]
-    matches = matches or [s for s in suite.section if s.title.casefold().startswith(wanted)]
+    # Punctuation matters only if it tells sections apart.
+    for normalize in (str.casefold, _without_punctuation):
+        wanted = normalize(title)
+        matches = [section for section in suite.section if normalize(section.title) == wanted]
+        matches = matches or [s for s in suite.section if normalize(s.title).startswith(wanted)]
+        if matches or not _without_punctuation(title):
+            break
     if len(matches) == 1:
         return matches[0]
     titles = [section.title for section in matches or suite.section]

@@ -2,11 +2,13 @@
 
 import codecs
 import errno
+import os
 import sys
 import traceback
 from collections.abc import Sequence
 from enum import IntEnum
 from io import TextIOWrapper
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
 
 import click
@@ -21,6 +23,8 @@ from replication.errors import (
 
 if TYPE_CHECKING:
     from replication.checker.findings import Verdict
+
+_OUTPUT = "replication.output"  # the key of --out in ``Context.meta``
 
 
 class ExitCode(IntEnum):
@@ -73,6 +77,22 @@ def exit_with_error(message: str, code: ExitCode) -> NoReturn:
     raise SystemExit(int(code))
 
 
+def remember_output(context: click.Context, option: click.Parameter, path: Path) -> Path:
+    """The callback of an option ``--out``, which is suggested if ``path`` cannot be written."""
+    context.meta[_OUTPUT] = path
+    return path
+
+
+def _output_advice(error: OSError, output: Path | None) -> str:
+    """Return the end of the message for ``error`` if it says that ``output`` is read-only."""
+    if output is None or error.errno not in (errno.EACCES, errno.EPERM, errno.EROFS):
+        return ""
+    failed, output = (Path(os.path.realpath(str(path))) for path in (error.filename, output))
+    if failed.is_relative_to(output) or output.is_relative_to(failed):
+        return "; use --out to choose a place where you can write"
+    return ""
+
+
 class ErrorHandlingCommand(click.Command):
     """A command that prints known errors as one-line messages, and tracebacks only for bugs."""
 
@@ -112,7 +132,8 @@ class ErrorHandlingCommand(click.Command):
                 exit_with_error(f"cannot write the results: {error.strerror}", ExitCode.BROKEN)
             if error.filename is None:
                 raise
-            exit_with_error(f"{error.filename}: {error.strerror}", ExitCode.BROKEN)
+            advice = _output_advice(error, ctx.meta.get(_OUTPUT))
+            exit_with_error(f"{error.filename}: {error.strerror}{advice}", ExitCode.BROKEN)
         except MemoryError:
             exit_with_error("this machine has too little memory for the input", ExitCode.BROKEN)
         except (click.Abort, KeyboardInterrupt):  # otherwise click's main exits with 1

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import click
 from click.core import ParameterSource
 
-from replication.cli.exit_codes import ExitCode, exit_with_error
+from replication.cli.exit_codes import ExitCode, exit_with_error, remember_output
 from replication.cli.options import WorkersType, format_option
 from replication.portability import shell_quote
 
@@ -117,6 +117,7 @@ def _print_verification(verified: "Verification") -> None:
     "--out",
     type=click.Path(file_okay=False, path_type=Path),
     default=Path("grades"),
+    callback=remember_output,
     show_default=True,
     help="The folder to write the results to.",
 )
@@ -166,6 +167,7 @@ def grade_command(submissions: Path, out: Path, course: str | None, workers: int
     "--out",
     type=click.Path(dir_okay=False, path_type=Path),
     default="autograder.zip",
+    callback=remember_output,
     show_default=True,
     help="The zip file to write.",
 )

@@ -7,6 +7,8 @@ from typing import Any
 
 import click
 
+from replication.cli.exit_codes import remember_output
+
 SEED_MAX = 2**63 - 1
 TEXT, JSON, MARKDOWN, CSV = "text", "json", "md", "csv"
 _DASK_ADDRESS = re.compile(r"(tcp|tls)://\S+:\d+")
@@ -38,6 +40,7 @@ runs_option = click.option(
     "runs",
     type=click.Path(file_okay=False, path_type=Path),
     default=Path("runs"),
+    callback=remember_output,
     show_default=True,
     help="Folder in which runs are stored.",
 )

@@ -42,7 +42,8 @@ def test_every_file_has_the_same_version() -> None:
     for name in ("pyproject.toml", "replication/testing/pyproject.toml"):
         assert tomllib.loads((ROOT / name).read_text())["project"]["version"] == VERSION
     assert f"\nversion: {VERSION}\n" in (ROOT / "CITATION.cff").read_text()
-    assert re.findall(r"^## (\S+)", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)[0] == VERSION
+    releases = re.findall(r"^## (\d\S+)", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)
+    assert releases[0] == VERSION
 
 
 @pytest.mark.long

@@ -104,10 +104,12 @@ def test_aliases_import_nothing_until_they_are_used() -> None:
     code = "".join(f"import replication.{name}\n" for name in packages)
     code += "import sys; print(*(name for name in sys.modules if name.startswith('replication.')))"
     output = subprocess.check_output([sys.executable, "-c", code], cwd=ROOT, text=True)
-    assert set(output.split()) == {f"replication.{name}" for name in [*packages, "compat", "run"]}
+    assert set(output.split()) == {
+        f"replication.{name}" for name in [*packages, "compat", "module_path", "run"]
+    }
 
 
-@pytest.mark.parametrize("release", ["9aa0de6", "d679dd64"])
+@pytest.mark.parametrize("release", ["9aa0de6", "d679dd64", "3887bec4"])
 def test_the_released_adapter_template_works(release: str) -> None:
     template = runpy.run_path(str(EARLIER / release / "adapter_template.py.txt"))
     backend = template["backend"]

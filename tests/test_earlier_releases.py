@@ -6,6 +6,8 @@ Each folder is named after the commit that its files were written for, or by.
 import csv
 import io
 import json
+import re
+import runpy
 import sqlite3
 import sys
 import tomllib
@@ -19,7 +21,7 @@ from click.testing import CliRunner
 from msgspec.structs import replace
 
 from leaderless.dynamo import DynamoSettings
-from replication import api, compat
+from replication import api, compat, connect
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import METRIC_DEFINITIONS
 from replication.backends.registry import load_backend
@@ -44,7 +46,9 @@ CARTS = {"4dae28d": "apples\npears\n"}  # ``kv put`` of later releases reads fir
 SUBMISSIONS = EARLIER / "9aa0de6/labs"  # full marks in that release, named LAB-STUDENT
 UNFITTED = EARLIER / "3f521462"  # the last release before the simulator's CPU costs were fitted
 FITTED = EARLIER / "d679dd64"
-STORED_DEFINITIONS = {"3f521462": 2, "d679dd64": 2}  # 1 in the other releases
+WITH_COURSES = EARLIER / "3887bec4"  # the first release with course folders and a public client
+STORED_DEFINITIONS = {"3f521462": 2, "d679dd64": 2, "3887bec4": 4}  # 1 in the other releases
+ADDRESS = r"127\.0\.0\.1:\d+"
 RELEASES = sorted(path for path in EARLIER.iterdir() if path.is_dir())
 
 
@@ -91,8 +95,57 @@ def test_cluster_recovers_the_data_of_an_earlier_release(
         assert run_command("kv", "get", "color", *out) == "blue\n"
         if backend == "dynamo":
             assert run_command("kv", "get", "cart", *out) == CARTS.get(release.name, "pears\n")
+        if release == WITH_COURSES:
+            assert_data_of_3887bec4(backend, printed)
     finally:
         run_command("down", *out)
+
+
+@pytest.mark.long
+@pytest.mark.processes
+@pytest.mark.parametrize("backend", ["epaxos", "sharded", "primary_backup", "multi_leader"])
+def test_every_other_protocol_recovers_the_data_of_3887bec4(backend: str, tmp_path: Path) -> None:
+    copytree(WITH_COURSES / "up" / backend, tmp_path / "up" / backend)
+    printed = run_command("up", backend, "--out", tmp_path)
+    try:
+        assert_data_of_3887bec4(backend, printed)
+    finally:
+        run_command("down", "--out", tmp_path)
+
+
+def assert_data_of_3887bec4(backend: str, printed_by_up: str) -> None:
+    """Two keys were overwritten, one was deleted, and the set has lost an element."""
+    with connect(re.findall(ADDRESS, printed_by_up)[0]) as store:
+        values = [store.get(key).values for key in ("color", "cart", "gone")]
+        assert values == [[b"blue"], [b"pears"], []]
+        if backend not in ("primary_backup", "multi_leader"):
+            store.increment("visits")
+            assert (store.get("visits").count, [*store.get("tags").elements]) == (8, [b"new"])
+
+
+@pytest.mark.long
+@pytest.mark.processes
+@pytest.mark.core_cases("dynamo")
+@pytest.mark.parametrize("backend", ["raft", "dynamo", "epaxos"])
+def test_an_application_of_3887bec4_runs(backend, tmp_path, monkeypatch, capsys) -> None:
+    printed = run_command("up", backend, "--nodes", "3", "--out", tmp_path)
+    try:
+        monkeypatch.setattr(sys, "argv", ["", re.findall(ADDRESS, printed)[0]])
+        runpy.run_path(str(WITH_COURSES / "application.py"))
+    finally:
+        run_command("down", "--out", tmp_path)
+    assert capsys.readouterr().out == "taken by b'ada'\n5 b'new'\n"
+
+
+@pytest.mark.extended
+@pytest.mark.processes
+def test_raftos_recovers_the_data_of_3887bec4(tmp_path: Path) -> None:
+    copytree(WITH_COURSES / "up/raftos", tmp_path / "up/raftos")
+    run_command("up", "raftos", "--out", tmp_path)
+    try:
+        assert run_command("kv", "get", "color", "--out", tmp_path) == "blue\n"
+    finally:
+        run_command("down", "--out", tmp_path)
 
 
 def test_dynamo_reads_every_kind_of_stored_value() -> None:
@@ -159,7 +212,9 @@ def test_database_records_the_metric_definitions_of_each_run(
             assert set(rows) == {(False, stored), (True, METRIC_DEFINITIONS)}, table
 
 
-@pytest.mark.parametrize("release", [UNFITTED, FITTED], ids=lambda release: release.name)
+@pytest.mark.parametrize(
+    "release", [UNFITTED, FITTED, WITH_COURSES], ids=lambda release: release.name
+)
 def test_new_csv_columns_go_at_the_end(release: Path, tmp_path: Path) -> None:
     """Scripts may select columns by position."""
     released = tomllib.loads((release / "csv_columns.toml").read_text(encoding="utf-8"))
@@ -218,7 +273,10 @@ def answer_problems(folder: Path, task: Task | None = None) -> list[str]:
 
 @pytest.mark.long
 @pytest.mark.core_cases(
-    "01-one-crash-bob-9aa0de6", "06-table-omar-3f521462", "01-one-crash-eve-d679dd64"
+    "01-one-crash-bob-9aa0de6",
+    "06-table-omar-3f521462",
+    "01-one-crash-eve-d679dd64",
+    "01-one-crash-fay-3887bec4",
 )
 @pytest.mark.parametrize(
     "folder",
@@ -321,26 +379,50 @@ def test_the_earlier_count_of_stale_reads_is_accepted_only_for_an_earlier_lock()
     assert [count for count in range(50, 58) if is_accepted(count, 4)] == [56]
 
 
+def copy_with_code(sample: Path, folder: Path) -> Path:
+    """Copy a folder whose Python files are stored as text, which the linters ignore."""
+    for code in [*copytree(sample, folder).rglob("*.py.txt")]:
+        code.rename(code.with_suffix(""))
+    return folder
+
+
 @pytest.mark.extended
-@pytest.mark.parametrize(("name", "points"), [("04-primary-eve", 10), ("03-log-eve", 20)])
-def test_submitted_code_of_d679dd64_keeps_its_points(name, points, tmp_path: Path) -> None:
-    """The solution to lab 3 takes three replicas for a majority."""
-    folder = copytree(FITTED / "labs" / name, tmp_path / "lab")
-    [code] = folder.glob("*.py.txt")
-    code.rename(code.with_suffix(""))
+@pytest.mark.parametrize(
+    ("sample", "points"),
+    [
+        ("d679dd64/labs/04-primary-eve", 10),
+        ("d679dd64/labs/03-log-eve", 20),  # it takes three replicas for a majority
+        ("3887bec4/labs/04-primary-fay", 10),
+        ("3887bec4/labs/05-quorums-fay", 10),
+    ],
+)
+def test_submitted_code_keeps_its_points(sample: str, points: int, tmp_path: Path) -> None:
+    folder = copy_with_code(EARLIER / sample, tmp_path / "lab")
     assert run_command("lab", "check", folder).startswith(f"{points} of {points} points")
 
 
-def test_protocol_and_suite_of_d679dd64_run(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+@pytest.mark.long
+def test_a_course_of_3887bec4_grades_its_submission(tmp_path: Path) -> None:
+    course = copy_with_code(WITH_COURSES / "course", tmp_path / "course")
+    submissions = copy_with_code(WITH_COURSES / "course-labs", tmp_path / "submissions")
+    run_command(
+        "lab", "grade", submissions, "--course", course, "--out", tmp_path, "--workers", "1"
+    )
+    [row] = csv.DictReader((tmp_path / "grades.csv").read_text(encoding="utf-8-sig").splitlines())
+    assert (row["student"], row["lab"], row["points"]) == ("fay", "11-resend", "10")
+
+
+@pytest.mark.parametrize("release", [FITTED, WITH_COURSES], ids=lambda release: release.name)
+def test_released_protocol_and_suite_run(
+    release: Path, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    copy(FITTED / "copies.py.txt", tmp_path / "released_copies.py")
+    copy(release / "copies.py.txt", tmp_path / f"copies_{release.name}.py")
     monkeypatch.syspath_prepend(tmp_path)
-    chosen = ["cluster.leaderless=released_copies:backend"]
-    found = api.simulate(api.load_scenario(FITTED / "small.toml", chosen), runs=tmp_path)
+    chosen = [f"cluster.leaderless=copies_{release.name}:backend"]
+    found = api.simulate(api.load_scenario(release / "small.toml", chosen), runs=tmp_path)
     assert found.sides["leaderless"].operations["ok"] > 0
     assert found.sides["leaderless"].problems == []
-    suite = FITTED / "suite/tiny.toml"
+    suite = release / "suite/tiny.toml"
     rows = run_command("simulate", suite, "--out", tmp_path, "--workers", "1", "--format", "json")
     assert [(row["variant"], row["lost-writes"]) for row in json.loads(rows)] == [("leader", 0)]
 
@@ -359,7 +441,7 @@ def copy_suite(release: Path, tmp_path: Path) -> Path:
     return folder
 
 
-@pytest.mark.parametrize(("release", "number"), [(UNFITTED, 1), (FITTED, 2)])
+@pytest.mark.parametrize(("release", "number"), [(UNFITTED, 1), (FITTED, 2), (WITH_COURSES, 4)])
 def test_report_opens_a_suite_of_an_earlier_format(
     release: Path, number: int, tmp_path: Path
 ) -> None:
@@ -373,7 +455,9 @@ def test_report_opens_a_suite_of_an_earlier_format(
     assert run_command("simulate", "--resume", folder) == run_command("report", folder)
 
 
-@pytest.mark.parametrize(("release", "is_complete"), [(UNFITTED, True), (FITTED, False)])
+@pytest.mark.parametrize(
+    ("release", "is_complete"), [(UNFITTED, True), (FITTED, False), (WITH_COURSES, False)]
+)
 def test_fresh_keeps_the_form_of_the_markdown_that_a_release_wrote(
     release: Path, is_complete: bool, tmp_path: Path
 ) -> None:

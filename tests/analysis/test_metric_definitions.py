@@ -21,7 +21,7 @@ from tests.support.paths import ROOT
 
 STORED: Table = json.loads(FILE.read_bytes())
 # The first needs a system with a bug, and the second an update that gossip never delivers.
-# No release has a workload that removes items, which the third needs.
+# The third needs a removed item that returns, which no stored history has.
 ALWAYS_ZERO = {"failed-visible", "gossip-unheard", "resurrected-elements"}
 
 

@@ -19,7 +19,7 @@ from replication.portability import link_target, replace_file
 
 MANIFEST = ".replication-files.json"
 MANIFEST_FORMAT = 1
-_ANY_CONTENT = ""  # instead of a digest: another program wrote the file on the tool's behalf
+_ANY_CONTENT = ""  # instead of a digest: see ``OutputFolder.adopt``
 _REFUSALS_MAX = 10
 
 # Says whether the tool wrote an existing regular file.
@@ -196,7 +196,7 @@ class OutputFolder:
             self._save()
 
     def adopt(self, paths: Iterable[Path]) -> None:
-        """Record files, folders and links that a program, such as a node, wrote for the tool."""
+        """Record files, folders and links as ours whatever their contents, such as a node's."""
         if new := {self._name(path): _ANY_CONTENT for path in paths}:
             self._digests |= new
             self._save()

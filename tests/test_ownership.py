@@ -348,7 +348,7 @@ def test_a_command_refuses_to_overwrite_a_file_of_the_user(
     [
         ("lab/results.json", ("lab", "check", "lab")),
         ("lab/ada-05-quorums.zip", ("lab", "submit", "lab")),
-        ("grades/ada/grade.json", ("lab", "grade", "submissions", "--workers", 1)),
+        ("grades/ada/results.json", ("lab", "grade", "submissions", "--workers", 1)),
     ],
 )
 def test_a_lab_file_of_an_earlier_release_is_replaced_but_an_edited_one_is_not(

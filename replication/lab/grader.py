@@ -233,6 +233,7 @@ def grade_one(folder: Path, lab: Lab, task: Task, key: str) -> Grade:
         folder.name, _one_line(task.student), lab.name, points, _one_line(first_error), digest
     )
     output.write({GRADE: msgspec.json.encode(record)})
+    output.adopt([folder / GRADE])  # it is a cache, so a corrupt one is replaced
     return record
 
 

@@ -171,6 +171,7 @@ class RedisServer(Engine):
         from redis.asyncio import Redis
         from redis.asyncio.retry import Retry
         from redis.backoff import NoBackoff
+        from redis.maint_notifications import MaintNotificationsConfig
 
         no_retry = Retry(NoBackoff(), 0)  # a retry by the driver could apply a write twice
         login = self._login_options() if port == PORT else {}
@@ -183,6 +184,11 @@ class RedisServer(Engine):
             decode_responses=True,
             retry=no_retry,
             max_connections=CONNECTIONS_MAX,
+            # Only the caller's deadline ends a request. The driver's timeouts are 5 s by default,
+            # and a maintenance notification would set them to 10 s.
+            socket_timeout=None,
+            socket_connect_timeout=None,
+            maint_notifications_config=MaintNotificationsConfig(enabled=False),
             **login,
         )
         if (host.node, port) in self._clients:

@@ -1,6 +1,7 @@
 """Redis with Sentinel: cluster formation, and how restarted nodes find the master."""
 
 import asyncio
+import time
 from pathlib import Path
 
 import pytest
@@ -106,3 +107,32 @@ def test_redis_cluster_with_too_few_nodes_names_the_setting_to_change() -> None:
         "Redis Cluster needs at least 6 nodes, but cluster.nodes is 3; add --set cluster.nodes=6"
     ]
     assert not list(RedisClusterSettings().problems(6))
+
+
+def test_the_driver_does_not_time_out_a_slow_write(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The event loop's clock jumps by an hour while the server holds back its reply."""
+
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        loop = asyncio.get_running_loop()
+        while header := await reader.readline():
+            lines = [await reader.readline() for _ in range(2 * int(header[1:]))]
+            command = lines[1].strip()
+            if command == b"SET":
+                timer = asyncio.create_task(asyncio.sleep(3000))
+                await asyncio.sleep(0)
+                monkeypatch.setattr(loop, "time", lambda: time.monotonic() + 3600)
+                await timer  # all earlier timers have fired too
+            writer.write(b"%1\r\n+proto\r\n:3\r\n" if command == b"HELLO" else b"+OK\r\n")
+        writer.close()
+
+    async def run() -> object:
+        async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
+            ports = {PORT: server.sockets[0].getsockname()[1]}
+            host = Host("n1", "127.0.0.1", "127.0.0.1", Path(), ports=ports)
+            engine = Redis(RedisSettings(), {"n1": host})
+            try:
+                return await engine._connect(host, PORT).set("k", "v")
+            finally:
+                await engine.close()
+
+    assert asyncio.run(run()) is True

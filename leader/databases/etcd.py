@@ -40,6 +40,23 @@ TOO_LARGE_MESSAGES = (
     "etcdserver: too many operations in txn request",
 )
 TRANSACTION_OPERATIONS_MAX = 128  # the default of --max-txn-ops
+# Refusals after which etcd's own client logs in again and repeats the request (shouldRefreshToken
+# in client/v3/retry_interceptor.go).
+STALE_TOKEN_MESSAGES = (
+    "etcdserver: invalid auth token",
+    "etcdserver: revision of auth store is old",
+    "etcdserver: user name is empty",
+)
+RECONNECT_MS = 100
+CHANNEL_OPTIONS = (
+    ("grpc.enable_retries", 0),
+    ("grpc.enable_http_proxy", 0),
+    ("grpc.use_local_subchannel_pool", 1),
+    ("grpc.max_receive_message_length", -1),  # unlimited, as in etcd's own client
+    # gRPC's backoff of 1 to 120 s would count as the member's downtime.
+    ("grpc.initial_reconnect_backoff_ms", RECONNECT_MS),
+    ("grpc.max_reconnect_backoff_ms", RECONNECT_MS),
+)
 
 DEFAULT_FLAGS = {"heartbeat-interval": 100, "election-timeout": 1000}
 DEPLOYMENT_FLAGS = (
@@ -100,6 +117,7 @@ class Etcd(Engine):
         self._channels: dict[str, grpc.aio.Channel] = {}
         self._names: dict[int, str] = {}  # node names by etcd member id
         self._tokens: dict[str, str] = {}  # auth tokens by node
+        self._renewals: dict[str, asyncio.Task[None]] = {}  # the latest of each node's token
 
     @classmethod
     def synced(cls, settings: EtcdSettings) -> SyncPolicy:
@@ -139,33 +157,44 @@ class Etcd(Engine):
         # Open a new channel: the old one would wait out its reconnect backoff.
         if host.node in self._channels:
             await self._channels.pop(host.node).close()
-        options = [
-            ("grpc.enable_retries", 0),
-            ("grpc.enable_http_proxy", 0),
-            ("grpc.use_local_subchannel_pool", 1),
-            ("grpc.max_receive_message_length", -1),  # unlimited, as in etcd's own client
-        ]
         target = f"{host.binds}:{host.port(CLIENT_PORT)}"
-        self._channels[host.node] = self._open_channel(target, options)
+        self._channels[host.node] = self._open_channel(target, CHANNEL_OPTIONS)
         if self.site is not None and self.site.user:
             await self._log_in(host, self.site.user, self.site.password)
         await self.status(host)
 
     async def _log_in(self, host: Host, user: str, password: str) -> None:
-        """Get an auth token from a member. The token becomes invalid when the member stops.
+        """Get an auth token from a member. It expires, and becomes invalid when the member stops.
 
         https://etcd.io/docs/v3.7/learning/design-auth-v3/
         """
         import grpc
 
-        self._tokens.pop(host.node, None)
         login = etcd_pb2.EtcdAuthenticateRequest(name=user, password=password)
         response_type = etcd_pb2.EtcdAuthenticateResponse
         try:
-            response = await self._call(host, "Auth/Authenticate", login, response_type)
+            response = await self._send(host, "Auth/Authenticate", login, response_type, None)
         except grpc.aio.AioRpcError as error:
             raise ConnectionError(error.details()) from None
         self._tokens[host.node] = response.token
+
+    async def _renew_token(self, host: Host, refused: str) -> None:
+        """Replace the token ``refused``; raise Unreachable if the login fails.
+
+        Concurrent requests share one login, which continues if they time out: etcd hashes the
+        password slowly on purpose.
+        """
+        assert self.site is not None, "only an attached cluster has a login"
+        if self._tokens[host.node] != refused:
+            return
+        renewal = self._renewals.get(host.node)
+        if renewal is None or renewal.done():
+            login = self._log_in(host, self.site.user, self.site.password)
+            renewal = self._renewals[host.node] = asyncio.create_task(login)
+        try:
+            await asyncio.shield(renewal)
+        except ConnectionError as error:
+            raise Unreachable(host.node) from error
 
     def _open_channel(self, target: str, options: Any) -> "grpc.aio.Channel":
         import grpc
@@ -176,11 +205,28 @@ class Etcd(Engine):
         return grpc.aio.secure_channel(target, grpc.ssl_channel_credentials(*files), options)
 
     async def close(self) -> None:
+        for renewal in self._renewals.values():
+            renewal.cancel()
         for channel in self._channels.values():
             await channel.close()
 
     async def _call(
         self, host: Host, method: str, request: Message, response_type: type[Any]
+    ) -> Any:
+        """Send a request, and once more with a new token if the member refuses the old one."""
+        import grpc
+
+        token = self._tokens.get(host.node)
+        try:
+            return await self._send(host, method, request, response_type, token)
+        except grpc.aio.AioRpcError as error:
+            if token is None or error.details() not in STALE_TOKEN_MESSAGES:
+                raise
+        await self._renew_token(host, token)
+        return await self._send(host, method, request, response_type, self._tokens[host.node])
+
+    async def _send(
+        self, host: Host, method: str, request: Message, response_type: type[Any], token: str | None
     ) -> Any:
         import grpc
 
@@ -189,7 +235,6 @@ class Etcd(Engine):
             request_serializer=type(request).SerializeToString,
             response_deserializer=response_type.FromString,
         )
-        token = self._tokens.get(host.node)
         try:
             return await call(request, metadata=(("token", token),) if token else None)
         except grpc.aio.AioRpcError as error:

@@ -2,9 +2,11 @@
 
 import asyncio
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
+from leader.v1 import etcd_pb2
 from leaderless.databases.cassandra import Cassandra
 from leaderless.databases.cassandra_tables import STORE
 from replication.addons.engines.engine import Engine
@@ -172,3 +174,29 @@ def traced_replicas(engine: Cassandra, host: Host) -> set[str]:
     for read in reads:
         read.result()
     return {event.source for read in reads for event in read.get_query_trace().events}
+
+
+@pytest.mark.needs("etcd")
+def test_etcd_logs_in_again_when_its_token_is_revoked(tmp_path: Path) -> None:
+    async def run() -> None:
+        async with running_database("etcd", tmp_path) as engine:
+            host = engine.hosts["n1"]
+
+            async def administer(method: str, *fields: str) -> None:
+                # These requests have up to two strings, like a login, and empty responses suffice.
+                named = dict(zip(("name", "password"), fields, strict=False))
+                request = etcd_pb2.EtcdAuthenticateRequest(**named)
+                await engine._call(host, f"Auth/{method}", request, etcd_pb2.EtcdPutResponse)
+
+            await administer("UserAdd", "root", "secret")
+            await administer("UserGrantRole", "root", "root")
+            await administer("AuthEnable")
+            engine.site = SimpleNamespace(user="root", password="secret", tls=None)
+            await engine._log_in(host, "root", "secret")
+            revoked = engine._tokens["n1"]
+            await administer("UserChangePassword", "root", "secret")
+            await engine.write(host, "k", "text", ANY)
+            assert engine._tokens["n1"] != revoked
+            assert set(await engine.contents(host, "k")) == {"k"}
+
+    asyncio.run(run())

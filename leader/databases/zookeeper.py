@@ -37,6 +37,9 @@ ANY_VERSION = -1  # the expected version of an unconditional write
 SESSION_S = 10.0
 CONNECT_S = 15.0  # the driver's default timeout
 POLL_S = 0.01
+# Reconnect without end, because members drop all clients whenever they have no leader. Kazoo
+# derives each delay from the last one, so with jitter it would drift between 0 and 60 s.
+CONNECTION_RETRY = {"max_tries": -1, "delay": 0.05, "backoff": 1, "max_jitter": 0}
 # The limits have no built-in default; these are the values of conf/zoo_sample.cfg.
 DEFAULT_CONFIGURATION = {
     "tickTime": DEFAULT_TICK_MS,
@@ -165,10 +168,10 @@ class Zookeeper(Engine):
         old = self._clients.pop(host.node, None)
         if old is not None:
             await asyncio.to_thread(_stop_client, old)
-        # Reconnect automatically: members drop all clients whenever they have no leader.
-        retry = {"max_tries": -1, "delay": 0.05, "backoff": 1}
         client = KazooClient(
-            f"{host.binds}:{host.port(CLIENT_PORT)}", timeout=SESSION_S, connection_retry=retry
+            f"{host.binds}:{host.port(CLIENT_PORT)}",
+            timeout=SESSION_S,
+            connection_retry=CONNECTION_RETRY,
         )
         self._clients[host.node] = client
         client.start_async()  # a thread that waits in ``start`` can't be cancelled

@@ -1,4 +1,4 @@
-"""ZooKeeper: cleanup of the client connection."""
+"""ZooKeeper: cleanup and reconnection of the client."""
 
 import asyncio
 import socket
@@ -9,7 +9,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from leader.databases.zookeeper import CLIENT_PORT, Zookeeper, ZookeeperSettings
+from leader.databases.zookeeper import CLIENT_PORT, CONNECTION_RETRY, Zookeeper, ZookeeperSettings
 from replication.addons.engines.host import Host
 
 
@@ -33,3 +33,16 @@ def test_cancelled_zookeeper_connect_leaves_no_waiting_thread(
     with socket.socket() as unresponsive:
         unresponsive.bind(("127.0.0.1", 0))
         asyncio.run(run(unresponsive.getsockname()[1]))
+
+
+def test_the_delay_between_reconnections_is_constant() -> None:
+    from kazoo.retry import ForceRetryError, KazooRetry
+
+    delays_s: list[float] = []
+
+    def connect() -> None:
+        if len(delays_s) < 1000:
+            raise ForceRetryError
+
+    KazooRetry(**CONNECTION_RETRY, sleep_func=delays_s.append)(connect)
+    assert delays_s == [0.05] * 1000

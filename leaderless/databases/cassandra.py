@@ -65,6 +65,9 @@ DEPLOYMENT_SETTINGS = (
 # A new JVM is slow, so each node first gets this many writes.
 WARM_UP_WRITES, WARM_UP_CONCURRENCY = 300, 10
 CONNECT_S = 10.0
+RECONNECT_S = 0.1  # the driver's backoff of 1 to 600 s would count as the node's downtime
+# Per node. A connection has 32,768 stream ids, and without a free one the driver blocks its caller.
+REQUESTS_MAX = 32_000
 WARM_UP_TRANSFERS = 30  # per node
 # Cassandra uses JDK internals that Java 17 hides by default; its start script opens the same ones.
 EXPORTS = """
@@ -158,6 +161,8 @@ class Cassandra(Engine):
         super().__init__(settings, hosts)
         self._sessions: dict[str, Any] = {}
         self._statements: dict[tuple[str, str], Any] = {}  # prepared statements by (node, query)
+        self._preparations: dict[tuple[str, str], asyncio.Task[None]] = {}  # the latest of each
+        self._unanswered: dict[str, set[Any]] = {}  # the driver's futures, by node
         self._warm_nodes: set[str] = set()  # warmed up since their last start
 
     @classmethod
@@ -253,6 +258,7 @@ class Cassandra(Engine):
             await asyncio.to_thread(old.cluster.shutdown)
         login = (self.site.user, self.site.password) if self.site and self.site.user else None
         self._sessions[host.node] = await asyncio.to_thread(_open_session, host, login)
+        self._unanswered[host.node] = set()
         self._statements = {
             key: statement for key, statement in self._statements.items() if key[0] != host.node
         }
@@ -263,7 +269,7 @@ class Cassandra(Engine):
 
     async def server_state(self, host: Host) -> Mapping[str, object]:
         query = "SELECT keyspace_name FROM system_schema.keyspaces"
-        rows = await asyncio.to_thread(self._sessions[host.node].execute, query, timeout=None)
+        rows = await asyncio.to_thread(self._sessions[host.node].execute, query)
         names = {row[0] for row in rows if not row[0].startswith("system")}
         return {"keyspaces": names - {APPLICATION_DATABASE}}
 
@@ -274,7 +280,7 @@ class Cassandra(Engine):
             f"DROP KEYSPACE IF EXISTS {APPLICATION_DATABASE}",
             f"CREATE KEYSPACE {APPLICATION_DATABASE} WITH replication = {self._replication()}",
         ):
-            await asyncio.to_thread(execute, query, timeout=None)
+            await asyncio.to_thread(execute, query)
         return APPLICATION_DATABASE
 
     def _replication(self) -> dict[str, object]:
@@ -306,7 +312,7 @@ class Cassandra(Engine):
     async def form(self) -> None:
         session = next(iter(self._sessions.values()))
         for query in self.schema():
-            await asyncio.to_thread(session.execute, query, timeout=None)
+            await asyncio.to_thread(session.execute, query)
         await asyncio.gather(*map(self._warm_up, self.hosts.values()))
         if self.transfer_mode is TransferMode.RECOMMENDED:
             await self._warm_up_paxos()
@@ -318,7 +324,7 @@ class Cassandra(Engine):
         if (wanted := self._speculative_retry()) != before:
             query = f"ALTER TABLE {self._table.name} WITH speculative_retry = '{wanted}'"
             session = next(iter(self._sessions.values()))
-            await asyncio.to_thread(session.execute, query, timeout=None)
+            await asyncio.to_thread(session.execute, query)
 
     async def _warm_up_paxos(self) -> None:
         """Run lightweight transactions on every node, one at a time to avoid contention."""
@@ -360,6 +366,8 @@ class Cassandra(Engine):
         return f"TRUNCATE {self._table.name}"
 
     async def close(self) -> None:
+        for preparation in self._preparations.values():
+            preparation.cancel()
         for session in self._sessions.values():
             await asyncio.to_thread(session.cluster.shutdown)
 
@@ -372,19 +380,48 @@ class Cassandra(Engine):
         return await self._execute(host, bound, level)
 
     async def _prepared_statement(self, host: Host, query: str) -> Any:
-        if (host.node, query) not in self._statements:
-            prepare = self._sessions[host.node].prepare
-            self._statements[host.node, query] = await asyncio.to_thread(prepare, query)
-        return self._statements[host.node, query]
+        """Return the statement for ``query``; raise Unreachable if there is no connection.
+
+        Concurrent requests share one preparation. Otherwise those for a paused node would occupy
+        all threads, and delay the requests for other nodes.
+        """
+        key = host.node, query
+        while key not in self._statements:
+            if key not in self._preparations or self._preparations[key].done():
+                self._preparations[key] = asyncio.create_task(self._prepare_statement(host, query))
+            await asyncio.shield(self._preparations[key])
+        return self._statements[key]
+
+    async def _prepare_statement(self, host: Host, query: str) -> None:
+        """Try to prepare ``query``. The driver gives up after 10 s, which is not configurable."""
+        from cassandra import OperationTimedOut
+        from cassandra.cluster import NoHostAvailable
+
+        session = self._sessions.get(host.node)
+        if session is None:  # it is being replaced
+            raise Unreachable(host.node)
+        try:
+            with contextlib.suppress(OperationTimedOut):
+                self._statements[host.node, query] = await asyncio.to_thread(session.prepare, query)
+        except NoHostAvailable:
+            raise Unreachable(host.node) from None
 
     async def _execute(self, host: Host, statement: Any, level: str) -> list[Any]:
         import cassandra
         from cassandra.cluster import NoHostAvailable
 
         statement.consistency_level = getattr(cassandra.ConsistencyLevel, level)
-        execute = self._sessions[host.node].execute_async
+        unanswered = self._unanswered[host.node]
+        if len(unanswered) >= REQUESTS_MAX:
+            raise Unreachable(host.node)
+        future = self._sessions[host.node].execute_async(statement)
+        unanswered.add(future)
+        # A request keeps its stream id until the node answers, also if the caller stops waiting.
+        future.add_callbacks(
+            lambda _: unanswered.discard(future), lambda _: unanswered.discard(future)
+        )
         try:
-            return list(await await_callback(execute(statement).add_callbacks) or ())
+            return list(await await_callback(future.add_callbacks) or ())
         except cassandra.Unavailable as error:
             raise QuorumUnreachable(error.required_replicas, error.alive_replicas) from None
         except cassandra.InvalidRequest as error:  # such as a request that is too large
@@ -504,18 +541,25 @@ def _delete_unsynced_segments(commit_log: Path) -> None:
 
 
 def _open_session(host: Host, login: tuple[str, str] | None) -> Any:
-    """Return a session that is pinned to one node and never retries."""
+    """Return a session that is pinned to one node, and neither retries nor times out a request."""
     from cassandra.auth import PlainTextAuthProvider
     from cassandra.cluster import EXEC_PROFILE_DEFAULT, Cluster, ExecutionProfile, NoHostAvailable
-    from cassandra.policies import FallthroughRetryPolicy, WhiteListRoundRobinPolicy
+    from cassandra.policies import (
+        ConstantReconnectionPolicy,
+        FallthroughRetryPolicy,
+        WhiteListRoundRobinPolicy,
+    )
 
-    profile = ExecutionProfile(WhiteListRoundRobinPolicy([host.binds]), FallthroughRetryPolicy())
+    profile = ExecutionProfile(
+        WhiteListRoundRobinPolicy([host.binds]), FallthroughRetryPolicy(), request_timeout=None
+    )
     cluster = Cluster(
         [host.binds],
         auth_provider=PlainTextAuthProvider(*login) if login else None,
         port=host.port(PORT),
         execution_profiles={EXEC_PROFILE_DEFAULT: profile},
         protocol_version=5,
+        reconnection_policy=ConstantReconnectionPolicy(RECONNECT_S, max_attempts=None),
         connect_timeout=CONNECT_S,
         control_connection_timeout=CONNECT_S,
     )

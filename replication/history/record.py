@@ -82,7 +82,7 @@ class Operation:
     value: str | None = None  # for a write, the value written
     expected: str | None = None  # for a compare-and-set, the expected value; None: key absent
     write_id: str | None = None  # for a write, its id: "client:sequence"
-    update: str | None = None  # for a put that the store applies as an update: "count" or "add"
+    update: str | None = None  # update that the store applies for a put: "count", "add", "remove"
     transaction: str | None = None  # name of the transaction that the operation belongs to
     based_on: list[str] = field(default_factory=list)  # ids of the writes that a write supersedes
     seen: list[SeenVersion] = field(default_factory=list)  # versions returned by a successful read
@@ -111,6 +111,11 @@ class Operation:
     def is_refused_conflict(self) -> bool:
         """Whether this write definitely failed because of a conflict, as a compare-and-set can."""
         return self.kind.is_write and self.outcome is Outcome.FAIL and self.error == "Conflict"
+
+    @property
+    def is_removal(self) -> bool:
+        """Whether this put asks the store to remove the element ``value`` from a set."""
+        return self.update == "remove"
 
     @property
     def live(self) -> list[SeenVersion]:

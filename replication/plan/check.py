@@ -17,6 +17,7 @@ from replication.plan.model import Route, Update
 from replication.plan.model_settings import subtable
 from replication.plan.parts import (
     ADD_OPERATION,
+    REMOVE_OPERATION,
     TRANSACTIONAL_WORKLOADS,
     UPDATE_BY_WORKLOAD,
     YCSB_KEY_DISTRIBUTIONS,
@@ -148,6 +149,11 @@ def check_workload(document: Document, problems: Problems, backends: SelectedBac
                 document, kind, level, chosen, here.at("consistency", family.value)
             )
     _check_replica_counts(document, here.at("replicas"), running.get(Family.LEADERLESS))
+    if workload.kind is WorkloadKind.SET and (workload.mix or {}).get(REMOVE_OPERATION):
+        for family in running:
+            if family not in server_side_update_families(document):
+                advice = f'set workload.update.{family.value} = "type", or use items_max'
+                here.add(("mix", REMOVE_OPERATION), f"needs the store's native sets; {advice}")
     for family in server_side_update_families(document):
         update_problems = here.at("update", family.value)
         if UPDATE_BY_WORKLOAD[workload.kind] not in (Update.COUNT, Update.ADD):
@@ -243,6 +249,8 @@ def _check_mix(workload: WorkloadSection, here: Problems) -> None:
         return
     updates = workload.kind in UPDATE_BY_WORKLOAD
     kinds = [OperationKind.GET, ADD_OPERATION] if updates else [*OperationKind]
+    if workload.kind is WorkloadKind.SET:
+        kinds.append(REMOVE_OPERATION)
     for kind in workload.mix:
         if kind not in kinds:
             here.add(kind, unknown_key_error(kind, kinds))

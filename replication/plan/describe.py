@@ -29,6 +29,7 @@ from replication.plan.model import (
 from replication.plan.model_coverage import coverage_warning
 from replication.plan.plan import Plan
 from replication.plan.regions import assign_regions, expand_regions, is_region
+from replication.plan.set_removals import SetWorkloadWithRemovals
 from replication.plan.stretch import stretch_notice
 from replication.plan.units import duration_text, format_for_message
 from replication.plan.workload import (
@@ -157,7 +158,12 @@ def _describe_workload(plan: Plan) -> list[str]:
             load += f" each client starts an operation {pause} its previous one has ended"
     if workload.update is not None:
         updates = dict(workload.mix).get(OperationKind.PUT, 0.0)
-        mix = f"{(1 - updates) * 100:g}% get, {updates * 100:g}% {workload.update.value}"
+        removals = 0.0
+        if isinstance(workload, SetWorkloadWithRemovals):
+            removals = updates * workload.removal_fraction
+        mix = f"{(1 - updates) * 100:g}% get, {(updates - removals) * 100:g}% {workload.update}"
+        if removals:
+            mix += f", {removals * 100:g}% remove (a get, then the removal of one of its elements)"
         return [
             f"{load}: {mix} on {_describe_keys(workload.keys)}.",
             _describe_updates(plan, workload.update),

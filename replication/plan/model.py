@@ -56,6 +56,7 @@ class Update(StrEnum):
     REPLACE = "replace"  # replace them by a new value
     COUNT = "count"  # the greatest number plus one
     ADD = "add"  # all elements and a new one
+    REMOVE = "remove"  # one of the elements, which the store removes
     APPEND = "append"  # all elements in order, and a new one at the end
     MOVE = "move"  # the balance plus an amount
     SHIFT = "shift"  # on or off call, depending on the other key of the pair

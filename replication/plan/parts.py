@@ -43,6 +43,7 @@ from replication.plan.regions import (
     merge_round_trips,
 )
 from replication.plan.schema import Document, FaultTable, TargetTable
+from replication.plan.set_removals import SetWorkloadWithRemovals
 from replication.plan.simulation_schema import DelayTable, ScenarioDocument, SimulationTable
 from replication.plan.transfers import TransferWorkload, combine_operations
 from replication.plan.triggers import StepEffects, Trigger, parse_event
@@ -68,6 +69,7 @@ ANSWERS_PER_TIMEOUT = 4  # clients are provisioned for a latency of the timeout 
 DEFAULT_HOLD_NS = 5_000_000  # default ``hold`` of duplicate and reorder faults
 DEFAULT_MIX: Mapping[str, float] = {OperationKind.GET: 0.5, OperationKind.PUT: 0.5}
 ADD_OPERATION = "add"  # in the mix of a workload that updates
+REMOVE_OPERATION = "remove"  # in the mix of a set workload
 NATIVE_TYPE_UPDATE = "type"  # server-side update method; see UpdateTable
 UPDATE_BY_WORKLOAD: Mapping[WorkloadKind, Update] = {
     WorkloadKind.COUNTER: Update.COUNT,
@@ -209,8 +211,9 @@ def build_workload(document: Document) -> Workload:
         return ExplicitWorkload(tuple(_explicit_operations(document)))
     update = UPDATE_BY_WORKLOAD.get(table.kind)
     mix = table.mix or YCSB_MIXES.get(table.kind, DEFAULT_MIX)
+    removals = mix.get(REMOVE_OPERATION, 0.0)
     if update is not None:
-        updates = 0.5 if table.mix is None else table.mix.get(ADD_OPERATION, 0.0)
+        updates = 0.5 if table.mix is None else table.mix.get(ADD_OPERATION, 0.0) + removals
         mix = {OperationKind.PUT: updates, OperationKind.GET: 1 - updates}
     drawn = GeneratedWorkload(
         mix=tuple((OperationKind(kind), share) for kind, share in mix.items() if share > 0),
@@ -231,6 +234,8 @@ def build_workload(document: Document) -> Workload:
             return KeyPairWorkload(**given, pair_kind=table.kind, check_all=table.check == "all")
         case WorkloadKind.REGISTER if table.transactions:
             return MixedWorkload(**given, transaction_fraction=table.transactions)
+        case WorkloadKind.SET if removals:
+            return SetWorkloadWithRemovals(**given, removal_fraction=removals / updates)
     return drawn
 
 

@@ -21,6 +21,7 @@ from replication.plan.model import (
     PlannedOperation,
     Route,
     Timing,
+    Update,
 )
 from replication.plan.regions import RoundTrips, assign_regions, region_delay_rules
 from replication.plan.workload import ClosedArrival, GeneratedWorkload, Workload, named_rng
@@ -342,7 +343,10 @@ def _mark_open_transactions(operations: Iterator[PlannedOperation]) -> Iterator[
 
 
 def _as_server_side_updates(operations: Iterator[PlannedOperation]) -> Iterator[PlannedOperation]:
-    """Replace each read followed by an update with one server-side update, due at the same time."""
+    """Replace each read followed by an update with one server-side update, due at the same time.
+
+    A removal keeps its read, which supplies the element and the causal context.
+    """
     read: PlannedOperation | None = None
     for operation in operations:
         if operation.update is None:
@@ -351,7 +355,11 @@ def _as_server_side_updates(operations: Iterator[PlannedOperation]) -> Iterator[
             read = operation
         else:
             assert read is not None, "an update follows a read"
-            yield replace(operation, due_ns=read.due_ns, applied=True, with_context=False)
+            if operation.update is Update.REMOVE:
+                yield read
+                yield replace(operation, applied=True)
+            else:
+                yield replace(operation, due_ns=read.due_ns, applied=True, with_context=False)
             read = None
     if read is not None:
         yield read

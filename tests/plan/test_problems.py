@@ -225,7 +225,7 @@ WORKLOAD = [
     ),
     (
         'kind = "set"\nmix = { put = 1.0 }',
-        'workload.mix.put: unknown key, expected "get" or "add"',
+        'workload.mix.put: unknown key, expected "get", "add" or "remove"',
     ),
     (
         'update = { leader = "put" }',

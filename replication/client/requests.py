@@ -26,7 +26,11 @@ COVERED_IDS_MAX = 64
 
 _LEVELS = {level_name(value): value for value in storage_pb2.Consistency.values()}
 
-_UPDATES = {Update.COUNT: storage_pb2.UPDATE_INCREMENT, Update.ADD: storage_pb2.UPDATE_ADD}
+_UPDATES = {
+    Update.COUNT: storage_pb2.UPDATE_INCREMENT,
+    Update.ADD: storage_pb2.UPDATE_ADD,
+    Update.REMOVE: storage_pb2.UPDATE_REMOVE,
+}
 
 
 # These classes are treated as immutable but are not frozen: every operation creates one of each,
@@ -208,7 +212,7 @@ def complete_operation_from_reads(
     Returns the completed operation and None. If a required read is missing or ambiguous, returns
     the incomplete operation and an error.
     """
-    if planned.update is not None and not planned.applied:
+    if planned.update is not None and (not planned.applied or planned.update is Update.REMOVE):
         if values is None or (planned.beside is not None and other_key_values is None):
             return planned, NothingRead()
         kept = _with_room_for_item(planned, values) if planned.items_max else values
@@ -237,7 +241,8 @@ def apply_update(
     """Return the value that a read-modify-write stores, given the ``values`` that it read.
 
     ``values`` is empty if the key is missing, and has several items if the key has siblings.
-    ``value`` is the operand of the update, such as the element to add.
+    ``value`` is the operand of the update, such as the element to add. The result for a removal is
+    the element to remove, which a hash chooses; from an empty set, one that was never added.
     """
     match update:
         case Update.REPLACE:
@@ -247,6 +252,9 @@ def apply_update(
         case Update.ADD:
             union = {element for sibling in values for element in split_elements(sibling)}
             return SEPARATOR.join(sorted(union | {value}))
+        case Update.REMOVE:
+            elements = merge_lists(values) or [value]
+            return min(elements, key=lambda item: blake2b(f"{value}/{item}".encode()).digest())
         case Update.APPEND:
             return SEPARATOR.join([*merge_lists(values), value])
         case Update.MOVE:

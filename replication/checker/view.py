@@ -211,7 +211,8 @@ class View:
         previous: dict[str, Operation] = {}  # by client
         for operation in operations:
             read, previous[operation.client] = previous.get(operation.client), operation
-            depends = reads_first and operation.kind.is_write and operation.update is None
+            needs_read = operation.update is None or operation.is_removal
+            depends = reads_first and operation.kind.is_write and needs_read
             if depends and read and not read.kind.is_write and read.key == operation.key:
                 yield operation.intended_ns - (end_ns(read) - read.intended_ns)
             else:

@@ -11,6 +11,9 @@ Unlike Jepsen, the run also knows what each replica holds at the end. An element
 *late* if the replicas had not converged and one of them has it; its fate is then unknown. Elements
 that were read and then lost, but never acknowledged, are counted apart from acknowledged ones.
 
+An element that a client may have removed is not lost. If the store applies removals itself, an
+element that stays after its acknowledged removal is a violation too (``removals``).
+
 A read of a counter must lie between the increments acknowledged before it began and those invoked
 before it ended (increments with an unknown outcome may or may not count).
 """
@@ -34,7 +37,7 @@ from replication.checker.verdicts import (
     is_weak_read,
     versions_identify_writes,
 )
-from replication.checker.view import View
+from replication.checker.view import View, end_ns
 from replication.history import Operation, OperationKind, Outcome, Phase
 from replication.plan.fault_kinds import fault_spec
 from replication.wording.phrases import pluralize
@@ -193,7 +196,7 @@ def extract_additions(operations: Iterable[Operation]) -> list[Addition]:
             write.outcome is Outcome.FAIL and write.attempts <= 1,
         )
         for write in operations
-        if write.kind.is_write
+        if write.kind.is_write and not write.is_removal
     ]
 
 
@@ -306,16 +309,21 @@ def _check_elements(view: View) -> Finding:
         addition.complete_ns is None for result in by_key.values() for addition, _ in result.lost
     )
     counts["lost"] -= counts["lost_unacknowledged"]
-    if removals:
-        counts |= {"removed": len(removals.acknowledged), "resurrected": len(removals.resurrected)}
     witnesses = [
         witness
         for key, result in by_key.items()
         for witness in _element_witnesses(view, key, result)
     ]
+    summary = _summarize_elements(counts)
+    if removals:
+        counts |= {"removed": len(removals.acknowledged), "resurrected": len(removals.resurrected)}
+    if removals and removals.undone:
+        violations += len(removals.undone)
+        summary += f", {len(removals.undone):,} present after their removal"
+        witnesses += [_removal_witness(view, *pair) for pair in removals.undone[:WITNESSES_MAX]]
     finding = build_finding(
         ELEMENTS,
-        _summarize_elements(counts),
+        summary,
         coverage(view, reads=True, checked=counts["acknowledged"] - counts["never_read"]),
         sorted(witnesses, key=lambda witness: witness.at_ns or 0),
         violations,
@@ -362,6 +370,15 @@ def _element_witnesses(view: View, key: str, outcomes: ElementOutcomes) -> Itera
     for before, after in outcomes.reordered[:WITNESSES_MAX]:
         what = "returned elements in a different order than the previous read"
         yield _read_witness(view, key, after, what, before.operation)
+
+
+def _removal_witness(view: View, removal: Operation, read: Operation) -> Witness:
+    acknowledged = phrases.format_time(view, end_ns(removal))
+    what = (
+        f"returned {removal.value}, whose removal had been acknowledged at {acknowledged}, and no "
+        "later read lacked it"
+    )
+    return _read_witness(view, read.key, extract_read_results([read])[0], what, removal.index)
 
 
 def _read_witness(

@@ -72,7 +72,9 @@ def _writes_with_reads(view: View) -> Iterator[tuple[Operation, Operation]]:
     for operation in view.columns.operations:
         if operation.kind.is_write:
             read = last_reads.pop(operation.client, operation)
-            depends = operation.update is None and read.key == operation.key
+            depends = (
+                operation.update is None or operation.is_removal
+            ) and read.key == operation.key
             yield read if depends else operation, operation
         else:
             last_reads[operation.client] = operation

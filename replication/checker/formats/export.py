@@ -65,12 +65,18 @@ def _jepsen_events(history: History) -> Iterator[dict[str, Any]]:
             "time": time_ns,
             "type": Keyword(kind),
             "process": process_id,
-            "f": Keyword("add" if operation.update else _FUNCTIONS[operation.kind]),
+            "f": Keyword(_function_name(operation)),
             "value": [operation.key, values.value_of(operation, kind)],
         }
         if kind == "fail" and is_refused_cas(operation):
             record["error"] = Keyword(ANOTHER_VALUE)
         yield record
+
+
+def _function_name(operation: Operation) -> str:
+    if operation.update is None:
+        return _FUNCTIONS[operation.kind]
+    return "remove" if operation.is_removal else "add"
 
 
 class _JepsenValueConverter:

@@ -7,6 +7,7 @@
   concurrent one. An update of a counter or a set also replaces the versions that it subsumes.
 - The context that a writer gets back includes what it had read: contexts only grow.
 - A write that asks for the default quorum is acknowledged by W replicas, PW of them primaries.
+- An attempt of a write takes effect at most once, and never after a definite error (``attempts``).
 - An acceptor does not forget a promise in a restart.
 - Each epoch has exactly one ring.
 - If a key is written only by compare-and-set, each value is replaced at most once.
@@ -25,6 +26,7 @@ from collections.abc import Sequence
 
 from google.protobuf.message import Message
 
+from leaderless.dynamo.attempts import WriteAttempts
 from leaderless.dynamo.core import DynamoCore
 from leaderless.dynamo.membership import META_SPACE, RING_KEY
 from leaderless.dynamo.paxos import BallotRank
@@ -72,6 +74,7 @@ class DynamoInvariants(Invariants[DynamoCore]):
         self._dropped_vectors: dict[tuple[NodeId, str], VersionVector] = {}  # handed over or purged
         self._wiped: set[NodeId] = set()  # ever
         self._swaps = _ReplacedValues(settings.ring_changes is RingChanges.JOINT)
+        self._attempts = WriteAttempts()
         self._w, self._pw = settings.w, settings.pw
         self._promised: dict[NodeId, dict[str, BallotRank]] = {node: {} for node in nodes}  # by key
         self._rings: dict[int, bytes] = {}  # by epoch
@@ -112,12 +115,17 @@ class DynamoInvariants(Invariants[DynamoCore]):
     def submitted(self, node: NodeId, body: RequestBody) -> None:
         """Record the causal context of a client's write, to check later what it may replace."""
         self._swaps.submitted(body)
+        self._attempts.submitted(body)
         if isinstance(body, WriteBody):
             try:
                 context = decode_context(body.key, body.context)
             except InvalidRequest:
                 return
             self._contexts[body.write_id.client_id, body.write_id.sequence] = context
+            # A removal's own version may never reach a disk, since the next update replaces it.
+            if isinstance(body, storage_pb2.PutRequest) and body.update == counters_and_sets.REMOVE:
+                superseded = self._superseded.get(body.key, EMPTY_VECTOR)
+                self._superseded[body.key] = superseded.join(context)
         elif isinstance(body, storage_pb2.CompareAndSetRequest):
             name = body.write_id.client_id, body.write_id.sequence
             self._compare_and_set_dots.setdefault(name, [])
@@ -169,6 +177,7 @@ class DynamoInvariants(Invariants[DynamoCore]):
                 name = (version.write_id.client_id, version.write_id.sequence)
                 if (key, dot) not in self._write_by_dot:
                     self._write_by_dot[key, dot] = name
+                    self._attempts.stored(key, version)
                     if name in self._compare_and_set_dots:
                         self._compare_and_set_dots[name].append(dot)
                         self._swaps.chosen(name)
@@ -179,6 +188,7 @@ class DynamoInvariants(Invariants[DynamoCore]):
 
     def replied(self, node: NodeId, body: RequestBody, result: Result) -> None:
         """Check that an acknowledged write is durable on every replica that the response names."""
+        self._attempts.replied(node, body, result)
         if isinstance(result, storage_pb2.CompareAndSetResponse):
             assert isinstance(body, storage_pb2.CompareAndSetRequest), "the response matches"
             # Each attempt to propose it has a dot, and one of them was chosen.
@@ -255,7 +265,9 @@ class DynamoInvariants(Invariants[DynamoCore]):
         for dot, version in before.versions.items():
             # A coordinator may replace an update in the step that made it, before any disk has it.
             is_kept = dot in after.versions or _has_later_update(after, version)
-            assert is_kept or superseded.covers(*dot), (
+            # The version of a removal has no data: the vector records what it has removed.
+            is_removal = version.update == counters_and_sets.REMOVE
+            assert is_kept or is_removal or superseded.covers(*dot), (
                 f"Only superseded versions are dropped: {node} dropped "
                 f"{_format_dot(dot)} of {key} (write {_format_write_id(version.write_id)}), "
                 "which no writer had read"
@@ -327,10 +339,9 @@ def _replaceable_dots(
 ) -> VersionVector:
     """Return the dots of the stored versions that a counter or set update may replace.
 
-    These are the versions that the update makes redundant and, for a set removal, all versions that
-    its writer had read.
+    These are the versions that the update makes redundant.
     """
-    vector = context if version.update == counters_and_sets.REMOVE else EMPTY_VECTOR
+    vector = EMPTY_VECTOR
     for dot, other in sorted(before.versions.items()):
         if dot not in after.versions and counters_and_sets.update_replaces_version(
             version, other, b"", context

@@ -8,6 +8,7 @@ from leaderless.dynamo.ring import make_ring
 from leaderless.dynamo.settings import Purge, Quorum
 from leaderless.v1.dynamo_pb2 import DynamoMessage
 from replication.client.command import replace_member_request
+from replication.errors import OperationError
 from replication.protocol import Effect, NodeId, Send
 from replication.v1 import control_pb2, storage_pb2
 from tests.support.harness.dynamo_cluster import (
@@ -226,3 +227,59 @@ def test_a_write_acknowledged_after_a_restart_has_its_quorum() -> None:
     cluster.deliver()
     copies = sum("b1" in cluster.stored_writes(node, KEY) for node in PRIMARIES)
     assert number not in cluster.replies or copies >= 2
+
+
+# Sets.
+
+
+def test_a_removal_keeps_the_other_elements() -> None:
+    cluster = Cluster()
+
+    def update(name: str, kind: int, element: bytes, context: bytes = b"") -> None:
+        request = put(KEY, name, context)
+        request.update, request.value = kind, element
+        cluster.write(P1, request)
+
+    update("a1", storage_pb2.UPDATE_ADD, b"tea")
+    update("a2", storage_pb2.UPDATE_ADD, b"teapot")
+    update("a3", storage_pb2.UPDATE_REMOVE, b"tea", cluster.read(P1, KEY).context)
+    assert [version.value for version in cluster.read(P1, KEY).versions] == [b"teapot"]
+
+
+# Forwarding.
+
+FIRST, SECOND_CHOICE, _ = make_ring(FIVE_NODES, 64, 3).preference_list(KEY)
+
+
+def failed_but_visible(cluster: LossyCluster, request_id: int) -> list[str]:
+    """Return the visible writes, if the request has ended with a definite error."""
+    cluster.run(2 * SECOND)
+    result = cluster.replies[request_id]
+    is_definite = isinstance(result, OperationError) and result.definite
+    return cluster.visible_writes(FIRST, r=2) if is_definite else []
+
+
+def test_a_stopping_coordinator_does_not_refuse_a_write_that_it_has_stored() -> None:
+    cluster = LossyCluster()
+    cluster.run(200 * MS)
+    cluster.loses = lambda sender, to, message: bool(message.batch.forwarded)
+    request_id = cluster.send(F1, put(KEY, "a1"))
+    cluster.deliver()
+    assert cluster.stored_writes(FIRST, KEY) == ["a1"]
+    cluster.loses = lambda sender, to, message: message.heartbeat.stopping
+    for primary in PRIMARIES:
+        cluster.cores[primary].begin_drain(cluster.instant(primary))
+    assert failed_but_visible(cluster, request_id) == []
+
+
+def test_a_timeout_after_a_refusal_is_indefinite() -> None:
+    cluster = LossyCluster()
+    cluster.run(200 * MS)
+    cluster.loses = lambda sender, to, message: (
+        message.heartbeat.stopping or (sender == SECOND_CHOICE and bool(message.batch.forwarded))
+    )
+    cluster.cores[FIRST].begin_drain(cluster.instant(FIRST))
+    request_id = cluster.send(F1, put(KEY, "a1"))
+    cluster.deliver()
+    assert cluster.stored_writes(SECOND_CHOICE, KEY) == ["a1"]
+    assert failed_but_visible(cluster, request_id) == []

@@ -295,3 +295,13 @@ def test_a_follower_read_is_fresh_after_a_restart() -> None:
     cluster.receive("n3", "n1", late.message)
     heartbeats(cluster, "n1")
     assert [version.value for version in cluster.replies[number].versions] == [b"1"]
+
+
+def test_a_set_is_empty_after_the_removal_of_its_only_element() -> None:
+    cluster = cluster_led_by_n1()
+    for sequence, update in enumerate((storage_pb2.UPDATE_ADD, storage_pb2.UPDATE_REMOVE), 1):
+        request = put("k", b"milk", sequence=sequence)
+        request.update = update
+        cluster.answer("n1", request)
+    versions = cluster.answer("n1", get("k")).versions
+    assert [version.value for version in versions if not version.tombstone] == []

@@ -64,31 +64,24 @@ def build_request(planned: PlannedOperation, family: Family, context: bytes) -> 
     replicas = planned.replicas if family is Family.LEADERLESS else 0
     if planned.kind is OperationKind.GET:
         return storage_pb2.GetRequest(key=planned.key, consistency=consistency, r=replicas)
-    identity = storage_pb2.WriteId(client_id=planned.client, sequence=planned.sequence)
-    if planned.kind is OperationKind.DELETE:
-        return storage_pb2.DeleteRequest(
-            key=planned.key, context=context, write_id=identity, consistency=consistency, w=replicas
-        )
-    value = (planned.value or "").encode()
+    # Setting fields takes half as long as passing them to the constructor.
+    request: storage_pb2.PutRequest | storage_pb2.DeleteRequest | storage_pb2.CompareAndSetRequest
     if planned.kind is OperationKind.PUT:
-        return storage_pb2.PutRequest(
-            key=planned.key,
-            value=value,
-            context=context,
-            write_id=identity,
-            consistency=consistency,
-            w=replicas,
-            update=storage_pb2.UPDATE_UNSPECIFIED
-            if planned.update is None or not planned.applied
-            else _UPDATES[planned.update],
-        )
-    return storage_pb2.CompareAndSetRequest(
-        key=planned.key,
-        expected=None if planned.expected is None else planned.expected.encode(),
-        value=value,
-        write_id=identity,
-        consistency=consistency,
-    )
+        request = storage_pb2.PutRequest()
+        request.value = (planned.value or "").encode()
+        request.context, request.w = context, replicas
+        if planned.update is not None and planned.applied:
+            request.update = _UPDATES[planned.update]
+    elif planned.kind is OperationKind.DELETE:
+        request = storage_pb2.DeleteRequest(context=context, w=replicas)
+    else:
+        expected = None if planned.expected is None else planned.expected.encode()
+        value = (planned.value or "").encode()
+        request = storage_pb2.CompareAndSetRequest(expected=expected, value=value)
+    request.key, request.consistency = planned.key, consistency
+    write_id = request.write_id
+    write_id.client_id, write_id.sequence = planned.client, planned.sequence
+    return request
 
 
 _WITH_DOT = storage_pb2.PutResponse, storage_pb2.DeleteResponse

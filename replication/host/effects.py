@@ -22,13 +22,17 @@ from replication.protocol import Effect, Observe, Persist, Reply, Send
 
 QueuedEffect: TypeAlias = Send | Reply | Observe | Callable[[], None]
 
-FAST_SYNC_NS_MAX = 1_000_000  # after a longer sync, the next one runs on the disk thread
+# After a longer sync, the next one runs on the disk thread. A busy machine adds a few milliseconds
+# of waiting for a core, which that thread would only make worse.
+FAST_SYNC_NS_MAX = 10_000_000
 
 
 class EffectTarget(Protocol):
     """Carries out the effects that no longer wait for the disk; ``node.HostNode`` implements it."""
 
     def send(self, effect: Send) -> None: ...
+
+    def flush_events(self) -> None: ...
 
     def flush_links(self) -> None: ...
 
@@ -84,6 +88,7 @@ class EffectExecutor:
 
     def commit(self) -> None:
         """Start a disk sync of the writes appended since the last one, unless one is running."""
+        self._node.flush_events()
         if self._appended_batch == self._durable_batch or self._syncing:
             return
         # The peers write in parallel with this node.

@@ -76,15 +76,23 @@ class EventLog:
         self._node = node
         flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC
         self._fd = os.open(path, flags, 0o644)
+        self._lines: list[bytes] = []
 
     def add(self, event: event_pb2.Event) -> tuple[str, dict[str, Any]]:
-        """Write an event so that it survives a kill of the process; return its name and fields."""
+        """Buffer an event until ``flush``; return its name and fields."""
         name, fields = event_record(event)
         record = {"t": event.monotonic_ns, "node": self._node, "event": name, **fields}
-        os.write(self._fd, msgspec.json.encode(record) + b"\n")
+        self._lines.append(msgspec.json.encode(record))
         return name, fields
 
+    def flush(self) -> None:
+        """Write the buffered events, so that they survive a kill of the process."""
+        if self._lines:
+            lines, self._lines = self._lines, []
+            os.write(self._fd, b"\n".join(lines) + b"\n")
+
     def close(self) -> None:
+        self.flush()
         os.close(self._fd)
 
 
@@ -435,6 +443,9 @@ class HostNode:
             self._last_sent = (effect.message, data)
         link.send(data)
 
+    def flush_events(self) -> None:
+        self._events.flush()
+
     def flush_links(self) -> None:
         for link in self.links.values():
             link.flush()
@@ -450,6 +461,10 @@ class HostNode:
 
     def observe(self, effect: Observe) -> None:
         name, fields = self._events.add(effect.event)
+        # Events about one key can be as frequent as writes, and change no status.
+        if "key" in fields:
+            return
+        self._events.flush()
         self._status_due = True
         if name in _LOGGED_EVENTS:
             details = " ".join(f"{field}={value}" for field, value in fields.items())

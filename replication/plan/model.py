@@ -62,9 +62,12 @@ class Update(StrEnum):
     SHIFT = "shift"  # on or off call, depending on the other key of the pair
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True, unsafe_hash=True)
 class PlannedOperation:
-    """One client operation of the plan. A write is identified by (client, sequence)."""
+    """One client operation of the plan. A write is identified by (client, sequence).
+
+    Treat it as immutable. It is not frozen, because that would triple its construction time.
+    """
 
     client: str
     sequence: int  # from 1, without gaps, reads included

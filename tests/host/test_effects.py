@@ -72,6 +72,9 @@ class RealHarness:
         self.performer.on_synced(durable)
         return durable
 
+    def flush_events(self) -> None:
+        pass
+
     def flush_links(self) -> None:
         pass
 

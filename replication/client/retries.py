@@ -7,7 +7,7 @@ the same write id. After such an attempt, a later refusal says nothing about the
 Within one *round*, each node that is not suspected is tried once. Then the call backs off, longer
 each time. An attempt that could be repeated gets the node's adaptive timeout, which grows with
 each timeout of the call (as in RFC 6298). Any other attempt gets all the time that is left.
-Retries after ``Overloaded`` are limited by ``retry_budget``.
+Retries after ``Overloaded`` are limited by ``throttling``.
 """
 
 from typing import TypeAlias
@@ -97,6 +97,15 @@ class Call:
         )
         return self._start_attempt(now_ns, self.first_node)
 
+    def withdraw_if_throttled(self) -> bool:
+        """Return whether the first attempt must not be sent, and the call has ended with it."""
+        detector = self._router.detectors[self.node]
+        if self._router.throttle.allows(self.node, detector.in_flight):
+            return False
+        self._is_outstanding = False
+        detector.record_cancellation()
+        return True
+
     @property
     def answer_timeout_ns(self) -> int:
         """How long to wait for the current node, if another one can be tried afterwards."""
@@ -107,7 +116,7 @@ class Call:
         router, node, latency_ns = self._router, self.node, now_ns - self.attempt_start_ns
         self._is_outstanding = False
         router.detectors[node].record_success(now_ns, latency_ns)
-        router.retry_budget.record_success()
+        router.throttle.record_success(node)
         if not router.follows_leader:
             router.slow_nodes.record(now_ns, node, latency_ns, is_write=self._is_write)
             if router.ring and response.served.HasField("ring"):
@@ -187,7 +196,7 @@ class Call:
             case Overloaded(stopping=True):
                 self._router.detectors[self.node].record_stopping(now_ns)
                 return self._on_node_down(now_ns)
-            case Overloaded() if not self._router.retry_budget.take_retry():
+            case Overloaded() if not self._may_retry_overload():
                 return None
             case Overloaded() if self._router.is_leaderless:
                 return self._try_next_node(now_ns)
@@ -197,6 +206,10 @@ class Call:
                 # Only this coordinator may be isolated. Cassandra's drivers try another one too.
                 return self._try_next_node(now_ns)
         return None
+
+    def _may_retry_overload(self) -> bool:
+        in_flight = self._router.detectors[self.node].in_flight
+        return self._router.throttle.record_refusal(self.node, in_flight)
 
     def _on_redirect(self, now_ns: int, hint: NotLeader) -> NextStep:
         self.redirects += 1

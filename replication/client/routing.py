@@ -20,9 +20,9 @@ from random import Random
 
 from replication.client.failure_detector import FailureDetector
 from replication.client.leader_cache import LeaderCache
-from replication.client.retry_budget import RetryBudget
 from replication.client.ring_cache import RingCache
 from replication.client.slow_nodes import SlowNodeTracker
+from replication.client.throttling import Throttle
 from replication.errors import NotLeader
 from replication.plan.model import PlannedClient, Route
 from replication.plan.regions import ROUND_TRIPS_PER_OPERATION_MAX
@@ -73,7 +73,7 @@ class SharedState:
         self.distances_ns = distances_ns or {}
         self.detectors = defaultdict[NodeId, FailureDetector](lambda: FailureDetector(network_ns))
         self.slow_nodes = SlowNodeTracker(network_ns)
-        self.retry_budget = RetryBudget()
+        self.throttle = Throttle()
         self.leaders = LeaderCache()
         self.ring = RingCache()
         self.joined: list[NodeId] = []  # spares that have become members
@@ -97,7 +97,7 @@ class Router:
         self.topology = topology
         self._shared = shared = shared or SharedState(client)
         self.detectors, self.slow_nodes = shared.detectors, shared.slow_nodes
-        self.retry_budget = shared.retry_budget
+        self.throttle = shared.throttle
         self.is_leaderless = topology.family is Family.LEADERLESS
         self.follows_leader = not (self.is_leaderless or topology.is_multi_leader)
         # Where followers forward, the "leader" is just the node that serves this client.

@@ -12,7 +12,14 @@ from replication.client.attempts import Attempt, Wait
 from replication.client.recording import Recorder
 from replication.client.retries import Call
 from replication.client.routing import Router, SharedState, Topology
-from replication.errors import Conflict, Expired, InvalidRequest, NothingRead, OperationError
+from replication.errors import (
+    Conflict,
+    Expired,
+    InvalidRequest,
+    NothingRead,
+    OperationError,
+    Overloaded,
+)
 from replication.history import Operation, Phase
 from replication.plan.model import PlannedClient, PlannedOperation
 from replication.protocol import MILLISECOND_NS, Family, StorageResponse
@@ -99,8 +106,12 @@ class Session:
         call = Call(self._router, request, deadline_ns, self._resends)
         if planned.stays_open:
             call.keep_transaction_open(self.client.name, self._last_node)
+        attempt = call.begin(now_ns)
+        if call.withdraw_if_throttled():
+            error = Overloaded(f"not sent, because {attempt.node} keeps shedding load")
+            return self._fail(now_ns, operation, error, may_have_applied=False)
         self._running = operation, call
-        return call.begin(now_ns)
+        return attempt
 
     def on_result(self, now_ns: int, result: StorageResponse | OperationError) -> Step:
         """Handle the current attempt's response or error, and return the next step."""

@@ -1,9 +1,9 @@
 """Retries of writes with an unknown outcome: same write id, bounded, never a false failure."""
 
 from replication.client.attempts import Attempt, Wait
-from replication.client.retry_budget import RETRIES_MAX, SUCCESSES_PER_RETRY
 from replication.client.routing import Topology
 from replication.client.session import FinishedOperation, Session
+from replication.client.throttling import RETRIES_MAX, SUCCESSES_PER_RETRY, Throttle
 from replication.errors import (
     Conflict,
     Indefinite,
@@ -124,3 +124,17 @@ def test_retries_after_overload_are_limited_to_a_fraction_of_the_successes() -> 
     # A node that is stopping is not overloaded.
     session.begin(0, put(), index=0, phase=Phase.LOAD)
     assert isinstance(session.on_result(10, Overloaded(stopping=True)), Attempt)
+
+
+def test_a_lasting_overload_limits_the_requests_in_flight_until_it_ends() -> None:
+    throttle = Throttle()
+    while throttle.record_refusal("n1", in_flight=50):
+        assert throttle.allows("n1", 1_000)
+    assert [throttle.allows("n1", count) for count in (50, 51)] == [True, False]
+    assert throttle.allows("n2", 1_000)
+    for _ in range(20):
+        throttle.record_success("n1")
+    assert [throttle.allows("n1", count) for count in (60, 61)] == [True, False]
+    for _ in range(RETRIES_MAX * SUCCESSES_PER_RETRY):
+        throttle.record_success("n2")
+    assert throttle.allows("n1", 1_000)

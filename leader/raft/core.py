@@ -137,7 +137,8 @@ class RaftCore:
         self, now: Instant, request_id: RequestId, request: Request, extension: bytes = b""
     ) -> list[Effect]:
         """``extension`` is stored in a transaction's entry, as data for the state machine."""
-        self._set_time(now)
+        if now is not self.replica.now:
+            self._set_time(now)
         body = request.body
         if type(body) is control_pb2.CommandRequest:
             leader = self._leader_for(request_id, request.deadline_ns)

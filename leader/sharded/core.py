@@ -266,10 +266,10 @@ class ShardedCore:
         if request is None:
             return
         body = request.body
-        if isinstance(body, storage_pb2.TransactRequest):
+        if type(body) is storage_pb2.TransactRequest:
             self._coordinator.begin_transaction(request_id, request)
             return
-        assert not isinstance(body, control_pb2.CommandRequest), (
+        assert type(body) is not control_pb2.CommandRequest, (
             "operator commands are handled separately"
         )
         group = self.groups.group_for_key(body.key)
@@ -319,7 +319,7 @@ class ShardedCore:
             self._handover.on_transfer_result(request_id, result)
             return None
         request = self._requests[request_id]
-        if isinstance(result, control_pb2.CommandResponse):
+        if type(result) is control_pb2.CommandResponse:
             # The first range has the new members; the others follow.
             self._membership_change = MembershipChange(request_id, request.deadline_ns, result)
             del self._requests[request_id]
@@ -360,10 +360,10 @@ class ShardedCore:
         result: Response | OperationError,
     ) -> Response | OperationError | None:
         """Convert a group's result into the client's result; return None to retry the request."""
-        if isinstance(body, storage_pb2.TransactRequest):
+        if type(body) is storage_pb2.TransactRequest:
             return self._coordinator.translate_result(group, request_id, body, result)
         key, keys = body.key, group.keys
-        if isinstance(result, storage_pb2.GetResponse):
+        if type(result) is storage_pb2.GetResponse:
             if keys is None or key not in keys:
                 # The key has moved out of this range, or the range has not arrived yet.
                 leader = group.core.known_leader

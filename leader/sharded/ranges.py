@@ -128,7 +128,7 @@ class RangeMachine(StateMachine):
         super()._load_chunk(chunk)
 
     def _apply_once(self, outcome: Outcome, command: Command) -> Outcome:
-        if isinstance(command, storage_pb2.TransactRequest):
+        if type(command) is storage_pb2.TransactRequest:
             objection = self._access_error(sorted_transaction_keys(command), command, outcome.term)
         elif self.keys is None or command.key not in self.keys:
             objection = NotLeader("", outcome.term)

@@ -78,7 +78,8 @@ class Coordinator:
             assert type(body) is not storage_pb2.CompareAndSetRequest, "compare-and-set uses Paxos"
             quorum = self._quorums.get(body)
             targets = self._choose_targets(body)
-            quorum, targets = restrict_to_regions(self._node, body, quorum, targets)
+            if self._node.settings.per_region:
+                quorum, targets = restrict_to_regions(self._node, body, quorum, targets)
             dead = self._require_live_quorum(targets, quorum)
             self.require_capacity()
             if type(body) is storage_pb2.GetRequest:

@@ -66,7 +66,7 @@ def slots_of(body: Command) -> tuple[Sequence[int], Sequence[int]]:
 
 
 def _names_replica_count(body: StorageRequest) -> bool:
-    if isinstance(body, storage_pb2.GetRequest):
+    if type(body) is storage_pb2.GetRequest:
         return bool(body.r or body.pr)
     if isinstance(body, (storage_pb2.PutRequest, storage_pb2.DeleteRequest)):
         return bool(body.w or body.pw)
@@ -118,7 +118,7 @@ class Requests:
             or self._pending_bytes >= settings.pending_bytes_max
         ):
             refusal = Overloaded("too many commands are waiting to be committed or executed")
-        elif isinstance(body, storage_pb2.GetRequest):
+        elif type(body) is storage_pb2.GetRequest:
             self._unanswered_reads[request_id] = key = body.key
             heappush(self._deadlines, (deadline_ns, request_id))
             self.reads.add(request_id, key)

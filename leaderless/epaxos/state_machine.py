@@ -60,7 +60,7 @@ def client_slot(client_id: str) -> int:
 def encode_write(command: Command, write: epaxos_pb2.BatchedWrite) -> None:
     """Fill in ``write`` from a request. The coordinator does this once for all replicas."""
     write_id, checksum = command.write_id, 0
-    if isinstance(command, storage_pb2.PutRequest) and command.update:
+    if type(command) is storage_pb2.PutRequest and command.update:
         write.update.CopyFrom(command)
         checksum = update_checksum(command)
     else:

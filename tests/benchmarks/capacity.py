@@ -10,8 +10,9 @@ cpu        the busiest node's CPU time per write, saturated by a closed loop
 idle       latencies at 70 requests per second
 overload   the throughput at two and five times the capacity, and the recovery afterwards
 
-The commits take turns. Each figure is the median of the rounds, followed by their range. A ratio
-compares measurements of the same round.
+The commits take turns. For ``cpu`` they run at the same time, each node with a CPU share, because
+the speed of a virtual machine changes from second to second. Each figure is the median of the
+rounds, followed by their range. A ratio compares measurements of the same round.
 """
 
 import argparse
@@ -20,6 +21,7 @@ import os
 import subprocess
 import sys
 from collections import defaultdict
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
@@ -31,7 +33,7 @@ from tests.support.paths import ROOT
 
 PARTS = ("capacity", "etcd", "unbatched", "cpu", "idle", "overload")
 # The load generator cannot offer five times the capacity of unlimited nodes.
-OVERLOAD_SHARE = 0.15
+OVERLOAD_SHARE = 0.07
 
 
 def measure(sources, *words):
@@ -72,9 +74,11 @@ class Benchmark:
             rate = etcd_capacity(etcd_client, self.last("etcd", "etcd"))
             self.values["etcd"]["etcd"].append(rate)
         for system in self.systems:
-            for sources in order * ("cpu" in parts):
-                busiest_us = measure(sources, "cpu", system)[0]
-                self.values[f"{system}: CPU µs per write"][sources].append(busiest_us)
+            if "cpu" in parts:
+                with ThreadPoolExecutor() as pool:
+                    runs = {each: pool.submit(measure, each, "cpu", system) for each in order}
+                for sources, run in runs.items():
+                    self.values[f"{system}: CPU µs per write"][sources].append(run.result()[0])
             for sources in order * ("idle" in parts):
                 for name, latency_ms in measure(sources, "idle", system).items():
                     self.values[f"{system}: idle {name}, µs"][sources].append(1000 * latency_ms)
@@ -94,25 +98,35 @@ class Benchmark:
             print(f"etcd: capacity, puts/s\n  {summary(etcd, ',.0f')}")
 
 
-def print_overload(system, share):
-    """Offer multiples of the peak rate, which is never below the capacity."""
-    limit = f"cluster.cpu_share={share}"
-    peak, rate = 0, FIRST_RATE / 2
-    while (step := measure(ROOT, "step", system, f"rate={rate}", limit))["acknowledged"] > peak:
-        peak, rate = step["acknowledged"], 1.4 * rate
-        if peak < 0.9 * step["rate"]:
-            break
-    later_rate = peak / 5
-    normal_ms = measure(ROOT, "step", system, f"rate={later_rate}", limit)["p99"]
-    print(f"{system}: overload at {share:.0%} of a core; peak {peak:,.0f} puts/s")
-    for factor in 2, 5:
-        rates = f"rate={factor * peak}", f"later_rate={later_rate}"
-        result = measure(ROOT, "overload", system, *rates, limit)
-        print(
-            f"  offered {result['offered'] / peak:.1f}, acknowledged "
-            f"{result['acknowledged'] / peak:.2f} of it, with {result['attempts']} attempts each; "
-            f"p99 after 2 s {result['later_p99']:.0f} ms, normally {normal_ms:.0f} ms"
-        )
+def peak_rate(system, limit):
+    """Return the highest throughput on the way to saturation. The capacity is never higher."""
+    peak, rate = 0, FIRST_RATE / 3
+    while True:
+        acknowledged = measure(ROOT, "step", system, f"rate={rate}", limit)["acknowledged"]
+        peak = max(peak, acknowledged)
+        if acknowledged < 0.9 * rate:
+            return peak
+        rate *= 1.3
+
+
+def print_overload(system, share, rounds):
+    limit, figures = f"cluster.cpu_share={share}", defaultdict(list)
+    for _ in range(rounds):
+        peak = peak_rate(system, limit)
+        later_rate = peak / 5
+        figures["peak, puts/s"].append(peak)
+        normal = measure(ROOT, "step", system, f"rate={later_rate}", limit)
+        figures["p99 at a fifth of it, ms"].append(normal["p99"])
+        for factor in 2, 5:
+            rates = f"rate={factor * peak}", f"later_rate={later_rate}"
+            result = measure(ROOT, "overload", system, *rates, limit)
+            figures[f"{factor} times: offered / peak"].append(result["offered"] / peak)
+            figures[f"{factor} times: acknowledged / peak"].append(result["acknowledged"] / peak)
+            figures[f"{factor} times: attempts per request"].append(result["attempts"])
+            figures[f"{factor} times: p99 2 s after the drop, ms"].append(result["later_p99"])
+    print(f"{system}: overload at {share:.0%} of a core")
+    for name, values in figures.items():
+        print(f"  {name} {summary(values, '.2f')}")
 
 
 def main():
@@ -133,7 +147,7 @@ def main():
             benchmark.run_round(number, options.only, client)
         benchmark.print_figures()
     for system in options.systems * ("overload" in options.only):
-        print_overload(system, options.share)
+        print_overload(system, options.share, options.rounds)
 
 
 if __name__ == "__main__":

@@ -42,7 +42,7 @@ FAMILIES = {
 P99_MS_MAX = 50
 WARMUP_S, MEASURED_S = 0.5, 2.0  # as in the scenario
 FIRST_RATE, RATE_MIN, BISECTIONS = 1_000, 30, 3
-OVERLOAD_S, RECOVERY_S = 3, 2
+OVERLOAD_S, RECOVERY_S = 5, 2
 
 
 def make(system, settings, seed=1, scenario=SCENARIO):
@@ -194,8 +194,11 @@ async def unbatched(system, settings, rate=FIRST_RATE):
 
 
 async def cpu(system, settings):
-    """Return the microseconds of CPU time per write of saturated nodes, in descending order."""
-    settings = ["cluster.cpu_share=0.25", *settings]
+    """Return the microseconds of CPU time per write of saturated nodes, in descending order.
+
+    The share leaves room for a second cluster on two cores.
+    """
+    settings = ["cluster.cpu_share=0.125", *settings]
     history, cpu_s = await run(*make(system, settings, scenario="write-throughput:3-nodes"))
     begin_ns, end_ns = history.measure_start_ns, history.load_end_ns
     writes = acknowledged_per_s(history, begin_ns, end_ns) * (end_ns - begin_ns) / SECOND_NS

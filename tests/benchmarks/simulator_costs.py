@@ -52,7 +52,7 @@ COSTS = [
     *((name, backend) for backend in BACKENDS for name in PROTOCOL_COSTS),
 ]
 FIT_ROUNDS = 4
-REFERENCE_CASE, REFERENCE_RATE = "scaling.leader3", 1_240
+REFERENCE_CASE, REFERENCE_RATE = "scaling.leader3", 1_450
 # With few clients, a real node also pays for a gRPC message per request, which the simulator lacks.
 # So these runs count less than those at saturation.
 FEW_CLIENTS, FEW_CLIENTS_WEIGHT = 3, 0.25

@@ -10,10 +10,10 @@ clients have separate bounds, so that a flood of operations cannot crowd out the
 import asyncio
 import logging
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from time import monotonic_ns, process_time_ns
-from typing import Any, Protocol, TypeAlias, cast
+from typing import Any, Protocol, TypeAlias
 
 import msgspec
 from google.protobuf.message import Message
@@ -112,8 +112,8 @@ class OperationSource(ResultSink, Protocol):
         """Return the request of ``operation``. If it is invalid, answer it and return None."""
 
 
-# The receiver of the result, its token, and the operation.
-_Waiting: TypeAlias = tuple[ResultSink, int, RequestBody | storage_pb2.PipelineOperation]
+# The receiver of the result, its token, the operation, and ``unpack`` if it is from a stream.
+_Waiting: TypeAlias = tuple[ResultSink, int, Any, Callable[[Any, int], RequestBody | None] | None]
 
 
 class HostNode:
@@ -205,7 +205,7 @@ class HostNode:
         if not self._room():
             self.inbox_refused += 1
             raise self._no_room_error()
-        self._requests.add((sink, token, body), self.now_ns(), deadline_ns)
+        self._requests.add((sink, token, body, None), self.now_ns(), deadline_ns)
         self.turns.schedule()
 
     def submit_batch(
@@ -219,10 +219,10 @@ class HostNode:
         ``since_ns`` is the time at which the client sent them, or else now. Their timeouts and
         their queueing delay count from then.
         """
-        room, add = self._room(), self._requests.add
+        room, add, unpack = self._room(), self._requests.add, source.unpack
         for operation in operations[:room]:
             timeout_ns = operation.timeout_ms * 1_000_000 or DEFAULT_TIMEOUT_NS
-            add((source, operation.number, operation), since_ns, since_ns + timeout_ns)
+            add((source, operation.number, operation, unpack), since_ns, since_ns + timeout_ns)
         if excess := operations[room:]:
             self.inbox_refused += len(excess)
             error = self._no_room_error()
@@ -336,18 +336,14 @@ class HostNode:
 
     def _submit_requests(self, now: Instant) -> None:
         admitted = self._requests.take_turn(self.clock.monotonic_ns)
-        for (sink, token, operation), deadline_ns, refusal in admitted:
+        for (sink, token, operation, unpack), deadline_ns, refusal in admitted:
             if refusal is not None:
                 self.inbox_refused += 1
                 sink.complete(token, refusal)
                 continue
-            body: RequestBody | None
-            if isinstance(operation, storage_pb2.PipelineOperation):
-                body = cast(OperationSource, sink).unpack(operation, deadline_ns)
-                if body is None:
-                    continue
-            else:
-                body = operation
+            body = operation if unpack is None else unpack(operation, deadline_ns)
+            if body is None:
+                continue
             request_id = self._next_id
             self._next_id = request_id + 1
             self._sinks[request_id] = sink, token

@@ -18,6 +18,9 @@ _TFD_TIMER_ABSTIME = 1
 LEAD_IN_NS = 20_000_000
 # Overdue timers run for this long at a time, so that they cannot keep the loop from its sockets.
 TIME_SLICE_NS = 1_000_000
+# A wake-up costs more than a request. Beyond this rate, timers share one and are up to 1 ms late.
+WAKE_INTERVAL_NS = 1_000_000
+WAKES_IN_BURST = 8
 
 
 class _Timespec(ctypes.Structure):
@@ -43,6 +46,7 @@ class TimerfdClock:
         self._sequence = 0  # so that timers with the same deadline fire in the order they were set
         self._armed_ns = 0  # deadline of the kernel timer; 0 if disarmed
         self._spec = _Itimerspec()
+        self._paid_ns = 0  # until when the wake-ups so far have used up their rate
         # PyDLL keeps the GIL: these calls take a microsecond, while reacquiring the GIL from one
         # of gRPC's threads may take much longer.
         self._libc = ctypes.PyDLL(None, use_errno=True)
@@ -101,7 +105,16 @@ class TimerfdClock:
         finally:
             self._armed_ns = 0
             if heap:
-                self._arm_kernel_timer(heap[0][0])
+                self._arm_kernel_timer(self._next_wake_ns(heap[0][0]))
+
+    def _next_wake_ns(self, due_ns: int) -> int:
+        """Return when to wake for the timer at ``due_ns``: later, if wake-ups are too frequent."""
+        now_ns = time.monotonic_ns()
+        if due_ns <= now_ns:
+            return due_ns
+        limit_ns = now_ns + (WAKES_IN_BURST + 1) * WAKE_INTERVAL_NS
+        self._paid_ns = min(max(self._paid_ns, now_ns) + WAKE_INTERVAL_NS, limit_ns)
+        return max(due_ns, self._paid_ns - WAKES_IN_BURST * WAKE_INTERVAL_NS)
 
     def _arm_kernel_timer(self, when_ns: int) -> None:
         self._armed_ns = when_ns

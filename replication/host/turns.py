@@ -15,10 +15,12 @@ from replication.node.cpu_limit import CpuLimit
 
 QUIET_NS = 300_000  # gRPC hands over a buffered message sooner than this
 POSTPONEMENT_NS_MAX = 4_000_000
-SMOOTHING = 8  # each turn has this fraction of the weight in the mean duration
-# Two turns between the messages of a stream leave about half of the node's time unused.
-TURNS_PER_SEND_INTERVAL = 2
-SEND_INTERVAL_NS_MAX = 4_000_000
+SMOOTHING = 8  # each turn has this fraction of the weight in the means
+# A message causes up to five turns in the cluster: at this node, at its peers, and for their
+# answers. At a node that is always busy, messages should be three times as far apart.
+TURNS_PER_SEND_INTERVAL = 15
+SEND_INTERVAL_NS_MAX = 15_000_000
+SMALL_CPU_SHARE = 0.2  # below it, that limit grows in proportion
 
 
 class TurnScheduler:
@@ -33,13 +35,18 @@ class TurnScheduler:
         self._scheduled_ns = 0
         self._active_ns = 0  # the end of the last turn, or the last message of a stream
         self._quiet_ns = 0  # no turn begins earlier
+        self._turn_end_ns = 0
         self._mean_turn_ns = 0
+        self._mean_period_ns = 0  # from the end of one turn to the end of the next
 
     @property
     def send_interval_ns(self) -> int:
         """The interval below which the messages of a stream cost more than they save in latency."""
-        interval_ns = min(TURNS_PER_SEND_INTERVAL * self._mean_turn_ns, SEND_INTERVAL_NS_MAX)
-        return interval_ns if self.cpu_limit is None else int(interval_ns / self.cpu_limit.share)
+        share = 1 if self.cpu_limit is None else self.cpu_limit.share
+        turn_ns = self._mean_turn_ns / share
+        utilisation = min(1, turn_ns / max(1, self._mean_period_ns))
+        limit_ns = SEND_INTERVAL_NS_MAX * max(1, SMALL_CPU_SHARE / share)
+        return int(min(TURNS_PER_SEND_INTERVAL * turn_ns * utilisation, limit_ns))
 
     def cpu_wait_s(self) -> float:
         """Return how long further work has to wait because of the CPU limit, if there is one."""
@@ -76,5 +83,7 @@ class TurnScheduler:
             return
         self.is_scheduled = False
         self._run_turn()
-        self._active_ns = self._timers.now_ns()
-        self._mean_turn_ns += (self._active_ns - begin_ns - self._mean_turn_ns) // SMOOTHING
+        end_ns = self._timers.now_ns()
+        self._mean_turn_ns += (end_ns - begin_ns - self._mean_turn_ns) // SMOOTHING
+        self._mean_period_ns += (end_ns - self._turn_end_ns - self._mean_period_ns) // SMOOTHING
+        self._active_ns = self._turn_end_ns = end_ns

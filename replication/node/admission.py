@@ -18,7 +18,7 @@ from replication.errors import Overloaded
 QUEUE_DELAY_NS_MAX = 75_000_000  # a quarter of Raft's shortest election timeout
 # The limits of the CPU time in which one turn starts operations.
 TURN_BUDGET_NS_MIN = 1_000_000
-TURN_BUDGET_NS_MAX = 5_000_000
+TURN_BUDGET_NS_MAX = 15_000_000
 # Starting an operation is about a quarter of its work, and it needs up to four turns.
 BUDGETS_PER_TIMEOUT = 16
 
@@ -36,9 +36,9 @@ def refusal_error(waited_ns: int, left_ns: int) -> Overloaded:
 class RequestQueue(Generic[_T]):
     """The client operations that wait for a turn, oldest first. Times are on the node's clock.
 
-    An operation is admitted if at least half of its timeout is left, and if it has waited for at
-    most ``QUEUE_DELAY_NS_MAX``. A node with a ``cpu_share`` of less than one core allows a
-    proportionally longer wait.
+    An operation is admitted if it has waited for less than a third of its timeout, and for at most
+    ``QUEUE_DELAY_NS_MAX``. With a ``cpu_share`` of less than one core, that limit grows in
+    proportion.
     """
 
     def __init__(self, cpu_share: float = 1.0) -> None:
@@ -65,7 +65,7 @@ class RequestQueue(Generic[_T]):
         while waiting and (end_ns is None or now_ns < end_ns):
             operation, since_ns, deadline_ns = waiting.popleft()
             waited_ns, left_ns = now_ns - since_ns, deadline_ns - now_ns
-            if waited_ns >= left_ns or waited_ns > wait_ns_max:
+            if 2 * waited_ns >= left_ns or waited_ns > wait_ns_max:
                 refusal = refusal or refusal_error(waited_ns, left_ns)
                 yield operation, deadline_ns, refusal
                 continue

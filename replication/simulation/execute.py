@@ -163,7 +163,8 @@ def make_world(
         if sim_settings.checks.auxiliary_invariants and sim_settings.disk.sync:
             auxiliary = create("auxiliary_invariants")
     link_type = implementation(plan, VirtualLink)
-    queue_type: type[RequestQueue[int]] = implementation(plan, RequestQueue)
+    queue_type: type[RequestQueue[Any]] = RequestQueue
+    queue_type = implementation(plan, queue_type)
     observer = recorder or traffic
     world = World(
         spec, sim_settings, plan.seed, watcher, observer, auxiliary, link_type, queue_type

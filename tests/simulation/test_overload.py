@@ -20,7 +20,7 @@ def take_turn(queue, now_ns, cost_ns=0):
 def test_a_turn_starts_only_what_fits_into_its_budget():
     queue = RequestQueue()
     for number in range(25):
-        queue.add(number, 0, SECOND_NS)
+        queue.add(number, 0, 10 * SECOND_NS)
     turns = [take_turn(queue, 0, TURN_BUDGET_NS_MAX // 10) for _ in range(3)]
     assert turns == [([*range(10)], []), ([*range(10, 20)], []), ([*range(20, 25)], [])]
 
@@ -37,8 +37,8 @@ def test_an_operation_that_is_longer_than_the_budget_is_started():
     [
         (1, QUEUE_DELAY_NS_MAX, SECOND_NS, True),
         (1, QUEUE_DELAY_NS_MAX + 1, SECOND_NS, False),
-        (1, 9 * MILLISECOND_NS, 20 * MILLISECOND_NS, True),
-        (1, 11 * MILLISECOND_NS, 20 * MILLISECOND_NS, False),
+        (1, 9 * MILLISECOND_NS, 30 * MILLISECOND_NS, True),
+        (1, 11 * MILLISECOND_NS, 30 * MILLISECOND_NS, False),
         (1, 0, 0, False),
         (0.1, 9 * QUEUE_DELAY_NS_MAX, 10 * SECOND_NS, True),
         (0.1, 11 * QUEUE_DELAY_NS_MAX, 10 * SECOND_NS, False),
@@ -74,4 +74,4 @@ def test_at_five_times_its_capacity_a_cluster_keeps_serving(family, coordinators
     measured = [each for each in history.operations if each.intended_ns >= history.measure_start_ns]
     assert {each.outcome for each in measured} == {Outcome.OK, Outcome.FAIL}
     assert sum(each.outcome is Outcome.OK for each in measured) > 0.9 * capacity_per_s
-    assert sum(each.attempts for each in measured) < 1.2 * len(measured)
+    assert sum(each.attempts for each in measured) < 2 * capacity_per_s

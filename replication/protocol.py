@@ -328,7 +328,7 @@ class CpuCosts:
 
     request_ns: int = 12_000  # for a client request
     message_ns: int = 107_000  # for a message from a peer, which may be a batch
-    entry_ns: int = 12_000  # for an entry written to the store
+    entry_ns: int = 17_000  # for an entry written to the store
 
 
 def majority_redundancy(settings: Any, members: int) -> tuple[int, int]:

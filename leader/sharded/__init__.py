@@ -57,6 +57,6 @@ backend = Backend(
         }
     ),
     promises=promises,
-    cpu_costs=CpuCosts(request_ns=2_000, message_ns=304_000, entry_ns=22_000),
+    cpu_costs=CpuCosts(request_ns=2_000, message_ns=304_000, entry_ns=29_000),
     redundancy=ShardedSettings.redundancy,
 )

@@ -125,7 +125,7 @@ backend = Backend(
     wipe_tolerance=lambda settings, members: WipeTolerance(
         durability=settings.w - 1, convergence=members
     ),
-    cpu_costs=CpuCosts(request_ns=78_000, message_ns=165_000, entry_ns=9_000),
+    cpu_costs=CpuCosts(request_ns=65_000, message_ns=165_000, entry_ns=19_000),
 )
 
 

@@ -18,6 +18,10 @@ share divided by the measured throughput. The costs are the non-negative solutio
 relative error. The work depends on the costs through batching, so each round adds a seed. With
 large batches the cost of a turn hardly matters, so the fit also uses runs with only a few clients.
 Runs that mostly read tell the cost of a request from that of its stored entry.
+
+In saturated runs, messages, turns and entries grow together, so noise moves time from one cost to
+another. A message's cost also adds to every simulated latency. ``--keep message_ns`` therefore fits
+only the other costs, which suits a change to the work for each operation.
 """
 
 import argparse
@@ -51,7 +55,7 @@ COSTS = [
     *((name, "") for name in ("throttling_ns", "event_ns")),
     *((name, backend) for backend in BACKENDS for name in PROTOCOL_COSTS),
 ]
-FIT_ROUNDS = 4
+FIT_ROUNDS = 2
 REFERENCE_CASE, REFERENCE_RATE = "scaling.leader3", 1_450
 # With few clients, a real node also pays for a gRPC message per request, which the simulator lacks.
 # So these runs count less than those at saturation.
@@ -113,18 +117,24 @@ def simulate_work(case, costs, seed):
     return rate, max(by_node.values(), key=lambda work: work @ costs) / writes
 
 
-def non_negative_solution(matrix, weights):
-    """Return the x >= 0 for which ``matrix @ x`` is closest to 1 in each weighted row."""
+def non_negative_solution(matrix, weights, kept):
+    """Return the x >= 0 for which ``matrix @ x`` is closest to 1 in each weighted row.
+
+    The costs whose names are in ``kept`` stay at their defaults.
+    """
     matrix, solutions = matrix * weights[:, None], []
-    for size in range(1, len(COSTS) + 1):
-        for columns in map(list, combinations(range(len(COSTS)), size)):
-            solution = np.zeros(len(COSTS))
-            solution[columns] = np.linalg.lstsq(matrix[:, columns], weights)[0]
+    is_kept = [name in kept or f"{backend}.{name}" in kept for name, backend in COSTS]
+    free = [column for column in range(len(COSTS)) if not is_kept[column]]
+    fixed = default_costs() * np.array(is_kept, float)
+    for size in range(1, len(free) + 1):
+        for columns in map(list, combinations(free, size)):
+            solution = fixed.copy()
+            solution[columns] = np.linalg.lstsq(matrix[:, columns], weights - matrix @ fixed)[0]
             solutions += [solution] if solution.min() >= 0 else []
     return min(solutions, key=lambda solution: np.linalg.norm(matrix @ solution - weights))
 
 
-def fit(observations):
+def fit(observations, kept):
     """Return the costs that explain (case, writes per second) best."""
     costs, rows = default_costs(), []
     weights = [
@@ -136,7 +146,7 @@ def fit(observations):
             simulate_work(case, costs, seed)[1] * rate / (case.scenario.plan.cpu_share * 1e9)
             for case, rate in observations
         ]
-        costs = non_negative_solution(np.array(rows), np.tile(weights, seed)).round(-3)
+        costs = non_negative_solution(np.array(rows), np.tile(weights, seed), kept).round(-3)
         fitted = (
             f"{' '.join(cost).strip()} = {ns:_.0f}" for cost, ns in zip(COSTS, costs, strict=True)
         )
@@ -217,6 +227,7 @@ def main():
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--set", action="append", default=[], metavar="PATH=VALUE")
     parser.add_argument("--fit", action="store_true")
+    parser.add_argument("--keep", nargs="+", default=[], metavar="[BACKEND.]COST")
     parser.add_argument("--stored", action="store_true")
     parser.add_argument("--out", type=Path, default=Path("runs/simulator-costs"))
     options = parser.parse_args()
@@ -229,7 +240,7 @@ def main():
             more, _, rates = measure(selectors, overrides, seeds, out / name, stored)
             observations += [(case, rates[case.id]) for case in more]
         speed = REFERENCE_RATE / measured[REFERENCE_CASE]
-        costs = fit([(case, rate * speed) for case, rate in observations])
+        costs = fit([(case, rate * speed) for case, rate in observations], options.keep)
     simulated = {
         case.id: median(simulate_work(case, costs, seed)[0] for seed in seeds[:3]) for case in cases
     }
@@ -237,7 +248,8 @@ def main():
     print_gains(cases, results, simulated)
     print_ratios(results)
     print_failures(results)
-    print_latency(out / "latency")
+    if not stored:
+        print_latency(out / "latency")
 
 
 if __name__ == "__main__":

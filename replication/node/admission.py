@@ -56,17 +56,19 @@ class RequestQueue(Generic[_T]):
         """Yield the operations of one turn. Those that do not fit into it stay in the queue.
 
         ``read_clock`` must include the time that the caller has spent on the earlier ones.
-        Consecutive refusals share one error.
+        Consecutive refusals for the same reason share one error.
         """
         waiting, wait_ns_max = self._waiting, QUEUE_DELAY_NS_MAX / self.cpu_share
         now_ns = read_clock()
         end_ns: int | None = None
         refusal: Overloaded | None = None
+        has_expired = False  # the operation that ``refusal`` was made for
         while waiting and (end_ns is None or now_ns < end_ns):
             operation, since_ns, deadline_ns = waiting.popleft()
             waited_ns, left_ns = now_ns - since_ns, deadline_ns - now_ns
             if 2 * waited_ns >= left_ns or waited_ns > wait_ns_max:
-                refusal = refusal or refusal_error(waited_ns, left_ns)
+                if refusal is None or has_expired != (left_ns <= 0):
+                    refusal, has_expired = refusal_error(waited_ns, left_ns), left_ns <= 0
                 yield operation, deadline_ns, refusal
                 continue
             if end_ns is None:

@@ -40,9 +40,9 @@ def measure(sources, *words):
     script = Path(__file__).with_name("open_load.py")
     environment = {**os.environ, "PYTHONPATH": str(sources)}
     environment.pop("PYTHONDONTWRITEBYTECODE", None)
-    return json.loads(
-        subprocess.check_output([sys.executable, "-P", script, *words], env=environment)
-    )
+    # The nodes of earlier commits import from the working directory first.
+    command = [sys.executable, "-P", script, *words]
+    return json.loads(subprocess.check_output(command, cwd=sources, env=environment))
 
 
 def summary(values, form):

@@ -77,7 +77,8 @@ def test_a_scenario_with_its_own_costs_keeps_its_result_and_says_that_it_is_assu
     ]
     settings += ["n=7", "w=4", "r=4"]
     findings, side = simulate("one-leader-is-full:7-nodes", "leaderless", *settings)
-    assert side.throughput_per_s == pytest.approx(287, rel=0.05)
+    # A request costs more than a turn's budget, so each has its own turn and its own messages.
+    assert side.throughput_per_s == pytest.approx(267, rel=0.05)
     assert findings.remark == ASSUMED_COSTS_CAVEAT
 
 

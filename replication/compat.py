@@ -223,6 +223,9 @@ NAMES: Final = {
         "resolve": "replication.plan.faults:resolve",
         "schedule": "replication.plan.faults:schedule",
     },
+    "replication.plan.schema": {
+        "FaultTable": "replication.plan.schema.tables:FaultTable",
+    },
     "replication.protocol": {
         "CheckRequest": "replication.protocol:RequestValidator",
         "Life": "replication.protocol:ProcessLifetime",

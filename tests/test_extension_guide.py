@@ -136,7 +136,9 @@ def test_an_incomplete_fault_fails_at_import(
 @pytest.mark.long
 def test_a_new_key_reaches_the_handler(tmp_path: Path) -> None:
     field = Edit(
-        "replication/plan/schema.py", "after `torn:`", 'count: int = schema_field(2, "pauses")\n'
+        "replication/plan/schema/tables.py",
+        "after `torn:`",
+        'count: int = schema_field(2, "pauses")\n',
     )
     edits = [edit._replace(code=edit.code.replace(OPTION, NEW_KEY)) for edit in EDITS]
     copy_source(tmp_path, [*edits, field])

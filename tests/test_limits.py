@@ -6,7 +6,7 @@ from pkgutil import resolve_name
 import pytest
 
 from leaderless.dynamo.settings import DynamoSettings
-from replication.plan.schema import RunSection
+from replication.plan.schema.tables import RunSection
 from tests.support.paths import ROOT
 
 PAGE = (ROOT / "docs/reference/limits.md").read_text(encoding="utf-8")
@@ -38,20 +38,20 @@ LIMITS = {
     "injected delay": constant("node.link_faults:FAULT_NS_MAX"),
     "`run.duration`": RunSection().duration_max,
     "operations of one side": RunSection().operations_max,
-    "values that an open loop": constant("plan.run_size:VALUES_BYTES_MAX"),
+    "values that an open loop": constant("plan.validation.run_size:VALUES_BYTES_MAX"),
     "any duration": constant("plan.units:DURATION_NS_MAX"),
     "operations per second": constant("plan.units:RATE_PER_S_MAX"),
-    "nodes of one side in a simulation": constant("plan.schema:NODES_MAX"),
-    "nodes of one side as real": constant("plan.schema:PROCESSES_MAX"),
-    "spare nodes": constant("plan.schema:SPARES_MAX"),
+    "nodes of one side in a simulation": constant("plan.schema.tables:NODES_MAX"),
+    "nodes of one side as real": constant("plan.schema.tables:PROCESSES_MAX"),
+    "spare nodes": constant("plan.schema.tables:SPARES_MAX"),
     "different regions": constant("plan.regions:REGIONS_MAX"),
-    "`[[fault]]`": constant("plan.run_size:FAULTS_MAX"),
-    "`[[variant]]`": constant("plan.run_size:VARIANTS_MAX"),
-    "`swarm.faults`": constant("plan.simulation_schema:SWARM_FAULTS_MAX"),
-    "`weight`": constant("plan.simulation_schema:PROFILE_WEIGHT_MAX"),
-    "error messages": constant("plan.problems:MESSAGES_MAX"),
+    "`[[fault]]`": constant("plan.validation.run_size:FAULTS_MAX"),
+    "`[[variant]]`": constant("plan.validation.run_size:VARIANTS_MAX"),
+    "`swarm.faults`": constant("plan.schema.simulation:SWARM_FAULTS_MAX"),
+    "`weight`": constant("plan.schema.simulation:PROFILE_WEIGHT_MAX"),
+    "error messages": constant("plan.validation.problems:MESSAGES_MAX"),
     "clients": constant("plan.model:CLIENTS_MAX"),
-    "keys": constant("plan.schema:KEYS_MAX"),
+    "keys": constant("plan.schema.tables:KEYS_MAX"),
     "preloaded keys": constant("plan.preload:PRELOAD_KEYS_MAX"),
     "preloaded values": constant("plan.preload:PRELOAD_BYTES_MAX"),
     "runs of one": constant("cli.compare:RUNS_MAX"),
@@ -103,9 +103,12 @@ def test_each_row_states_its_constant() -> None:
 @pytest.mark.parametrize(
     ("pattern", "name"),
     [
-        (r"a latency of (\S+ ms)", "plan.run_size:CLOSED_LOOP_LATENCY_NS"),
-        (r"at most (\S+) operations per second", "plan.run_size:CLOSED_LOOP_RATE_PER_S_MAX"),
-        (r"less than (\S+ bytes) per written", "plan.run_size:MEMORY_PER_WRITTEN_BYTE"),
+        (r"a latency of (\S+ ms)", "plan.validation.run_size:CLOSED_LOOP_LATENCY_NS"),
+        (
+            r"at most (\S+) operations per second",
+            "plan.validation.run_size:CLOSED_LOOP_RATE_PER_S_MAX",
+        ),
+        (r"less than (\S+ bytes) per written", "plan.validation.run_size:MEMORY_PER_WRITTEN_BYTE"),
         (r"A run needs (\S+ MB)", "report.storage.run_directory:RUN_BYTES"),
     ],
 )

@@ -6,7 +6,7 @@ from typing import Any
 import click
 
 from replication.plan.scenario import Scenario
-from replication.plan.unused_settings import unused_setting_warnings, used_settings
+from replication.plan.validation.unused_settings import unused_setting_warnings, used_settings
 from replication.protocol import Family
 
 

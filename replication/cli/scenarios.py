@@ -15,8 +15,12 @@ from replication.plan.describe import describe
 from replication.plan.load import find_suite, list_scenarios, new_scenario, scenarios_page
 from replication.plan.metrics import METRICS, format_metric_list, select_metrics
 from replication.plan.plan import Plan
-from replication.plan.problems import did_you_mean
-from replication.plan.reference import all_reference_tables, backend_reference_table, select_tables
+from replication.plan.schema.reference import (
+    all_reference_tables,
+    backend_reference_table,
+    select_tables,
+)
+from replication.plan.validation.problems import did_you_mean
 from replication.portability import is_linux, require_linux
 from replication.protocol import Backend
 

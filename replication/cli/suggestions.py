@@ -100,7 +100,7 @@ def _command_for_term(word: str) -> tuple[str, str] | None:
 
 
 def _is_setting(word: str) -> bool:
-    from replication.plan.reference import all_reference_tables, select_tables
+    from replication.plan.schema.reference import all_reference_tables, select_tables
 
     return bool(select_tables(all_reference_tables(map(load_backend, installed_backends())), word))
 

@@ -218,7 +218,7 @@ CONNECT_TIMEOUT_S = 10.0
 def check_can_run_processes(plan: Plan) -> None:
     """Raise ConfigError if the plan's nodes can't run as processes on this machine."""
     # Imported here, because pydantic would slow the start of the cluster daemon.
-    from replication.plan.schema import NODES_MAX, PROCESSES_MAX
+    from replication.plan.schema.tables import NODES_MAX, PROCESSES_MAX
 
     require_linux()
     if len(plan.nodes) > PROCESSES_MAX:

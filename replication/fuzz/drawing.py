@@ -28,15 +28,15 @@ from replication.fuzz.triggered_faults import draw_message_faults, draw_triggere
 from replication.node.message_kinds import message_kinds
 from replication.plan.fault_kinds import fault_spec
 from replication.plan.placement import uses_per_region_placement
-from replication.plan.problems import Problems
 from replication.plan.regions import REGIONS_MAX
 from replication.plan.scenario import read_scenario
-from replication.plan.schema import normalize_level_name
+from replication.plan.schema.parsing import read_document
+from replication.plan.schema.simulation import Choices, ScenarioDocument, SwarmLimits
+from replication.plan.schema.tables import normalize_level_name
 from replication.plan.settings import FindBackend
-from replication.plan.simulation_schema import Choices, ScenarioDocument, SwarmLimits
 from replication.plan.triggers import message_kind_problem
 from replication.plan.units import duration_text, parse_duration_ns
-from replication.plan.validation import read_document
+from replication.plan.validation.problems import Problems
 from replication.plan.workload import named_rng
 from replication.protocol import Backend, Family, level_name
 

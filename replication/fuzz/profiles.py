@@ -10,7 +10,7 @@ from random import Random
 from typing import Any
 
 from replication.fuzz.sampling import Tables, choose
-from replication.plan.simulation_schema import SwarmLimits, SwarmTable
+from replication.plan.schema.simulation import SwarmLimits, SwarmTable
 
 
 def choose_profile(swarm: SwarmTable, system: str, rng: Random) -> tuple[SwarmLimits, str]:

@@ -10,7 +10,7 @@ from replication.fuzz.sampling import (
     random_int_between,
 )
 from replication.plan.fault_kinds import FaultKind, fault_spec
-from replication.plan.simulation_schema import SWARM_CLOCK_PRESETS, SWARM_DISK_PRESETS, SwarmLimits
+from replication.plan.schema.simulation import SWARM_CLOCK_PRESETS, SWARM_DISK_PRESETS, SwarmLimits
 from replication.plan.units import parse_duration_ns
 from replication.protocol import MILLISECOND_NS
 

@@ -12,7 +12,7 @@ from random import Random
 from replication.fuzz.sampling import Tables, choose, format_whole_ms, random_int_between
 from replication.plan import triggers
 from replication.plan.fault_kinds import FaultKind, fault_spec
-from replication.plan.simulation_schema import (
+from replication.plan.schema.simulation import (
     ANY_RECORDED_EVENT,
     SWARM_MESSAGE_EFFECTS,
     SwarmLimits,

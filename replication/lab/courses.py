@@ -28,7 +28,7 @@ from replication.lab.catalogue import (
 )
 from replication.lab.system_model import Freedom, Model
 from replication.plan.files import read_toml
-from replication.plan.problems import did_you_mean
+from replication.plan.validation.problems import did_you_mean
 from replication.wording.suggestions import same_name
 
 T = TypeVar("T")

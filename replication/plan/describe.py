@@ -26,12 +26,12 @@ from replication.plan.model import (
     Route,
     Update,
 )
-from replication.plan.model_coverage import coverage_warning
 from replication.plan.plan import Plan
 from replication.plan.regions import assign_regions, expand_regions, is_region
 from replication.plan.set_removals import SetWorkloadWithRemovals
 from replication.plan.stretch import stretch_notice
 from replication.plan.units import duration_text, format_for_message
+from replication.plan.validation.model_coverage import coverage_warning
 from replication.plan.workload import (
     ClosedArrival,
     ExplicitWorkload,

@@ -23,28 +23,28 @@ from replication.plan.model_settings import (
     system_name,
 )
 from replication.plan.plan import Plan
-from replication.plan.problems import (
+from replication.plan.scenario import Scenario, read_scenario
+from replication.plan.scenario_topics import OTHER_TOPIC, TOPICS
+from replication.plan.schema.parsing import read_document
+from replication.plan.schema.reference import ReferenceTable, scenario_keys
+from replication.plan.settings import setting_names
+from replication.plan.stretch import STRETCHED_KEYS
+from replication.plan.validation.problems import (
     Problems,
     did_you_mean,
     find_key_path,
     format_alternatives,
     format_path,
 )
-from replication.plan.reference import ReferenceTable, scenario_keys
-from replication.plan.remarks import with_built_in_expectations
-from replication.plan.run_size import check_list_lengths, check_memory
-from replication.plan.scenario import Scenario, read_scenario
-from replication.plan.scenario_topics import OTHER_TOPIC, TOPICS
-from replication.plan.settings import setting_names
-from replication.plan.stretch import STRETCHED_KEYS
-from replication.plan.support import check_support
-from replication.plan.unused_settings import (
+from replication.plan.validation.remarks import with_built_in_expectations
+from replication.plan.validation.run_size import check_list_lengths, check_memory
+from replication.plan.validation.support import check_support
+from replication.plan.validation.unused_settings import (
     SettingPath,
     configured_setting_paths,
     unused_settings,
     used_settings,
 )
-from replication.plan.validation import read_document
 from replication.portability import memory_limit_bytes
 from replication.protocol import Family
 from replication.wording.suggestions import closest_name, same_name

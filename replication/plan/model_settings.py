@@ -11,7 +11,7 @@ from typing import Any
 
 from replication.backends.models import load_models
 from replication.backends.registry import LIKE, load_backend
-from replication.plan.schema import ClusterSection
+from replication.plan.schema.tables import ClusterSection
 from replication.protocol import Family
 
 Tables = Mapping[str, Any]  # of a scenario, not validated yet

@@ -42,9 +42,9 @@ from replication.plan.regions import (
     longest_round_trip_ns,
     merge_round_trips,
 )
-from replication.plan.schema import Document, FaultTable, TargetTable
+from replication.plan.schema.simulation import DelayTable, ScenarioDocument, SimulationTable
+from replication.plan.schema.tables import Document, FaultTable, TargetTable
 from replication.plan.set_removals import SetWorkloadWithRemovals
-from replication.plan.simulation_schema import DelayTable, ScenarioDocument, SimulationTable
 from replication.plan.transfers import TransferWorkload, combine_operations
 from replication.plan.triggers import StepEffects, Trigger, parse_event
 from replication.plan.units import duration_text

@@ -4,10 +4,10 @@ from collections.abc import Collection, Mapping
 from typing import Any
 
 from replication.plan.parts import member_names
-from replication.plan.problems import Path, Problems
 from replication.plan.regions import assign_regions
-from replication.plan.schema import Document
-from replication.plan.validation import read_document
+from replication.plan.schema.parsing import read_document
+from replication.plan.schema.tables import Document
+from replication.plan.validation.problems import Path, Problems
 from replication.promises import REGIONAL_LEVELS
 from replication.protocol import Family
 

@@ -10,8 +10,8 @@ from itertools import combinations
 from replication.plan.faults import TargetRole, parse_target
 from replication.plan.parts import client_names, member_names, spare_names
 from replication.plan.regions import REGION_ALIASES, find_region, merge_round_trips
-from replication.plan.schema import ClusterSection, FaultTable, TargetTable
-from replication.plan.simulation_schema import ScenarioDocument
+from replication.plan.schema.simulation import ScenarioDocument
+from replication.plan.schema.tables import ClusterSection, FaultTable, TargetTable
 from replication.wording.suggestions import closest_name
 
 

@@ -7,31 +7,35 @@ from typing import Any
 
 from replication.backends.registry import load_backend
 from replication.plan import parts
-from replication.plan.check import (
+from replication.plan.model import Timing
+from replication.plan.plan import ASSUMED_COSTS_CAVEAT, Plan
+from replication.plan.region_names import with_resolved_regions
+from replication.plan.regions import merge_round_trips
+from replication.plan.schema.parsing import read_document
+from replication.plan.schema.tables import SEED_MAX
+from replication.plan.settings import FindBackend, changes_to_model, read_backends
+from replication.plan.stretch import stretch_factor, stretched
+from replication.plan.transfer_clients import recommended_transfer_clients
+from replication.plan.update_methods import update_kinds
+from replication.plan.validation.expectations import read_expectations
+from replication.plan.validation.faults import check_faults
+from replication.plan.validation.problems import Problems
+from replication.plan.validation.remarks import failover_remarks, omission_remarks
+from replication.plan.validation.run_size import (
+    check_list_lengths,
+    check_run_size,
+    estimate_operations,
+)
+from replication.plan.validation.sections import (
     check_preloaded_keys,
     check_round_trips,
     check_run,
     check_workload,
 )
-from replication.plan.check_faults import check_faults
-from replication.plan.check_triggers import check_triggers
-from replication.plan.expectations import read_expectations
-from replication.plan.model import Timing
-from replication.plan.plan import ASSUMED_COSTS_CAVEAT, Plan
-from replication.plan.problems import Problems
-from replication.plan.region_names import with_resolved_regions
-from replication.plan.regions import merge_round_trips
-from replication.plan.remarks import failover_remarks, omission_remarks
-from replication.plan.run_size import check_list_lengths, check_run_size, estimate_operations
-from replication.plan.schema import SEED_MAX
-from replication.plan.settings import FindBackend, changes_to_model, read_backends
-from replication.plan.stretch import stretch_factor, stretched
-from replication.plan.timeouts import check_leader_can_serve, timeout_warnings
-from replication.plan.transfer_clients import recommended_transfer_clients
-from replication.plan.unused_settings import SettingPath, unused_setting_warnings
-from replication.plan.update_methods import update_kinds
-from replication.plan.validation import read_document
-from replication.plan.weak_faults import weak_fault_warnings
+from replication.plan.validation.timeouts import check_leader_can_serve, timeout_warnings
+from replication.plan.validation.triggers import check_triggers
+from replication.plan.validation.unused_settings import SettingPath, unused_setting_warnings
+from replication.plan.validation.weak_faults import weak_fault_warnings
 from replication.protocol import Family
 
 _UNUSED_RETRIES = (

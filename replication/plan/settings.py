@@ -10,11 +10,11 @@ from replication.errors import ConfigError
 from replication.history import OperationKind
 from replication.plan.model import BackendChoice
 from replication.plan.placement import add_region_placement_settings
-from replication.plan.problems import Path, Problems, format_path
-from replication.plan.reference import settings_schema
-from replication.plan.schema import Document
+from replication.plan.schema.parsing import read_table
+from replication.plan.schema.reference import settings_schema
+from replication.plan.schema.tables import Document
 from replication.plan.units import duration_text
-from replication.plan.validation import read_table
+from replication.plan.validation.problems import Path, Problems, format_path
 from replication.promises import Promises
 from replication.protocol import Backend, Family, Settings
 

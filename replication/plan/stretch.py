@@ -11,9 +11,9 @@ from typing import TypeVar
 
 from replication.compat import engine_interface
 from replication.plan.faults import ALL_TARGETS
-from replication.plan.schema import Section
+from replication.plan.schema.simulation import ScenarioDocument
+from replication.plan.schema.tables import Section
 from replication.plan.settings import SelectedBackend
-from replication.plan.simulation_schema import ScenarioDocument
 
 FAILOVER_NS = 2_500_000_000  # the failover time that scenarios allow
 THINK_TIME_NS_MIN = 10_000_000  # between two operations of a client in a closed loop, at least

@@ -10,7 +10,7 @@ from replication.compat import engine_interface
 from replication.history import OperationKind
 from replication.plan.model import Expectation
 from replication.plan.model_settings import Tables, subtable
-from replication.plan.schema import Document
+from replication.plan.schema.tables import Document
 from replication.plan.settings import SelectedBackend
 from replication.plan.update_methods import update_method
 from replication.plan.workload import WorkloadKind

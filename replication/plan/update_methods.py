@@ -4,9 +4,9 @@ from collections.abc import Mapping, Sequence
 
 from replication.history import OperationKind
 from replication.plan.parts import UPDATE_BY_WORKLOAD, server_side_update_families
-from replication.plan.schema import Document
+from replication.plan.schema.tables import Document
 from replication.plan.settings import SelectedBackend
-from replication.plan.support import refusals
+from replication.plan.validation.support import refusals
 from replication.protocol import Family
 
 

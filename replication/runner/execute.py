@@ -26,8 +26,8 @@ from replication.plan.client_policy import client_policy
 from replication.plan.configuration import configuration
 from replication.plan.guarantees import describe_excess_drift, effective_guarantees
 from replication.plan.model import PlannedClient, PlannedOperation, ResolvedFault
-from replication.plan.model_coverage import coverage_warning
 from replication.plan.plan import Plan
+from replication.plan.validation.model_coverage import coverage_warning
 from replication.plan.workload import ExplicitWorkload
 from replication.protocol import Family
 from replication.runner.convergence import (

@@ -9,9 +9,9 @@ from replication.batch.runs import load_scenario
 from replication.errors import ConfigError
 from replication.plan.files import read_toml
 from replication.plan.load import find_suite, is_shipped, shipped_suites
-from replication.plan.problems import Problems, did_you_mean
 from replication.plan.scenario import Scenario
-from replication.plan.validation import read_table
+from replication.plan.schema.parsing import read_table
+from replication.plan.validation.problems import Problems, did_you_mean
 from replication.suite.include import merge_suites
 from replication.suite.report_problems import check_report
 from replication.suite.schema import (

@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 from replication.analysis.analyse import known_checks
 from replication.analysis.metrics.lookup import measure_problem
 from replication.plan.metrics import Unit, metric_unit
-from replication.plan.problems import Problems, did_you_mean
+from replication.plan.validation.problems import Problems, did_you_mean
 from replication.report.documents.series import base_metric
 from replication.suite.references import Reference, parse_condition, references_in
 from replication.suite.schema import ChartTable, ClaimTable, RowTable, StatementTable, Suite

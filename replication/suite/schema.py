@@ -6,7 +6,7 @@ from typing import Annotated, Literal
 from pydantic import BeforeValidator, Field
 
 from replication.analysis.intervals import SAMPLES_MIN
-from replication.plan.schema import Section
+from replication.plan.schema.tables import Section
 
 Name = Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]+$")]
 Side = Literal["leader", "leaderless"]

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterable, Sequence
 
 from replication.errors import ConfigError
-from replication.plan.problems import did_you_mean
+from replication.plan.validation.problems import did_you_mean
 from replication.protocol import Family
 from replication.suite.cases import Case
 from replication.suite.references import parse_condition, references_in

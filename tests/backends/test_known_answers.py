@@ -14,9 +14,9 @@ from replication.backends.registry import LIKE, load_backend
 from replication.cli import main
 from replication.history import History, Outcome
 from replication.plan.model import FaultKind
-from replication.plan.model_coverage import coverage_warning, uncovered_parts
 from replication.plan.scenario import Scenario, read_scenario
 from replication.plan.settings import setting_names
+from replication.plan.validation.model_coverage import coverage_warning, uncovered_parts
 from replication.protocol import SECOND_NS, Family, level_name
 from replication.simulation.execute import simulate
 from tests.support.harness.model_pairs import leader_fault, writes_of_other_nodes

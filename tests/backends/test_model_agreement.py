@@ -22,8 +22,8 @@ from replication.analysis.analyse import analyse
 from replication.backends.registry import load_backend
 from replication.history import History, OperationKind, Outcome, Phase
 from replication.history.files import read_history
-from replication.plan.model_coverage import uncovered_parts
 from replication.plan.scenario import Scenario
+from replication.plan.validation.model_coverage import uncovered_parts
 from replication.protocol import SECOND_NS
 from replication.simulation.execute import simulate
 from replication.testing import Cluster

@@ -15,7 +15,7 @@ from replication.fuzz.shrinking import shrink_seed
 from replication.history import Outcome, Phase
 from replication.plan.load import load_scenario
 from replication.plan.scenario import read_scenario
-from replication.plan.simulation_schema import SwarmTable
+from replication.plan.schema.simulation import SwarmTable
 from replication.plan.units import parse_duration_ns, to_toml
 from replication.protocol import Family
 from replication.simulation.execute import simulate

@@ -13,7 +13,7 @@ from replication.backends.registry import load_backend
 from replication.errors import ConfigError
 from replication.plan.fault_kinds import FaultKind
 from replication.plan.load import list_scenarios
-from replication.plan.reference import all_reference_tables, scenario_keys
+from replication.plan.schema.reference import all_reference_tables, scenario_keys
 from replication.plan.units import NANOSECONDS_PER_UNIT, toml_value
 from replication.plan.workload import WorkloadKind
 from tests.support.parser_fuzzing import ODD_TOKENS, mutate_text, run_cases

@@ -10,7 +10,7 @@ from replication.fuzz.drawing import draw_scenario
 from replication.plan.describe import describe
 from replication.plan.fault_kinds import FaultKind, FaultSpec, fault_spec
 from replication.plan.scenario import read_scenario
-from replication.plan.simulation_schema import SwarmFaultKind, SwarmTriggeredKind
+from replication.plan.schema.simulation import SwarmFaultKind, SwarmTriggeredKind
 from replication.protocol import Family
 from replication.simulation.execute import simulate
 from replication.system import System

@@ -296,8 +296,8 @@ def _resolve_nodes_and_settings(
     from replication.addons.service.state import SPEC_FILE, read_spec
     from replication.host.config import build_settings
     from replication.plan.load import apply_overrides
-    from replication.plan.problems import Problems
     from replication.plan.settings import read_settings, setting_names
+    from replication.plan.validation.problems import Problems
 
     stored = read_spec(folder) if (folder / SPEC_FILE).exists() else None
     if stored is not None and stored.backend.path != path:

@@ -113,7 +113,7 @@ def _prompt_for_requirements(answers_path: Path) -> Path:
     """
     from replication.addons.decide.needs import QUESTIONS, parse_typed_answer
     from replication.plan.files import read_toml
-    from replication.plan.reference import ReferenceKey
+    from replication.plan.schema.reference import ReferenceKey
     from replication.plan.units import to_toml
 
     def parse_answer(key: ReferenceKey, text: str) -> Any:

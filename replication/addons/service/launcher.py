@@ -42,7 +42,7 @@ from replication.errors import ConfigError
 from replication.host.pidfd import open_pidfd
 from replication.module_path import child_environment
 from replication.plan.model import BackendChoice
-from replication.plan.schema import PROCESSES_MAX
+from replication.plan.schema.tables import PROCESSES_MAX
 from replication.portability import is_connection_from_same_user, open_socket_lookup, require_linux
 from replication.protocol import Backend
 from replication.system import NodeFailed

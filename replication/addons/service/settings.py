@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 from typing import Any
 
-from replication.plan.problems import Problems
 from replication.plan.settings import read_settings, setting_names
+from replication.plan.validation.problems import Problems
 from replication.protocol import Backend
 
 

@@ -4,15 +4,15 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from replication.errors import ConfigError
-from replication.plan.check import SelectedBackends
 from replication.plan.fault_kinds import FaultKind
 from replication.plan.model_settings import subtable
 from replication.plan.parts import client_names
 from replication.plan.plan import Plan
-from replication.plan.problems import Path, Problems
 from replication.plan.regions import REGIONS_MAX
-from replication.plan.schema import Document
+from replication.plan.schema.tables import Document
 from replication.plan.units import duration_text
+from replication.plan.validation.problems import Path, Problems
+from replication.plan.validation.sections import SelectedBackends
 from replication.plan.workload import GeneratedWorkload
 from replication.protocol import SECOND_NS
 

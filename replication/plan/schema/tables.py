@@ -1,7 +1,7 @@
 """The schema of a scenario file: its tables, keys, defaults, units and descriptions.
 
-Every key is optional here, so that one error does not hide another; ``check`` reports missing keys.
-Durations are parsed to nanoseconds, rates to operations per second. ``simulation_schema`` adds the
+Every key is optional here, so that one error does not hide another; ``validation`` reports missing
+keys. Durations are parsed to nanoseconds, rates to operations per second. ``simulation`` adds the
 tables of the simulator and the fuzzer.
 """
 
@@ -434,7 +434,7 @@ for _kind in FaultKind:
     if _unknown := [key for key in _kind.spec.keys if key not in FaultTable.model_fields]:
         raise NotImplementedError(
             f'fault kind "{_kind}" declares the key "{_unknown[0]}", which is not a field of '
-            "FaultTable in replication/plan/schema.py; see docs/extend.md"
+            "FaultTable in replication/plan/schema/tables.py; see docs/extend.md"
         )
 
 

@@ -2,9 +2,9 @@
 
 from collections.abc import Iterator
 
-from replication.plan.check import SelectedBackends
 from replication.plan.model import DiskEffect, FaultKind
-from replication.plan.simulation_schema import ScenarioDocument
+from replication.plan.schema.simulation import ScenarioDocument
+from replication.plan.validation.sections import SelectedBackends
 
 
 def weak_fault_warnings(document: ScenarioDocument, backends: SelectedBackends) -> Iterator[str]:

@@ -11,7 +11,11 @@ from typing import Any, TypeVar
 from pydantic import ValidationError
 from pydantic_core import ErrorDetails
 
-from replication.plan.problems import (
+from replication.plan.schema.reference import nested_section_type, scenario_keys, schema_fields
+from replication.plan.schema.simulation import ScenarioDocument
+from replication.plan.schema.tables import Section, value_type_name
+from replication.plan.units import format_for_message
+from replication.plan.validation.problems import (
     Path,
     Problems,
     did_you_mean,
@@ -19,10 +23,6 @@ from replication.plan.problems import (
     format_path,
     unknown_key_error,
 )
-from replication.plan.reference import nested_section_type, scenario_keys, schema_fields
-from replication.plan.schema import Section, value_type_name
-from replication.plan.simulation_schema import ScenarioDocument
-from replication.plan.units import format_for_message
 from replication.wording.suggestions import closest_name
 
 T = TypeVar("T", bound=Section)

@@ -7,7 +7,7 @@ import pytest
 
 from replication.plan.load import load_scenario
 from replication.plan.scenario import read_scenario
-from replication.plan.simulation_schema import ScenarioDocument
+from replication.plan.schema.simulation import ScenarioDocument
 from replication.plan.units import parse_percentage
 from tests.support.scenarios import validation_errors
 

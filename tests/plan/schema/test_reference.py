@@ -8,8 +8,8 @@ from click.testing import CliRunner
 from replication.backends.registry import installed_backends, load_backend
 from replication.cli import main
 from replication.plan.metrics import METRICS, suggest_metric
-from replication.plan.problems import Problems
-from replication.plan.reference import (
+from replication.plan.schema.parsing import read_document
+from replication.plan.schema.reference import (
     all_reference_tables,
     backend_reference_table,
     scenario_keys,
@@ -17,7 +17,7 @@ from replication.plan.reference import (
     select_tables,
 )
 from replication.plan.settings import read_settings
-from replication.plan.validation import read_document
+from replication.plan.validation.problems import Problems
 from replication.protocol import Backend
 from tests.support.paths import ROOT
 

@@ -28,7 +28,6 @@ from replication.plan.parts import (
     value_size_bytes,
     workload_keys,
 )
-from replication.plan.problems import Problems, format_alternatives, unknown_key_error
 from replication.plan.region_names import closest_region
 from replication.plan.regions import (
     builtin_regions,
@@ -36,10 +35,11 @@ from replication.plan.regions import (
     merge_round_trips,
     region_pairs_without_round_trip,
 )
-from replication.plan.schema import KEYS_MAX, Document, OperationTable, WorkloadSection
+from replication.plan.schema.tables import KEYS_MAX, Document, OperationTable, WorkloadSection
 from replication.plan.settings import SelectedBackend
-from replication.plan.support import refusals
 from replication.plan.units import duration_text, format_for_message
+from replication.plan.validation.problems import Problems, format_alternatives, unknown_key_error
+from replication.plan.validation.support import refusals
 from replication.plan.workload import KeyDistribution, WorkloadKind
 from replication.promises import REGIONAL_LEVELS
 from replication.protocol import Family, level_name

@@ -2,14 +2,14 @@
 
 from collections.abc import Iterator
 
-from replication.plan.check import SelectedBackends
 from replication.plan.faults import ALL_TARGETS
 from replication.plan.model import FaultKind
 from replication.plan.parts import longest_node_round_trip_ns, simulated_round_trips_ns
-from replication.plan.problems import Problems
-from replication.plan.schema import FaultTable
-from replication.plan.simulation_schema import ScenarioDocument
+from replication.plan.schema.simulation import ScenarioDocument
+from replication.plan.schema.tables import FaultTable
 from replication.plan.units import duration_text
+from replication.plan.validation.problems import Problems
+from replication.plan.validation.sections import SelectedBackends
 from replication.protocol import Family
 
 ELECTION_ROUND_TRIPS = 5  # etcd's tuning guide asks for ten

@@ -16,11 +16,11 @@ from replication.plan.parts import (
     target_expression,
     workload_keys,
 )
-from replication.plan.problems import Problems, did_you_mean, format_alternatives
 from replication.plan.region_names import closest_region
 from replication.plan.regions import assign_regions, expand_regions, find_region, is_region
-from replication.plan.schema import Document, FaultTable, TargetTable
+from replication.plan.schema.tables import Document, FaultTable, TargetTable
 from replication.plan.units import duration_text, format_for_message
+from replication.plan.validation.problems import Problems, did_you_mean, format_alternatives
 from replication.protocol import Family
 from replication.wording.phrases import pluralize
 

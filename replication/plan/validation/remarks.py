@@ -12,7 +12,7 @@ from replication.plan.partitions import format_name_list
 from replication.plan.parts import affected_families
 from replication.plan.plan import Plan
 from replication.plan.regions import expand_regions
-from replication.plan.schema import Document
+from replication.plan.schema.tables import Document
 from replication.plan.settings import SelectedBackend
 from replication.plan.units import duration_text
 from replication.protocol import Family

@@ -10,7 +10,7 @@ from pydantic import (
 )
 
 from replication.plan.model import CLIENTS_MAX, FaultKind
-from replication.plan.schema import (
+from replication.plan.schema.tables import (
     DRIFT_PPM_MAX,
     KEYS_MAX,
     PROCESSES_MAX,

@@ -14,8 +14,8 @@ from typing import Annotated, Any, Literal, get_args, get_origin, get_type_hints
 from pydantic import BeforeValidator, create_model
 from pydantic.fields import FieldInfo
 
-from replication.plan.schema import Duration, Section, schema_field
-from replication.plan.simulation_schema import ScenarioDocument, SwarmLimits, SwarmProfile
+from replication.plan.schema.simulation import ScenarioDocument, SwarmLimits, SwarmProfile
+from replication.plan.schema.tables import Duration, Section, schema_field
 from replication.plan.units import parse_fraction, parse_percentile, toml_value
 from replication.protocol import Backend, Settings
 

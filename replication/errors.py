@@ -40,6 +40,7 @@ from inspect import Parameter, signature
 from typing import Any, ClassVar
 
 ERROR_DOMAIN = "replication"
+TIMEOUT = "TIMEOUT"  # the code of an ``Indefinite`` error if a node did not answer in time
 
 
 class ReplicationError(Exception):
@@ -282,7 +283,7 @@ class NothingRead(OperationError):
     grpc_status = "FAILED_PRECONDITION"
 
     def __init__(self, why: str = "the read that this write depends on failed") -> None:
-        super().__init__(f"{why}; nothing was sent")
+        super().__init__(why)
 
 
 class LeadershipLost(OperationError):

@@ -181,6 +181,15 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         causes=explain_unmasked_faults(view),
         updates=measure_updates(view, findings),
         beyond_tolerance=fault_beyond_tolerance(view, findings.values()),
+        lease_reads=_has_lease_reads(history),
+    )
+
+
+def _has_lease_reads(history: History) -> bool:
+    return any(
+        (operation.consistency or history.promises.read_level) == "lease"
+        for operation in history.operations
+        if operation.phase is Phase.LOAD and not operation.kind.is_write
     )
 
 

@@ -40,6 +40,7 @@ from replication.checker.findings import Verdict as Verdict
 from replication.compat import old_names, with_old_members
 from replication.errors import ConfigError, check_format
 from replication.history import DriverReport, FaultRecord, MachineReport
+from replication.history.old_phrases import upgrade_findings
 from replication.wording.amounts import format_rate
 
 
@@ -134,6 +135,7 @@ class SideFindings:
     causes: list[str] = field(default_factory=list)  # sentences on why a fault was not masked
     updates: Updates | None = None  # None: the workload has no read-modify-writes or CRDT updates
     beyond_tolerance: str = ""  # a fault that its guarantees exclude, if it led to an anomaly
+    lease_reads: bool = False  # whether the workload's reads rely on a leader lease
 
     def __repr__(self) -> str:
         return f"<SideFindings of {self.title}, seed {self.seed}: {self.verdict}>"
@@ -272,6 +274,7 @@ def findings_from_json(text: str, place: str = "findings.json") -> RunFindings:
         if not isinstance(record, dict):
             raise ConfigError([f"{place}: expected findings, as a JSON object"])
         check_format(place, record.get("format"), FORMAT)
+        upgrade_findings(record)
         return msgspec.convert(record, RunFindings, str_keys=True)
     except json.JSONDecodeError as error:
         problem = f"line {error.lineno}, column {error.colno}: {error.msg}, expected JSON"

@@ -18,7 +18,6 @@ from replication.checker.findings import Finding, Witness
 from replication.checker.linearizability import keys as linearizability
 from replication.checker.view import FaultWindow, View, end_ns
 from replication.plan.fault_kinds import fault_spec
-from replication.plan.faults import POWER_LOSS_PHRASE
 
 # A witness of these checks includes the read that was wrong.
 _READ_CHECKS = {
@@ -50,7 +49,7 @@ def excluding_fault(view: View, violated: Finding) -> str:
 
 
 def _power_loss(view: View) -> str:
-    has_power_loss = any(POWER_LOSS_PHRASE in window.fault.words for window in view.faults)
+    has_power_loss = any(window.fault.power_loss for window in view.faults)
     return (
         "a power loss without fsync" if has_power_loss and not view.history.promises.synced else ""
     )

@@ -254,7 +254,8 @@ class Operations:
         except InvalidRequest:
             raise
         except OperationError as error:
-            raise NothingRead(f"the read before this removal failed: {error.message}") from error
+            why = f"the read before this removal failed: {error.message}; nothing was sent"
+            raise NothingRead(why) from error
         if read is not None:
             write.context = read.context
 

@@ -16,7 +16,7 @@ from replication.client.requests import (
     superseded_write_ids,
 )
 from replication.client.transactions import build_transact_request, copy_outcome, record_reads
-from replication.errors import LeadershipLost, NotLeader, OperationError
+from replication.errors import Indefinite, LeadershipLost, NotLeader, OperationError
 from replication.history import Operation, OperationKind, Outcome, Phase
 from replication.plan.model import PlannedOperation
 from replication.protocol import Family, NodeId, StorageRequest, StorageResponse
@@ -140,6 +140,10 @@ class Recorder:
         operation.complete_ns = complete_ns
         if error is not None:
             operation.error, operation.message = error.reason, error.message
+        if isinstance(error, Indefinite):
+            operation.error_code = error.code
+        if isinstance(error, NotLeader):
+            operation.leader_hint = error.leader
         if complete_ns is not None and isinstance(error, NotLeader | LeadershipLost):
             operation.term = error.term
         copy_outcome(operation, self._other_operations)

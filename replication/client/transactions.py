@@ -47,5 +47,6 @@ def copy_outcome(ended: Operation, others: Iterable[Operation]) -> None:
         other.outcome, other.complete_ns, other.node = ended.outcome, ended.complete_ns, ended.node
         other.term, other.log_index = ended.term, ended.log_index
         other.error, other.message = ended.error, ended.message
+        other.error_code, other.leader_hint = ended.error_code, ended.leader_hint
         other.attempts, other.redirects = ended.attempts, ended.redirects
         other.repeats, other.turned_ns = ended.repeats, ended.turned_ns

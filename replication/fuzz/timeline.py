@@ -4,7 +4,6 @@ from collections.abc import Iterator
 
 from replication.fuzz.seeds import Failure
 from replication.history import History, NodeEvent, Operation, OperationKind, Outcome, Phase
-from replication.plan.triggers import NOT_TRIGGERED
 from replication.protocol import MILLISECOND_NS
 from replication.wording import phrases
 
@@ -38,7 +37,7 @@ def format_timeline(history: History, failure: Failure | None) -> list[str]:
 def _fault_entries(history: History) -> Iterator[TimelineEntry]:
     for fault in history.faults:
         evidence = "; ".join(fault.evidence)
-        if fault.injected_ns is None and (fault.problem or "").startswith(NOT_TRIGGERED):
+        if fault.untriggered:
             continue  # most triggers of a seed never fire
         if fault.injected_ns is None:
             yield fault.planned_ns, f"fault {fault.number} was not injected: {fault.problem}"

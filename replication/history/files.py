@@ -18,6 +18,7 @@ import msgspec
 
 from replication.errors import ConfigError, check_format
 from replication.history import FaultRecord, History, NodeEvent, Operation
+from replication.history.old_phrases import upgrade_fault, upgrade_operation
 from replication.nesting import parse_json
 from replication.promises import Election, Promises
 
@@ -108,6 +109,7 @@ def read_history(folder: Path) -> History:
             case "operation":
                 history.operations.append(parse_operation(place, record))
             case "fault":
+                upgrade_fault(record)
                 history.faults.append(_convert_record(place, record, FaultRecord))
             case other:
                 raise ConfigError([f"{place}: type is {other!r}, expected operation or fault"])
@@ -157,7 +159,9 @@ def parse_header(place: str, record: dict[str, Any]) -> History:
 
 
 def parse_operation(place: str, record: dict[str, Any]) -> Operation:
-    return _convert_record(place, {"complete_ns": None, **record}, Operation)
+    operation = _convert_record(place, {"complete_ns": None, **record}, Operation)
+    upgrade_operation(operation)
+    return operation
 
 
 def _promises_of_format_1(record: dict[str, Any]) -> Promises:

@@ -11,6 +11,7 @@ from enum import StrEnum
 from functools import cached_property
 from typing import Any
 
+from replication.errors import TIMEOUT
 from replication.promises import Promises, WipeTolerance
 
 
@@ -101,6 +102,13 @@ class Operation:
     repeats: int = 0  # for a write, retries after an attempt that may have taken effect
     turned_ns: int | None = None  # time of the last retry; None: no retry
     first_node: str | None = None  # node that was contacted first, if different from `node`
+    error_code: str | None = None  # code of an Indefinite error, such as "TIMEOUT"
+    leader_hint: str | None = None  # leader that a NotLeader error named; "": it knew none
+
+    @property
+    def is_timeout(self) -> bool:
+        """Whether the last attempt got no answer before its timeout, or before the run ended."""
+        return self.outcome is not Outcome.OK and (self.error is None or self.error_code == TIMEOUT)
 
     @property
     def is_preload(self) -> bool:
@@ -172,6 +180,8 @@ class FaultRecord:
     takes_down: bool = False  # whether the fault's nodes were down until healing, or permanently
     momentary: bool = False  # whether the fault ends by itself, like a restart or a command
     deafens: bool = False  # one-way partition: the fault's nodes can send but not receive
+    power_loss: bool = False  # whether the fault discards the unsynced writes of its nodes
+    untriggered: bool = False  # whether the fault waited for a protocol event that never happened
 
 
 @dataclass(slots=True)

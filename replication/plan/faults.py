@@ -36,8 +36,6 @@ from replication.plan.regions import expand_regions, is_region
 from replication.plan.units import bandwidth_text, duration_text
 from replication.protocol import Family, NodeId
 
-POWER_LOSS_PHRASE = "cut the power of"  # reports recognize a stored power loss by it
-
 
 class TargetRole(StrEnum):
     """How a fault selects its target: by node or region names, or by a role such as "leader"."""
@@ -191,7 +189,7 @@ def describe_disk_fault(disk: DiskFault, target: str) -> str:
             return f"fill the disk of {target}"
         case DiskEffect.LOSE_UNSYNCED:
             left = ", leaving a torn write" if disk.torn else ""
-            return f"{POWER_LOSS_PHRASE} {target} and discard unsynced writes{left}"
+            return f"cut the power of {target} and discard unsynced writes{left}"
 
 
 def _resolve_targets(

@@ -162,6 +162,11 @@ class PlannedFault(MessageFault):
         return self.kind.spec.takes_down or (self.disk is not None and self.disk.effect in downs)
 
     @property
+    def is_power_loss(self) -> bool:
+        """Whether this fault discards the unsynced writes of its nodes."""
+        return self.disk is not None and self.disk.effect is DiskEffect.LOSE_UNSYNCED
+
+    @property
     def needs_simulation(self) -> bool:
         """Whether this fault depends on a protocol's events or kinds of messages."""
         return self.trigger is not None or bool(self.message)

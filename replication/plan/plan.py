@@ -13,7 +13,6 @@ from replication.history import OperationKind
 from replication.plan.hardware import UNFITTED_PROCESSOR, SimulationSettings
 from replication.plan.model import (
     BackendChoice,
-    DiskEffect,
     Expectation,
     LinkRule,
     PlannedClient,
@@ -265,8 +264,7 @@ class Plan:
 
     def has_power_loss(self, family: Family) -> bool:
         """Return whether a side has a power loss fault, which discards unsynced writes."""
-        disks = [fault.disk for fault in self.faults if family in fault.targets]
-        return any(disk is not None and disk.effect is DiskEffect.LOSE_UNSYNCED for disk in disks)
+        return any(fault.is_power_loss and family in fault.targets for fault in self.faults)
 
     def keys(self) -> tuple[str, ...]:
         """Return every key that the workload may use. These keys are read back after the run."""

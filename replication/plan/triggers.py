@@ -30,7 +30,6 @@ STEP_EVENTS: Final = {
     PERSISTED: "writes to its disk",
 }
 MESSAGE_EVENTS: Final = {SENT: "sends", RECEIVED: "receives"}
-NOT_TRIGGERED: Final = "its event did not happen"  # begins the problem in a fault's record
 _HOST_EVENTS = ("node_started", "node_stopping", "link_faults_changed")
 # The events that protocols record in the history, such as "snapshot-installed".
 RECORDED_EVENTS: Final = tuple(

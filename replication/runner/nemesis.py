@@ -23,7 +23,7 @@ from replication.plan.faults import (
 from replication.plan.model import ClusterView, PlannedFault, ResolvedFault
 from replication.plan.plan import Plan
 from replication.plan.trigger_targets import is_triggered_by, with_triggering_node
-from replication.plan.triggers import NOT_TRIGGERED, Trigger
+from replication.plan.triggers import Trigger
 from replication.plan.workload import named_rng
 from replication.protocol import Family, NodeId
 from replication.runner.convergence import fetch_contents
@@ -198,7 +198,8 @@ class Nemesis:
         system, start_ns = self._system, self._load_start_ns
         assert isinstance(system, TriggerSource), "real systems refuse plans with triggers"
         record = self._add_record(fault)
-        record.problem = f"{NOT_TRIGGERED}: it waited until its target {trigger.action}"
+        record.problem = f"its event did not happen: it waited until its target {trigger.action}"
+        record.untriggered = True
         is_fixed = trigger.for_ns is None and fault.until_ns is not None
         end_ns = start_ns + ((fault.until_ns or 0) if is_fixed else self._plan.timing.duration_ns)
         # Not by the fault's number, so that removing another fault leaves this one unchanged.
@@ -209,7 +210,7 @@ class Nemesis:
                 node, release = await system.wait_for_event(trigger, accepts, rng)
         except TimeoutError:
             return
-        record.planned_ns, record.problem = self._now_ns(), None
+        record.planned_ns, record.problem, record.untriggered = self._now_ns(), None, False
         if fault.kind.is_momentary or fault.kind.spec.is_graceful:
             release()  # these need the node to run
         try:
@@ -246,6 +247,7 @@ class Nemesis:
             takes_down=fault.takes_down,
             momentary=fault.kind.is_momentary,
             deafens=fault.deafens,
+            power_loss=fault.is_power_loss,
         )
         self.records.append(record)
         return record

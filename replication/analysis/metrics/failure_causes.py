@@ -35,7 +35,7 @@ def most_frequent_cause(view: View, failed: Sequence[Operation]) -> str:
     (cause, has_message), operations = max(by_cause.items(), key=lambda item: len(item[1]))
     if has_message:
         [(message, _)] = Counter(operation.message or "" for operation in operations).most_common(1)
-        message = message.removesuffix("; nothing was sent").rstrip(".")
+        message = message.rstrip(".")
         if len(message) > MESSAGE_CHARACTERS_MAX:
             message = f"{message[:MESSAGE_CHARACTERS_MAX]}…"
         return ": ".join(filter(None, (cause, message)))
@@ -49,20 +49,12 @@ def _classify(view: View, operation: Operation) -> tuple[str, bool]:
 
     A client that searches for the leader tries every node, so its last error is an arbitrary one.
     """
-    is_timeout = operation.error is None or (
-        operation.error == errors.Indefinite.__name__ and "in time" in (operation.message or "")
-    )
-    is_silence = is_timeout or operation.error == errors.Unreachable.__name__
+    is_silence = operation.is_timeout or operation.error == errors.Unreachable.__name__
     if is_silence and operation.redirects and view.history.promises.has_leader_per_key:
         return _NO_LEADER, False
-    if is_timeout:
+    if operation.is_timeout:
         return _TIMED_OUT, False
-    is_leader_known = "; try " in (operation.message or "")
-    if (
-        operation.error == errors.NotLeader.__name__
-        and operation.redirects == 1
-        and is_leader_known
-    ):
+    if operation.leader_hint and operation.redirects == 1:
         return "refused by a follower, which does not forward requests", False  # a pinned client
     return _CAUSES.get(operation.error or "", ("", True))
 

@@ -292,7 +292,12 @@ def standby_events(view: View) -> list[StandbyEvent]:
     """
     history = view.history
     return [
-        StandbyEvent(event.node, event.time_ns, phrases.describe_event(event))
+        StandbyEvent(
+            event.node,
+            event.time_ns,
+            phrases.describe_event(event),
+            asynchronous=event.name == "acknowledgement_changed" and not event.number("standbys"),
+        )
         for event in view.events
         if event.name in ("replication_changed", "acknowledgement_changed")
         and history.load_start_ns <= event.time_ns <= history.settle_end_ns

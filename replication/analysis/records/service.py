@@ -231,6 +231,7 @@ class StandbyEvent:
     node: str
     at_ns: int
     words: str  # the primary's report on its standbys, as text
+    asynchronous: bool = False  # whether the primary waits for no standby from now on
 
 
 @dataclass(slots=True)

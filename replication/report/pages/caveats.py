@@ -5,7 +5,6 @@ from dataclasses import dataclass
 
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.history import CPU_SHARE_MAX, SEND_LAG_NS_P99_MAX, WAITED_SHARE_MAX, MachineReport
-from replication.plan.faults import POWER_LOSS_PHRASE
 from replication.wording.amounts import (
     format_count,
     format_duration_ns,
@@ -79,7 +78,7 @@ def self_reported_power_loss_warning(sides: Iterable[SideFindings]) -> str:
         side.title
         for side in sides
         if not (side.simulated or side.simulated_disks or side.is_external)
-        and any(f.injected_ns is not None and POWER_LOSS_PHRASE in f.words for f in side.faults)
+        and any(f.injected_ns is not None and f.power_loss for f in side.faults)
     )
     if not titles:
         return ""

@@ -14,7 +14,6 @@ from replication.wording.phrases import pluralize
 _NUMBERED_FAULT = re.compile(r"\bfault(\d+)-")
 _COUNTS_DISCARDED = re.compile("discarded|lost-updates|lost-writes")
 _COUNTS_DIVERGENCE = re.compile("converged|differing")
-_WAITS_FOR_NONE = "waits for no standby"
 _LOSSES_ARE_LOWER_BOUNDS = (
     "Lost writes are lower bounds, and don't rank the systems: an overwritten write can be proved "
     "lost only from a leader's log order."
@@ -47,7 +46,7 @@ def _explain_losses(run: RunFindings, side: SideFindings) -> Iterator[tuple[str,
     if conflicts.lost_count and any(fault_spec(fault.kind).loses_data for fault in side.faults):
         yield "wipe", _LOSSES_ARE_LOWER_BOUNDS
     for event in side.standbys if conflicts.lost_count else ():
-        if event.words.startswith(_WAITS_FOR_NONE):
+        if event.asynchronous:
             at = format_time(event.at_ns, side.load_start_ns)
             yield (
                 "fallback",

@@ -76,7 +76,7 @@ def _anomaly_not_excluded(metric: Metric, runs: Sequence[RunFindings]) -> Iterat
         findings = filter(None, map(side.findings.get, (linearizability.CHECK.name, check)))
         if not any(finding.promised for finding in findings):
             possible.append(name)
-        elif "lease reads" in side.configuration and check == "freshness":
+        elif side.lease_reads and check == "freshness":
             yield _LEASES
     if possible:
         who = join_names(possible, 2)

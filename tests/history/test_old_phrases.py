@@ -1,0 +1,81 @@
+"""No result depends on the wording of a stored message, unless an earlier release wrote it."""
+
+import json
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from replication.analysis.analyse import analyse
+from replication.client.recording import Recorder
+from replication.errors import Indefinite, NotLeader, OperationError, QuorumTimeout
+from replication.history import History, Operation, Outcome
+from replication.history.files import HISTORY_FILE, read_history, write_history
+from replication.history.old_phrases import upgrade_findings
+from replication.protocol import Family
+from tests.support.histories import Script
+
+
+def failed_write(script: Script, error: OperationError | None) -> Operation:
+    write = script.write("c1", "k", 0, 500, outcome=Outcome.UNKNOWN)
+    recorder = Recorder(Family.LEADER)
+    recorder.record_failure(write.complete_ns, write, error, may_have_applied=True)
+    return write
+
+
+def read_back(history: History, folder: Path, without: tuple[str, ...] = ()) -> History:
+    """Store a history, remove the fields ``without`` from every line, and read it."""
+    write_history(history, folder)
+    path = folder / HISTORY_FILE
+    lines = []
+    for record in map(json.loads, path.read_text(encoding="utf-8").splitlines()):
+        lines.append(json.dumps({key: record[key] for key in record if key not in without}))
+    path.write_text("\n".join(lines), encoding="utf-8")
+    return read_history(folder)
+
+
+@pytest.mark.parametrize(
+    ("error", "is_timeout"),
+    [
+        (None, True),
+        (Indefinite("TIMEOUT", "deadline exceeded"), True),
+        (Indefinite("UNAVAILABLE", "the pool was not refilled in time"), False),
+        (QuorumTimeout(1, 2), False),
+    ],
+)
+def test_a_timeout_is_recognized_by_its_code(
+    error: OperationError | None, is_timeout: bool, tmp_path: Path
+) -> None:
+    script = Script()
+    failed_write(script, error)
+    assert read_back(script.history, tmp_path).operations[0].is_timeout is is_timeout
+
+
+def test_an_old_history_gets_the_details_of_errors_from_their_messages(tmp_path: Path) -> None:
+    script = Script()
+    failed_write(script, Indefinite("TIMEOUT", "no answer from n1 in time"))
+    failed_write(script, NotLeader("n2", 3, address="localhost:1"))
+    stored = read_back(script.history, tmp_path, without=("error_code", "leader_hint"))
+    assert stored.operations == script.history.operations
+
+
+def test_a_power_loss_explains_a_lost_write_whatever_its_description(tmp_path: Path) -> None:
+    script = Script()
+    script.history.promises = replace(script.history.promises, synced=False)
+    script.write("c1", "k", 0, 10)
+    fault = script.fault("disk", ["n1"], 20, 30, words="power off n1", power_loss=True)
+    script.final("k")
+    assert analyse(read_back(script.history, tmp_path)).beyond_tolerance
+
+    fault.words, fault.power_loss = "cut the power of n1", False
+    assert not analyse(read_back(script.history, tmp_path)).beyond_tolerance
+    assert analyse(read_back(script.history, tmp_path, without=("power_loss",))).beyond_tolerance
+
+
+def test_old_findings_get_their_properties_from_the_stored_text() -> None:
+    fault = {"words": "cut the power of n1", "problem": "its event did not happen: it waited"}
+    standby = {"words": "waits for no standby from now on: timeout"}
+    side = {"configuration": "lease reads", "faults": [fault], "standbys": [standby]}
+    upgrade_findings({"sides": {"leader": side, "leaderless": "malformed"}})
+    assert side["lease_reads"] is standby["asynchronous"] is True
+    assert fault["power_loss"] is fault["untriggered"] is True

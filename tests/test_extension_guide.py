@@ -5,6 +5,7 @@ blocks to a copy of the source and run the guide's commands there. The database 
 in ``tests/addons/engines/test_template.py``.
 """
 
+import csv
 import json
 import re
 import shlex
@@ -16,6 +17,8 @@ from textwrap import indent
 from typing import Any, NamedTuple
 
 import pytest
+
+from replication.plan.metrics.columns import CSV_COLUMNS
 
 ROOT = Path(__file__).resolve().parents[1]
 GUIDE = (ROOT / "docs/extend.md").read_text(encoding="utf-8")
@@ -91,6 +94,11 @@ def test_the_metric_and_the_fault_work_as_written(tmp_path: Path) -> None:
     output, side = run_guide_command(tmp_path, "slow-writes")
     assert re.search(r"writes slower than 100 ms\W+0\b", output, re.I), output
     assert side["slow_writes"] == 0
+    report = ("report", "slow-writes/latest", "--format", "csv")
+    heading = next(
+        csv.reader(run_python(tmp_path, "-m", "replication", *report).stdout.splitlines())
+    )
+    assert heading[heading.index(CSV_COLUMNS[0]) :] == [*CSV_COLUMNS, "slow-writes"]
 
     _, side = run_guide_command(tmp_path, "flicker")
     (fault,) = side["faults"]

@@ -297,7 +297,7 @@ def combine_sides(header: RunHeader, sides: dict[str, SideFindings]) -> RunFindi
 def _is_data_correctness_expectation(expectation: Expectation) -> bool:
     """Return whether an expectation is about data correctness rather than speed or cost."""
     metric = find_metric(expectation.measure or "")
-    return expectation.check is not None or (metric is not None and metric.counts_anomalies)
+    return expectation.check is not None or (metric is not None and metric.is_data_count)
 
 
 _MEASURED_WHILE_SETTLING = ("convergence.", "replication_lag.", "handoffs.")
@@ -372,7 +372,7 @@ def _evaluate_metric(expectation: Expectation, side: SideFindings) -> tuple[Verd
     met = _is_within_bounds(expectation, value)
     observed = format_metric(name, value)
     metric = find_metric(name)
-    is_harm = value > 0 and metric is not None and metric.counts_anomalies
+    is_harm = value > 0 and metric is not None and metric.is_data_count
     if side.has_unreliable_timing and not is_harm:
         return Verdict.UNKNOWN, f"{observed} (inconclusive: {side.timing_doubt})"
     if met is None:

@@ -10,9 +10,9 @@ from dataclasses import dataclass, replace
 from enum import Enum, auto
 
 from replication.analysis.intervals import sign_test
-from replication.plan.metrics import PreferredDirection, find_metric
+from replication.plan.metrics import PreferredDirection, Unit, find_metric, metric_unit
 from replication.plan.quantity import Quantity
-from replication.report.documents.series import RATIO, Series, pair_runs
+from replication.report.documents.series import RATIO, Series, base_metric, pair_runs
 from replication.report.pages.hosts import is_driver_saturated
 from replication.suite.references import Condition, Reference, parse_condition
 from replication.suite.results import Results
@@ -87,7 +87,7 @@ def quantifier(condition: Condition) -> Quantifier:
     if isinstance(condition.right, Reference):
         return Quantifier.MEDIAN
     metric = find_metric(condition.left.metric)
-    counts_harm = metric and metric.counts_anomalies and metric.better is PreferredDirection.LESS
+    counts_harm = metric and metric.is_data_count and metric.better is PreferredDirection.LESS
     if condition.right.amount and not counts_harm:
         return Quantifier.MEDIAN
     return Quantifier.EVERY if "<" in condition.comparison else Quantifier.SOME
@@ -128,8 +128,9 @@ def _unusable_reason(series: Series, metric: str) -> str:
     if series.figure(metric) is None:
         return f"the runs of {series.name} have no {metric}"
     baseline = series.relative_to if metric.startswith(RATIO) else None
+    is_rate = metric_unit(base_metric(metric)) is Unit.RATE
     for each in filter(None, (series, baseline)):
-        if "throughput" in metric and any(is_driver_saturated(run.side) for run in each.measured):
+        if is_rate and any(is_driver_saturated(run.side) for run in each.measured):
             return f"the load driver limited the throughput of {each.name}"
     return ""
 

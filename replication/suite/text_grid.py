@@ -11,7 +11,7 @@ from itertools import groupby
 from rich.cells import cell_len
 
 from replication.analysis.metrics.lookup import NO_OUTAGE
-from replication.plan.metrics import Unit, metric_unit
+from replication.plan.metrics import Unit, find_metric, metric_unit
 from replication.report.charts.grid import (
     Column,
     Row,
@@ -107,7 +107,9 @@ def _widths(chart: ChartTable, results: Results, width: int) -> list[int]:
         is_narrow = column.draw == "guarantee" or units <= {Unit.SHARE, Unit.COUNT}
         is_narrow &= not any(row.covers_column for row in rows)
         value = _NARROW_VALUE if is_narrow else _WIDE_VALUE
-        if column.draw == "requests" and units == {Unit.DURATION} and "outage" not in column.metric:
+        metric = find_metric(column.metric)
+        is_outage = metric is not None and metric.is_outage
+        if column.draw == "requests" and units == {Unit.DURATION} and not is_outage:
             value = _DURATION_VALUE
         widths.append(_GAP + max([value, *map(cell_len, column.title.split())]))
     labels = (

@@ -18,6 +18,7 @@ from replication.checker.view import View
 from replication.errors import Indefinite, NotLeader, QuorumTimeout
 from replication.history import History, NodeEvent, Operation, Outcome, Phase
 from replication.plan.fault_kinds import fault_spec
+from replication.plan.metrics import WRITE, find_metric
 from replication.trace.selection import Conflict, ContextEvent, TraceFocus
 
 CONTEXT_EVENTS_MAX = 6
@@ -238,7 +239,8 @@ def _focus_on_unserved_requests(
 
     If all requests were served, select the slowest one.
     """
-    kinds = [True] if "write" in metric else [False] if "read" in metric else [True, False]
+    known = find_metric(metric)
+    kinds = [known.operation == WRITE] if known and known.operation else [True, False]
     load = [op for op in history.operations if op.phase is not Phase.FINAL]
     load = [operation for operation in load if not operation.is_preload]
     requests = [op for op in load if op.kind.is_write in kinds] or load

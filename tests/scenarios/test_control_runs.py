@@ -73,6 +73,6 @@ def test_the_headline_survives_its_control_run(name):
             value = metric_value(side, metric.path)
             if metric not in changed and value is not None:
                 assert "The fault had no effect on" in headline
-                is_damage = metric.counts_anomalies and value > 0
+                is_damage = metric.is_data_count and value > 0
                 assert not is_damage or name in ANOMALIES_WITHOUT_FAULTS, control.answer
     assert affected != (name in NO_EFFECT), headline

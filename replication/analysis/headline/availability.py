@@ -48,7 +48,7 @@ def describe_no_outage(
 
 
 def _operation_kinds(outages: Sequence[Metric]) -> list[str]:
-    return list(dict.fromkeys("read" if "read" in metric.name else "write" for metric in outages))
+    return list(dict.fromkeys(metric.operation for metric in outages))
 
 
 def describe_partial_availability(

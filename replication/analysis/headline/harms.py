@@ -10,7 +10,7 @@ from enum import IntEnum
 
 from replication.analysis.checks import convergence
 from replication.analysis.findings import SideFindings, Verdict
-from replication.analysis.headline.losses import anomalies
+from replication.analysis.headline.losses import anomalies, describe_count
 from replication.analysis.metrics.lookup import (
     SeedMedians,
     format_metric,
@@ -28,10 +28,7 @@ NOT_RECOVERED = "not recovered"
 UNAVAILABLE = "was unavailable "
 _CHECKS_NAMED_MAX = 3
 _KINDS = "write", "read"
-_CONFLICTS = {
-    "sibling-sets": ("kept {} as siblings for clients to merge", "conflict"),
-    "refused-conflicts": ("refused {}", "conflicting write"),
-}
+_CONFLICTS = ("sibling-sets", "refused-conflicts")
 
 
 class Severity(IntEnum):
@@ -166,10 +163,10 @@ def _data_harms(side: SideFindings, named: Set[str]) -> Iterator[Harm]:
 
 
 def _conflicts(side: SideFindings, named: Set[str]) -> Iterator[Harm]:
-    for metric, (phrase, noun) in _CONFLICTS.items():
+    for metric in _CONFLICTS:
         if metric not in named and (count := _count(side, metric)):
             is_minor = count <= FAILED_SHARE_MAX * _count(side, "requested-writes")
-            text = phrase.format(pluralize(count, noun))
+            text = describe_count(metric, count)
             yield Harm(Severity.INCONSISTENCY, metric, text, count, (metric,), is_minor)
 
 

@@ -11,7 +11,7 @@ from replication.analysis.headline.sentences import (
     parse_template,
 )
 from replication.analysis.metrics.lookup import metric_value
-from replication.plan.metrics import SYSTEM, find_metric
+from replication.plan.metrics import SYSTEM, CountPhrase, find_metric
 from replication.wording.phrases import pluralize
 
 _LOSS_METRICS = {"lost-writes", "lost-updates", "lww-discarded"}
@@ -25,19 +25,12 @@ _REPLACEMENTS = {
 }
 _LOST_UNACKNOWLEDGED = "findings.elements.counts.lost_unacknowledged"
 _ELEMENT_VIOLATIONS = "findings.elements.violations"
-# Each has a metric, a verb phrase and the noun that it counts.
-_CONFLICT_LOSSES = (
-    ("lww-discarded", "discarded {} by last-write-wins", "write"),
-    ("lost-updates", "had {} (clients overwrote each other)", "lost update"),
-)
+_LOST_UNACKNOWLEDGED_PHRASE = CountPhrase("returned and then lost {}", "unacknowledged element")
+# A headline names these in this order.
+_CONFLICT_LOSSES = ("lww-discarded", "lost-updates")
 _VIOLATIONS = (
-    ("lost-increments", "lost {}", "increment"),
-    ("lost-elements", "lost {}", "element"),
-    (_LOST_UNACKNOWLEDGED, "returned and then lost {}", "unacknowledged element"),
-    ("wrong-sums", "returned {}", "wrong account total"),
-    ("half-orders", "returned {}", "incomplete order"),
-    ("nobody-on-call", "had no doctor on call in {} (write skew)", "read"),
-    ("disagreements", "showed posts in contradictory orders {} (long fork)", "time"),
+    *("lost-increments", "lost-elements", _LOST_UNACKNOWLEDGED),
+    *("wrong-sums", "half-orders", "nobody-on-call", "disagreements"),
 )
 
 
@@ -101,15 +94,15 @@ def anomalies(side: SideFindings, named: Set[str]) -> Iterator[Anomaly]:
     if lost > max(map(count, named & {"lost-writes", "deletes-undone"}), default=0):
         amount = f"{lost:,} of {pluralize(count('acknowledged-writes'), 'acknowledged write')}"
         yield Anomaly("lost-writes", f"lost {amount}", lost, is_loss=True)
-    for name, phrase, noun in _CONFLICT_LOSSES:
+    for name in _CONFLICT_LOSSES:
         if name not in named and count(name):
-            yield Anomaly(name, phrase.format(pluralize(count(name), noun)), count(name), True)
+            yield Anomaly(name, describe_count(name, count(name)), count(name), True)
     reported = sum(map(count, named & _LOSS_METRICS))
-    for name, phrase, noun in _VIOLATIONS:
+    for name in _VIOLATIONS:
         # Increments and elements are writes, which the template may already count by kind.
         is_loss = name in _REPLACEMENTS
         if name not in named and count(name) > (reported if is_loss else 0):
-            yield Anomaly(name, phrase.format(pluralize(count(name), noun)), count(name), is_loss)
+            yield Anomaly(name, describe_count(name, count(name)), count(name), is_loss)
     if (stale := count("stale-reads")) and "stale-reads" not in named:
         yield Anomaly("stale-reads", f"returned {pluralize(stale, 'stale read')}", stale)
     miscounts = count("miscounts")
@@ -123,6 +116,14 @@ def anomalies(side: SideFindings, named: Set[str]) -> Iterator[Anomaly]:
     if count("findings.money.violations") > count("wrong-sums") and "money-left" not in named:
         phrase = f"ended with a wrong account total of {count('money-left'):,}"
         yield Anomaly("money-left", phrase, 1, is_loss=True)
+
+
+def describe_count(name: str, count: int) -> str:
+    """Return the phrase of a metric for a headline, such as "lost 2 increments"."""
+    metric = find_metric(name)
+    phrase = _LOST_UNACKNOWLEDGED_PHRASE if metric is None else metric.phrase
+    assert phrase is not None, f"the catalogue has no phrase for {name}"
+    return phrase.wording.format(pluralize(count, phrase.noun))
 
 
 def _describe_miscounts(side: SideFindings, count: int) -> str:

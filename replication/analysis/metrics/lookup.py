@@ -34,6 +34,7 @@ from replication.plan.metrics import (
     suggest_metric,
     unit_ns,
 )
+from replication.plan.metrics.columns import CSV_COLUMNS, LOWER_BOUNDS
 from replication.plan.quantity import LowerBound, bounded_max, bounded_median
 from replication.protocol import MILLISECOND_NS
 from replication.wording import amounts
@@ -154,13 +155,14 @@ def metrics_row(side: SideFindings) -> dict[str, Any]:
     """
     result: dict[str, Any] = {"seed": side.seed, "side": side.family, "system": side.title}
     result["verdict"] = side.verdict.value
+    result |= dict.fromkeys(CSV_COLUMNS)
     cut_off = []
     for metric in METRICS:
         value, unit = metric_value(side, metric.path), unit_ns(metric.path)
         if isinstance(value, LowerBound):
             cut_off.append(metric.name)
         result[metric.name] = value * unit / MILLISECOND_NS if value is not None and unit else value
-    result["lower-bounds"] = " ".join(cut_off)
+    result[LOWER_BOUNDS] = " ".join(cut_off)
     return result
 
 

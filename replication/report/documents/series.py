@@ -128,7 +128,9 @@ class Figure:
         tooltip = f"{run.provenance}: {run.command}"
         text = self.text if bold else self._format(sample.value)
         if bold and text == NO_OUTAGE:
-            return Span(text + describe_unserved(self.metric, run.side), "", run.href, tooltip)
+            return Span(
+                text + describe_unserved(base_metric(self.metric), run.side), "", run.href, tooltip
+            )
         return Span(text, "strong" if bold else "", run.href, tooltip)
 
     def _format(self, value: float) -> str:

@@ -11,6 +11,7 @@ from replication.analysis.metrics.control import headline_metrics
 from replication.analysis.metrics.lookup import have_mixed_disks
 from replication.checker.findings import Verdict
 from replication.history.steps import Trace
+from replication.plan.metrics import WRITE
 from replication.report.charts import failover_chart, run_timelines, space_time
 from replication.report.charts.metric_charts import latency_chart
 from replication.report.charts.trace import trace_chart
@@ -110,7 +111,7 @@ def _latency_charts(run: RunFindings) -> Iterator[Block]:
         return
     all_series = [series_of([run], family, href="#measures") for family in run.sides]
     note = _THINNED if any(side.thinned for side in run.sides.values()) else ""
-    for kind in dict.fromkeys("read" if "read" in metric.name else "write" for metric in metrics):
+    for kind in dict.fromkeys(metric.operation or WRITE for metric in metrics):
         if chart := latency_chart(f"{kind.capitalize()} latency", all_series, kind):
             yield replace(chart, caption=chart.caption + note, data=None)
 

@@ -7,7 +7,7 @@ from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.metrics.lookup import metric_value
 from replication.backends.registry import LIKE
 from replication.checker.linearizability import keys as linearizability
-from replication.plan.metrics import Metric, find_metric
+from replication.plan.metrics import Cause, Metric, find_metric
 from replication.plan.model import FaultKind
 from replication.report.pages.variants import group_by_variant, split_controls
 from replication.wording.phrases import join_names
@@ -19,19 +19,10 @@ _PRODUCT = re.compile(
     r"|YugabyteDB|ZooKeeper)\b",
     re.IGNORECASE,
 )
-_MORE_CONTENTION = "Fewer keys or a higher rate make them likelier."
-_MORE_LAG = "Replication lag, as from a `delay` fault on one node, makes them likelier."
-# For each metric: what it counts, the check besides linearizability that rules it out, and advice.
-_ANOMALIES = {
-    "lost-writes": ("lost writes", "durability", _MORE_LAG),
-    "stale-reads": ("stale reads", "freshness", _MORE_LAG),
-    "time-travels": ("non-monotonic reads", "monotonic-reads", ""),
-    "causality-violations": ("violations of causality", "causal", ""),
-    "linearizability-violations": ("violations of linearizability", "", ""),
-    "sibling-sets": ("siblings", "", _MORE_CONTENTION),
-    "lww-discarded": ("discarded writes", "", _MORE_CONTENTION),
-    "lost-or-discarded": ("lost or discarded writes", "", _MORE_CONTENTION),
-    "lost-updates": ("lost updates", "conflicts", _MORE_CONTENTION),
+_ADVICE = {
+    None: "",
+    Cause.CONTENTION: "Fewer keys or a higher rate make them likelier.",
+    Cause.LAG: "Replication lag, as from a `delay` fault on one node, makes them likelier.",
 }
 _LEASES = (
     "Lease reads can be stale if clocks drift by more than `clock_drift_max`: add a `clock` fault."
@@ -61,9 +52,9 @@ def _unmodelled_products(run: RunFindings, sides: Sequence[SideFindings]) -> Ite
 
 def _anomaly_not_excluded(metric: Metric, runs: Sequence[RunFindings]) -> Iterator[str]:
     """Say where a count of zero is only what the runs happened to see."""
-    if metric.name not in _ANOMALIES:
+    if metric.absence is None:
         return
-    anomalies, check, advice = _ANOMALIES[metric.name]
+    anomalies, check, cause = metric.absence.noun, metric.absence.check, metric.absence.cause
     by_name: dict[str, list[SideFindings]] = {}
     for name, own in group_by_variant(split_controls(runs)[0]).items():
         label = f" ({name})" if len(own) < len(runs) else ""
@@ -81,6 +72,6 @@ def _anomaly_not_excluded(metric: Metric, runs: Sequence[RunFindings]) -> Iterat
     if possible:
         who = join_names(possible, 2)
         kinds = {fault.kind for sides in by_name.values() for fault in sides[0].faults}
-        advice = "" if advice == _MORE_LAG and FaultKind.DELAY in kinds else advice
+        advice = "" if cause is Cause.LAG and FaultKind.DELAY in kinds else _ADVICE[cause]
         warning = f"There were no {anomalies}, but no guarantee of {who} rules them out. {advice}"
         yield warning.strip()

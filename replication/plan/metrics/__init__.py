@@ -1,0 +1,189 @@
+"""Finds metrics by name or path, and validates the templates that use them.
+
+The answer of a scenario, the tables of a report, ``[[expect]]`` and ``results.db`` use the rows of
+``catalogue``.
+
+A path leads into ``SideFindings``, and ``analysis.metrics.lookup`` follows it. ``*`` selects every
+element of a list: the metric is their maximum.
+
+The answer of a scenario is a sentence template with metric names as placeholders::
+
+    [{system} was unavailable for writes for {write-outage}].
+    [{system} lost {lost-writes} of {acknowledged-writes:acknowledged write}].
+
+Text in brackets is repeated for each side, separated by commas. ``{system}`` is the side's title,
+``{leader-region}`` the region of its leader. A noun after a colon follows the number in singular or
+plural ("1 key", "36 keys"). A sentence with ``{if lost-updates or lww-discarded}`` appears only if
+one of these metrics is above 0. ``analysis.headline`` fills in the template.
+
+A metric whose name begins with ``fault-`` covers all faults; ``fault2-`` selects the second one.
+"""
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from replication.plan.metrics.catalogue import METRICS
+from replication.plan.metrics.definition import (
+    BY_REGION,
+    DURING_FAULTS,
+    READ,
+    SLOW_REQUEST,
+    SLOW_REQUEST_NS,
+    UNITS_NS,
+    WRITE,
+    Cause,
+    CountPhrase,
+    Metric,
+    MetricGroup,
+    PreferredDirection,
+    Unit,
+    unit_of_path,
+)
+from replication.wording.suggestions import closest_name
+
+__all__ = [
+    "BY_REGION",
+    "CONDITION",
+    "DURING_FAULTS",
+    "LEADER_REGION",
+    "METRICS",
+    "PER_SIDE_CLAUSE",
+    "PLACEHOLDER",
+    "READ",
+    "SLOW_REQUEST",
+    "SLOW_REQUEST_NS",
+    "SYSTEM",
+    "WRITE",
+    "Cause",
+    "CountPhrase",
+    "Metric",
+    "MetricGroup",
+    "PreferredDirection",
+    "Unit",
+    "answer_template_errors",
+    "find_metric",
+    "format_metric_list",
+    "is_fraction",
+    "metric_label",
+    "metric_path",
+    "metric_unit",
+    "select_metrics",
+    "suggest_metric",
+    "unit_ns",
+]
+
+_BY_NAME = {metric.name: metric for metric in METRICS}
+_BY_PATH = {metric.path: metric for metric in METRICS}
+_NUMBERED_FAULT = re.compile(r"fault([1-9][0-9]{0,3})-(.+)")  # "fault2-write-p50"
+_WINDOW = re.compile(r"^windows\.(?:before|during|after)[^.]*")
+_POSITION = re.compile(r"(?<=\.)(-1|[0-9]+)(?=\.)")
+
+
+def find_metric(name: str) -> Metric | None:
+    """Return the metric with this name or path, or None if there is no such metric.
+
+    A path may have a list index where the catalogue has ``*``.
+    """
+    numbered = _NUMBERED_FAULT.fullmatch(name)
+    if numbered and (of_all := _BY_NAME.get(f"fault-{numbered[2]}")):
+        path, when = f"{DURING_FAULTS}_fault_{numbered[1]}", f"during fault {numbered[1]}"
+        return replace(of_all.in_window(path, when), name=name)
+    window = None if name in _BY_PATH else _WINDOW.match(name)
+    if window and (template := _BY_PATH.get(_WINDOW.sub(DURING_FAULTS, name))):
+        return template.in_window(window[0], _describe_window(window[0]))
+    path = _POSITION.sub("*", name, count=1)
+    other = path.removesuffix("_ms") + "_ns" if path.endswith("_ms") else path
+    return _BY_NAME.get(name) or _BY_PATH.get(path) or _BY_PATH.get(other)
+
+
+def _describe_window(path: str) -> str:
+    """Return a phrase for a window's path, such as "during fault 2 on the minority side"."""
+    period, _, rest = path.removeprefix("windows.").replace("_", " ").partition(" ")
+    numbered = re.match(r"fault \d+", rest)
+    when = f"{period} {numbered[0] if numbered else 'the fault'}"
+    clients = rest[numbered.end() :].strip() if numbered else rest
+    if not clients:
+        return when
+    return f"{when} on the {clients}" if clients.endswith(" side") else f"{when} in {clients}"
+
+
+def metric_path(name: str) -> str:
+    """Return the dotted path of the metric ``name`` in the findings; any other text unchanged."""
+    metric = find_metric(name)
+    return metric.path if metric is not None and metric.name == name else name
+
+
+def suggest_metric(name: str) -> str:
+    """Return a hint to append to the error message about an unknown metric."""
+    meant = closest_name(name, _BY_NAME)
+    return f"; did you mean {meant!r}?" if meant else "; `replication settings measures` lists them"
+
+
+def select_metrics(name: str) -> list[Metric]:
+    """Return the metrics named ``name``, or all metrics if ``name`` is "measures"."""
+    return [metric for metric in METRICS if name in ("measures", metric.name)]
+
+
+def format_metric_list(measures: Sequence[Metric]) -> Iterator[str]:
+    """Yield the names and labels of metrics, grouped under their headings."""
+    width = max(len(metric.name) for metric in measures)
+    for subject in MetricGroup:
+        rows = [metric for metric in measures if metric.subject is subject]
+        if rows:
+            yield f"# {subject}"
+            yield from (f"{metric.name:{width}}  {metric.label}" for metric in rows)
+
+
+def unit_ns(path: str) -> float:
+    """Return the nanoseconds per unit of a metric, such as 1e6; 0 if it is not a duration."""
+    tokens = metric_path(path).rpartition(".")[2].split("_")
+    return next((UNITS_NS[token] for token in tokens if token in UNITS_NS), 0)
+
+
+def metric_unit(name: str) -> Unit:
+    """Return the unit of the metric with this name or path, which need not be in the catalogue."""
+    metric = find_metric(name)
+    return unit_of_path(name) if metric is None else metric.unit
+
+
+def is_fraction(name: str) -> bool:
+    """Return whether the metric with this name or path is a fraction from 0 to 1."""
+    return metric_unit(name) is Unit.SHARE
+
+
+def metric_label(name: str) -> str:
+    """Return the label of a metric, or ``name`` itself if it is not in the catalogue."""
+    metric = find_metric(name)
+    if metric is None:
+        return name
+    position = _POSITION.search(name)
+    if position is None or position[0] == "0":
+        return metric.label
+    noun = name.partition(".")[0].replace("_", " ").removesuffix("s")
+    which = f"last {noun}" if position[0] == "-1" else f"{noun} {int(position[0]) + 1}"
+    return f"{metric.label} ({which})"
+
+
+SYSTEM = "system"
+LEADER_REGION = "leader-region"
+PER_SIDE_CLAUSE = re.compile(r"\[([^\[\]]*)\]")
+CONDITION = re.compile(r"\{if ([^{}]+)\} *")
+PLACEHOLDER = re.compile(r"\{([^{}:]+)(?::([^{}]+))?\}")
+
+
+def answer_template_errors(template: str) -> Iterator[str]:
+    """Yield the errors in the answer template of a scenario."""
+    tested = [name for names in CONDITION.findall(template) for name in names.split(" or ")]
+    for name in tested:
+        if find_metric(name) is None:
+            yield f'"{name}" in {{if ...}} is not a metric{suggest_metric(name)}'
+    template = CONDITION.sub("", template)
+    outside = PER_SIDE_CLAUSE.sub("", template)
+    if "[" in outside or "]" in outside:
+        yield "the square brackets in the template do not match"
+    for name, _ in PLACEHOLDER.findall(outside):
+        yield f"{{{name}}} is outside brackets; enclose it in [...] to repeat it for each side"
+    for name, _ in PLACEHOLDER.findall(template):
+        if name not in (SYSTEM, LEADER_REGION) and find_metric(name) is None:
+            yield f"{{{name}}} is not a metric{suggest_metric(name)}"

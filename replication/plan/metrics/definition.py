@@ -1,0 +1,153 @@
+"""The properties of a metric."""
+
+from dataclasses import KW_ONLY, dataclass, replace
+from enum import Enum, StrEnum, auto
+
+# Metrics with this path prefix have one row per region in tables; elsewhere the maximum is used.
+BY_REGION = "regions.*."
+DEFAULT_PLACEHOLDERS = {"window": "during the fault", "region": "the slowest region"}
+DURING_FAULTS = "windows.during"  # the window of all faults together, and of all clients
+# A slower request counts like a failed one. It is far above the latency within one data centre,
+# and below every timeout. Between regions it can be exceeded without a fault.
+SLOW_REQUEST_NS = 50_000_000
+SLOW_REQUEST = f"failed or took over {SLOW_REQUEST_NS // 1_000_000} ms"
+
+READ, WRITE = "read", "write"
+
+
+class Unit(StrEnum):
+    DURATION = "duration"
+    SHARE = "share"
+    COUNT = "count"
+    RATE = "per second"
+    BYTES = "bytes"
+    NUMBER = "number"
+    LEVEL = "isolation level"
+
+
+class PreferredDirection(StrEnum):
+    """The direction in which a metric improves."""
+
+    LESS = "less"
+    MORE = "more"
+    NEITHER = "neither"
+
+
+class MetricGroup(StrEnum):
+    """The headings under which tables group metrics."""
+
+    CLIENTS = "Availability and latency"
+    FAULTS = "Availability and latency before and during faults"
+    DATA = "Data loss and consistency"
+    FAILOVER = "Failover"
+    CONSENSUS = "Leaderless consensus"
+    REPAIR = "Replication and repair"
+    COST = "Resource usage"
+    UPDATES = "Conflicts and updates"
+    SERVICE = "Failed or slow requests"
+
+
+class Cause(Enum):
+    """What makes an anomaly likelier."""
+
+    LAG = auto()
+    CONTENTION = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class Denominator:
+    """What a count or a percentage is a part of."""
+
+    wording: str  # "of {} reads"
+    paths: tuple[str, ...]  # their values add up to it
+
+
+@dataclass(frozen=True, slots=True)
+class CountPhrase:
+    """How a headline states a count after the name of a system."""
+
+    wording: str  # "lost {}"
+    noun: str  # follows the number, in singular or plural
+
+
+@dataclass(frozen=True, slots=True)
+class Absence:
+    """What the warning needs which says that a count of 0 is no guarantee."""
+
+    noun: str  # "stale reads"
+    check: str = ""  # the check besides linearizability whose guarantee rules the anomaly out
+    cause: Cause | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Metric:
+    """One row of the catalogue."""
+
+    name: str  # its name in scenarios: "write-outage"
+    label: str  # its name in tables and sentences
+    path: str  # its path in the findings
+    _: KW_ONLY
+    unit: Unit = Unit.COUNT  # in the catalogue, the default is the unit that the path names
+    better: PreferredDirection = PreferredDirection.LESS
+    is_primary: bool = False  # shown first if the sides differ in it
+    builtin_only: bool = False  # only our own nodes report it, real databases do not
+    operation: str = ""  # READ or WRITE, if it is about only one of them
+    # It is a number or a fraction of lost, stale, resurrected, duplicated or inconsistent data.
+    counts_anomalies: bool = False
+    denominator: Denominator | None = None
+    phrase: CountPhrase | None = None
+    absence: Absence | None = None
+    # The catalogue sets these two.
+    subject: MetricGroup = MetricGroup.CLIENTS
+    label_template: str = ""  # ``label`` with the placeholders {window} and {region}
+
+    def label_for(self, **placeholders: str) -> str:
+        """Return the label with its ``{window}`` and ``{region}`` placeholders filled in."""
+        return self.label_template.format_map(DEFAULT_PLACEHOLDERS | placeholders)
+
+    def in_window(self, window: str, when: str) -> "Metric":
+        """Return a ``fault-`` metric for the window with another path, which ``when`` describes."""
+        denominator = self.denominator
+        if denominator is not None:
+            paths = tuple(path.replace(DURING_FAULTS, window) for path in denominator.paths)
+            denominator = replace(denominator, paths=paths)
+        return replace(
+            self,
+            label=self.label_for(window=when),
+            path=self.path.replace(DURING_FAULTS, window),
+            denominator=denominator,
+        )
+
+    @property
+    def is_data_count(self) -> bool:
+        """Whether this metric is a count about data, such as lost or acknowledged writes.
+
+        Unlike timings, such counts remain valid on an overloaded machine.
+        """
+        return self.is_data_metric and self.unit is Unit.COUNT
+
+    @property
+    def is_latency(self) -> bool:
+        """Whether this metric is the latency of client operations, which depends on disk speed."""
+        of_clients = self.subject in (MetricGroup.CLIENTS, MetricGroup.FAULTS, MetricGroup.UPDATES)
+        return of_clients and self.path.endswith("_ms")
+
+    @property
+    def is_outage(self) -> bool:
+        """Whether this metric is the duration of an outage, where 0 means no outage."""
+        return self.path.endswith("outage_ns")
+
+    @property
+    def is_data_metric(self) -> bool:
+        """Whether this metric is a number about data loss or consistency, not about timing."""
+        return self.subject is MetricGroup.DATA and self.unit in (Unit.COUNT, Unit.NUMBER)
+
+
+UNITS_NS = {"ns": 1.0, "us": 1e3, "ms": 1e6}
+_UNITS = {**dict.fromkeys(UNITS_NS, Unit.DURATION), "share": Unit.SHARE, "bytes": Unit.BYTES}
+
+
+def unit_of_path(path: str) -> Unit:
+    """Return the unit that the last field of a path names, as ``p99_ms`` does; else a count."""
+    tokens = path.rpartition(".")[2].split("_")
+    return next((_UNITS[token] for token in tokens if token in _UNITS), Unit.COUNT)

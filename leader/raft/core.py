@@ -401,9 +401,15 @@ class RaftCore:
             if transfer is not None:
                 self.requests.await_successor(transfer)
             self._last_contact_ns = self._now_ns  # itself
-        if self.leader is not None or self.candidacy is not None:
-            self.leader = self.candidacy = None
+        if self.candidacy is not None and not self.candidacy.pre_vote:
+            # A candidate that loses waits out the timeout that began with its election (Raft §5.2
+            # and figure 2, dissertation §3.4). Rivals learn of a split vote at the same moment, so
+            # a restart would resynchronize their timers. LogCabin's stepDown keeps the timer too.
+            # etcd/raft's stepCandidate restarts it, but its timeouts always span a factor of two.
+            self._draw_election_timeout()
+        elif self.leader is not None or self.candidacy is not None:
             self._restart_election_timer()
+        self.leader = self.candidacy = None
         if term > replica.term:
             replica.set_term(term, vote)
         if leader != self._known_leader:
@@ -458,11 +464,15 @@ class RaftCore:
             self._become_follower(self.replica.term, "")
 
     def _restart_election_timer(self) -> None:
+        self._draw_election_timeout()
+        self._election_due_ns = self._now_ns + self._election_timeout_ns
+
+    def _draw_election_timeout(self) -> None:
+        """Choose the timeout of the next wait. A timer that is running is not changed."""
         low_ns = self._settings.election_timeout_min_ns
         spread_ns = self._settings.election_timeout_max_ns - low_ns
         later_ns = spread_ns * self._settings.rank(self.replica.node)
         self._election_timeout_ns = later_ns + low_ns + self._rng.randrange(spread_ns)
-        self._election_due_ns = self._now_ns + self._election_timeout_ns
 
     def _report_role(self) -> None:
         role = role_of(self.replica, self.leader, self.candidacy)

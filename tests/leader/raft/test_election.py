@@ -204,6 +204,32 @@ def test_a_pre_candidate_that_would_lose_waits_as_a_follower() -> None:
     assert cluster.term("n3") == 1
 
 
+def test_candidates_that_split_the_vote_keep_their_election_timers() -> None:
+    cluster = Cluster(3, RaftSettings(pre_vote=False))
+    cluster.now_ns += SECOND
+    for node in cluster.members:
+        cluster.now_ns += MS
+        cluster.wake(node)
+    due_ns = {node: core._election_due_ns for node, core in cluster.cores.items()}
+    cluster.now_ns += 10 * MS
+    cluster.settle()
+    assert {cluster.role(node) for node in cluster.members} == {FOLLOWER}
+    assert {node: core.wake_at() for node, core in cluster.cores.items()} == due_ns
+
+
+def test_a_candidate_that_refuses_a_vote_in_a_later_term_keeps_its_election_timer() -> None:
+    cluster = Cluster(3, RaftSettings(pre_vote=False))
+    cluster.elect("n1")
+    cluster.now_ns += SECOND
+    cluster.wake("n2")
+    due_ns = cluster.cores["n2"]._election_due_ns
+    cluster.now_ns += 10 * MS
+    with_empty_log = raft_pb2.RequestVote(campaign_term=9)
+    cluster.receive("n2", "n3", raft_pb2.RaftMessage(term=9, request_vote=with_empty_log))
+    assert (cluster.role("n2"), cluster.term("n2")) == (FOLLOWER, 9)
+    assert cluster.cores["n2"].wake_at() == due_ns
+
+
 @pytest.mark.parametrize("size", [1, 2, 3, 51])
 def test_clusters_of_any_size_elect_and_serve(size: int) -> None:
     cluster = Cluster(size)

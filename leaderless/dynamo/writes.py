@@ -197,6 +197,10 @@ class WriteCoordinator:
             version.update = body.update
         dot = dot_of(version)
         write = counters_and_sets.build_update_write(stored, version, body.value, context)
+        if body.update == counters_and_sets.REMOVE:
+            # An earlier removal that reached no quorum may have removed the element here, and its
+            # dots are no longer known. Only the whole state is sure to cover them.
+            write = node.versioning.merge(stored, write)
         # A counter's version includes increments that this writer has not read.
         seen = context if body.update == counters_and_sets.INCREMENT else context.with_dot(*dot)
         return AcceptedWrite(body.key, dot, write, seen, is_delete=False)

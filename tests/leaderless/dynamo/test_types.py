@@ -13,6 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from leaderless.dynamo import DynamoSettings, backend
+from leaderless.dynamo.settings import Hints
 from replication.errors import InvalidRequest, Overloaded
 from replication.protocol import Backend, validate_request
 from replication.v1 import storage_pb2
@@ -291,6 +292,23 @@ def test_removal_keeps_an_unread_addition_by_another_client() -> None:
     context = cluster.write("n1", add("milk", "b1")).context
     cluster.write("n1", update(counters_and_sets.REMOVE, "milk", "b2", context))
     assert read_value(cluster) == "milk", "b had not read a's addition"
+
+
+@pytest.mark.parametrize("second", ["b1", "c1"], ids=["a retry", "another client"])
+def test_acknowledged_removal_reaches_its_quorum_after_a_failed_one(second: str) -> None:
+    """The first removal reaches only n1, which no longer stores the addition afterwards."""
+    cluster = Cluster(DynamoSettings(anti_entropy_ns=0, hints=Hints.OFF))
+    cluster.write("n1", add("milk", "a1", w=3))
+    cluster.write("n1", add("eggs", "a2", w=3))
+    context = cluster.read("n2", KEY).context
+    cluster.isolate("n1")
+    cluster.send("n1", update(counters_and_sets.REMOVE, "milk", "b1", context))
+    cluster.run(SECOND)
+    cluster.heal()
+    cluster.run(SECOND)
+    cluster.write("n1", update(counters_and_sets.REMOVE, "milk", second, context))
+    cluster.isolate("n1")
+    assert read_value(cluster, "n2", r=2) == "eggs"
 
 
 def test_removal_is_refused_by_a_replica_that_lacks_its_context() -> None:

@@ -99,14 +99,17 @@ class Benchmark:
 
 
 def peak_rate(system, limit):
-    """Return the highest throughput on the way to saturation. The capacity is never higher."""
-    peak, rate = 0, FIRST_RATE / 3
-    while True:
+    """Return the highest throughput on the way to saturation. The capacity is never higher.
+
+    The search ends after two steps in a row without a gain, since one stall can explain one.
+    """
+    peak, rate, steps_without_gain = 0, FIRST_RATE / 2, 0
+    while steps_without_gain < 2:
         acknowledged = measure(ROOT, "step", system, f"rate={rate}", limit)["acknowledged"]
+        steps_without_gain = 0 if acknowledged > 1.05 * peak else steps_without_gain + 1
         peak = max(peak, acknowledged)
-        if acknowledged < 0.9 * rate:
-            return peak
-        rate *= 1.3
+        rate *= 1.4
+    return peak
 
 
 def print_overload(system, share, rounds):

@@ -50,10 +50,12 @@ from replication.protocol import (
     begin_lifetime,
 )
 from replication.v1 import control_pb2, event_pb2, storage_pb2
+from replication.values.placement import format_regions, parse_regions
 
 LEADER_MESSAGE_KINDS = ("append_entries", "install_snapshot")  # only a leader sends these
 FIRST_KEYS = b"first_keys"
 ROUND_ROBIN_REPLICAS = b"round_robin_replicas"
+ROUND_ROBIN_REGIONS = b"round_robin_regions"
 COMMAND_TIMEOUT_NS = 5_000_000_000  # timeout of a node's internal commands to its groups
 
 
@@ -86,7 +88,7 @@ class ShardedCore:
         self._boot_number = life.number
         first_keys, initial, records = _initial_ranges(saved, settings)
         self._effects.append(Persist([life.record, *records]))
-        placement = Placement(settings.replicas, initial.round_robin)
+        placement = Placement(settings.replicas, initial.round_robin, settings.spread_regions)
         others = [node for node in self._initial_members if node != self._node]
         self._peers = FailureDetector(others, settings.election_timeout_min_ns, now.monotonic_ns)
         self._handover = LeadershipHandover(
@@ -446,11 +448,16 @@ def _initial_ranges(
     The logs of those ranges build on both, so stored values take precedence over the settings.
     """
     keys, replicas = saved.get(META, FIRST_KEYS), saved.get(META, ROUND_ROBIN_REPLICAS)
+    regions = saved.get(META, ROUND_ROBIN_REGIONS) or b""
     if keys is None:
+        regions = format_regions(settings.spread_regions).encode()
         keys = ",".join(settings.first_keys).encode()
         replicas = str(settings.replicas).encode() if settings.round_robin else None
     first_keys, records = keys.decode().split(","), [Put(META, FIRST_KEYS, keys)]
     if replicas is None:
         return first_keys, Placement(), records
     records.append(Put(META, ROUND_ROBIN_REPLICAS, replicas))
-    return first_keys, Placement(int(replicas), first_keys), records
+    if regions:
+        records.append(Put(META, ROUND_ROBIN_REGIONS, regions))
+    placement = Placement(int(replicas), first_keys, parse_regions(regions.decode()))
+    return first_keys, placement, records

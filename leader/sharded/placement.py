@@ -6,6 +6,7 @@ from hashlib import blake2b
 
 from leader.raft.membership import Configuration
 from replication.protocol import NodeId
+from replication.values.placement import Regions, choose_replicas
 
 
 @dataclass(frozen=True, slots=True)
@@ -14,6 +15,7 @@ class Placement:
 
     replicas: int = 0  # of each range but the first; 0: one on every node
     round_robin: Sequence[str] = ()  # the names of the ranges that take the nodes in turn
+    regions: Regions = ()  # over which the replicas of a range are spread
 
     def of(self, name: str, members: Configuration) -> Configuration:
         """Return the nodes that should hold the range ``name``.
@@ -24,10 +26,11 @@ class Placement:
         """
         if not name or not 0 < self.replicas < len(members.voters):
             return members
-        return Configuration(tuple(self.preference_list(name, members.voters)[: self.replicas]))
+        candidates = self.preference_list(name, members.voters)
+        return Configuration(choose_replicas(candidates, self.replicas, self.regions))
 
     def preference_list(self, name: str, voters: Sequence[NodeId]) -> list[NodeId]:
-        """Return all voters, in the order in which they get a replica of the range."""
+        """Return all voters, in the order in which they are considered for the range."""
         if name in self.round_robin:
             ring, start = sorted(voters), self.round_robin.index(name) % len(voters)
             return [*ring[start:], *ring[:start]]

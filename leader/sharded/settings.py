@@ -8,6 +8,7 @@ from leader.raft.settings import promises as raft_promises
 from replication.node.settings import format_ms
 from replication.promises import Promises
 from replication.protocol import majority_redundancy, setting
+from replication.values.placement import Regions, parse_regions, spread_problems
 
 HEARTBEATS_BEFORE_SLEEP = 2  # followers learn the commit index from a heartbeat
 
@@ -34,6 +35,12 @@ class ShardedSettings(RaftSettings):
     round_robin: bool = setting(
         False, "the initial ranges and their leaders start evenly spread over the nodes"
     )
+    spread_replicas: bool = setting(
+        False, "spread a range's replicas over the regions; cluster.regions implies it"
+    )
+    region_members: str = setting(
+        "", 'the nodes of each region, "n1 n3, n2 n4"; default: by cluster.regions'
+    )
 
     def problems(self, members: int) -> Iterable[str]:
         yield from RaftSettings.problems(self, members)
@@ -51,6 +58,8 @@ class ShardedSettings(RaftSettings):
                 f"sleep_after is {format_ms(self.sleep_after_ns)}, expected 0 (never) or at least "
                 f"{HEARTBEATS_BEFORE_SLEEP} x heartbeat = {format_ms(least_ns)}"
             )
+        if self.spread_replicas:
+            yield from spread_problems(self.region_members, members)
         if self.priority:
             yield (
                 f'priority is "{self.priority}", but sharded Raft does not support it, '
@@ -65,9 +74,22 @@ class ShardedSettings(RaftSettings):
             f"replicas = {self.replicas} applies only to the ranges split off it: set split_at."
         ]
 
+    def unused(self) -> dict[str, str]:
+        unused = RaftSettings.unused(self)
+        if not self.spread_replicas:
+            unused["region_members"] = "used only with spread_replicas"
+        elif not self.spread_regions:
+            unused["spread_replicas"] = "used only with several regions and replicas above 0"
+        return unused
+
     def redundancy(self, members: int) -> tuple[int, int]:
         """Return the copies and the tolerated failures of each range but the first."""
         return majority_redundancy(self, min(self.replicas or members, members))
+
+    @property
+    def spread_regions(self) -> Regions:
+        """The nodes of each region; empty unless replicas are spread over the regions."""
+        return parse_regions(self.region_members) if self.spread_replicas and self.replicas else ()
 
     @property
     def first_keys(self) -> list[str]:

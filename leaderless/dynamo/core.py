@@ -54,6 +54,7 @@ from replication.protocol import (
     begin_lifetime,
 )
 from replication.v1 import control_pb2, event_pb2
+from replication.values.placement import format_regions
 from replication.values.versions import decode, make_versioning
 
 REFUSED_HINTS_MAX = 256  # remembered to recognise retransmissions
@@ -69,6 +70,15 @@ TimedComponent: TypeAlias = (
     | Retransmitter
     | ShutdownNotices
 )
+SPREAD_KEY = b"spread"  # the regions over which replicas are spread; absent if they are not
+
+
+def _check_stored_spread(saved: Saved, spread: str) -> None:
+    """Raise ConfigError if the store was written with another spread, which would move keys."""
+    stored = (saved.get(META_SPACE, SPREAD_KEY) or b"").decode()
+    if stored != spread:
+        needed = f"true and region_members = {stored!r}" if stored else "false"
+        raise ConfigError([f"the store was written with spread_replicas = {needed}"])
 
 
 class DynamoCore:
@@ -105,7 +115,7 @@ class DynamoCore:
         """Start the node from its saved state, if any, and return the initial effects.
 
         Raises ConfigError if the store belongs to another node, or was written with a different
-        ``versions`` setting.
+        ``versions`` setting or another spread of the replicas.
         """
         actor, life, writes = self._begin_lifetime(now, saved)
         name, settings = self._membership.node, self._settings
@@ -117,7 +127,11 @@ class DynamoCore:
             actor=actor,
             settings=settings,
             ring=make_ring(
-                self._membership.members, settings.partitions, settings.n, settings.region_nodes
+                self._membership.members,
+                settings.partitions,
+                settings.n,
+                settings.region_nodes,
+                settings.spread_regions,
             ),
             versioning=rules,
             replica=ReplicaStore(rules, forest=forest),
@@ -338,6 +352,7 @@ class DynamoCore:
         """
         name, kind = self._membership.node, str(self._settings.versions)
         actor_suffix = self._rng.getrandbits(48) ^ (now.wall_ns % 2**48)
+        spread = format_regions(self._settings.spread_regions)
         stored_owner = saved.get(META_SPACE, b"node")
         if stored_owner is not None:
             owner = stored_owner.decode()
@@ -348,8 +363,11 @@ class DynamoCore:
                 raise ConfigError(
                     [f"the store was written with versions = {stored_kind!r}, not {kind!r}"]
                 )
+            _check_stored_spread(saved, spread)
         life = begin_lifetime(saved, actor_suffix)
         pairs = {b"node": name.encode(), b"versions": kind.encode()}
+        if spread:
+            pairs[SPREAD_KEY] = spread.encode()
         writes = [life.record, *(Put(META_SPACE, key, value) for key, value in pairs.items())]
         return f"{name}#{actor_suffix:012x}", life, writes
 

@@ -473,7 +473,11 @@ class RingManager:
         node.outbox.epoch = node.counters["ring_epoch"] = state.epoch
         node.is_member = node.name in ring_members(state)
         node.ring = ring_from_owners(
-            state.owners, node.settings.n, state.next_owners, node.settings.region_nodes
+            state.owners,
+            node.settings.n,
+            state.next_owners,
+            node.settings.region_nodes,
+            node.settings.spread_regions,
         )
         # Changed in place, since others refer to this list.
         node.peers[:] = [member for member in ring_members(state) if member != node.name]
@@ -494,7 +498,8 @@ class RingManager:
         if state.next_owners:
             before, after = node.ring.preferences, node.ring.next_preferences
         elif state.sources:
-            before = ring_from_owners(state.sources, node.settings.n).preferences
+            spread = node.settings.spread_regions
+            before = ring_from_owners(state.sources, node.settings.n, spread=spread).preferences
             after = node.ring.preferences
         else:
             return {}

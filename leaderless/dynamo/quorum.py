@@ -5,13 +5,14 @@ from dataclasses import dataclass, field
 from heapq import heappop, heappush
 from typing import Any, TypeAlias, TypeGuard, TypeVar
 
-from leaderless.dynamo.ring import Regions, TargetReplicas
+from leaderless.dynamo.ring import TargetReplicas
 from leaderless.dynamo.settings import DynamoSettings, Hints, Quorum
 from leaderless.v1 import dynamo_pb2
 from replication.errors import InvalidRequest, OperationError
 from replication.promises import REGIONAL_LEVELS
 from replication.protocol import Instant, NodeId, RequestId, StorageResponse, level_name
 from replication.v1 import storage_pb2
+from replication.values.placement import Regions
 from replication.values.versions import Dot, Siblings, VersionVector
 
 # The requester: a client of this node, or a forwarding peer with the number of its request.

@@ -2,8 +2,9 @@
 
 The hash space is divided into Q equal partitions, each owned by a node (strategy 3 of §6.2). A
 key's preference list begins with the owner of its partition and continues clockwise until it has N
-distinct nodes. With regions it continues until it has N distinct nodes in each region, like
-Cassandra's NetworkTopologyStrategy.
+distinct nodes. There are two placements for regions. With ``spread``, the list skips nodes so that
+its N nodes are in as many regions as possible (§4.6). With ``regions``, it continues until it has N
+nodes in each region, like Cassandra's NetworkTopologyStrategy.
 """
 
 from collections import Counter
@@ -11,17 +12,16 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
 from types import MappingProxyType
-from typing import Final, TypeAlias
+from typing import Final
 
 from leaderless.v1 import dynamo_pb2
 from replication.errors import InvalidRequest, NoMember, Overloaded
 from replication.protocol import NodeId
 from replication.v1 import storage_pb2
+from replication.values.placement import Regions, choose_replicas
 from replication.values.tokens import cached_position, partition_of
 
 RING_CACHE_SIZE = 8  # cached, since all nodes of a simulation share a few
-
-Regions: TypeAlias = tuple[tuple[NodeId, ...], ...]  # the nodes of each region
 
 
 def assign_partitions(members: Iterable[NodeId], partitions: int) -> tuple[NodeId, ...]:
@@ -107,22 +107,29 @@ class Ring:
         return self._targets[partition]
 
 
-def make_ring(members: Iterable[NodeId], partitions: int, n: int, regions: Regions = ()) -> Ring:
-    return ring_from_owners(assign_partitions(members, partitions), n, regions=regions)
+def make_ring(
+    members: Iterable[NodeId], partitions: int, n: int, regions: Regions = (), spread: Regions = ()
+) -> Ring:
+    return ring_from_owners(assign_partitions(members, partitions), n, (), regions, spread)
 
 
 def ring_from_owners(
-    owners: Sequence[NodeId], n: int, next_owners: Sequence[NodeId] = (), regions: Regions = ()
+    owners: Sequence[NodeId],
+    n: int,
+    next_owners: Sequence[NodeId] = (),
+    regions: Regions = (),
+    spread: Regions = (),
 ) -> Ring:
     """Build a ring from ``owners``, which lists the owner of each partition.
 
     During a ring change, ``next_owners`` lists the future owner of each partition. With
-    ``regions``, each region gets ``n`` replicas of every key.
+    ``regions``, each region gets ``n`` replicas of every key. With ``spread``, the ``n`` replicas
+    are divided among those regions.
     """
     if regions:
         assert not next_owners, "membership changes are refused with per-region placement"
         return _regional_ring(tuple(owners), n, regions)
-    return _build_ring_cached(tuple(owners), n, tuple(next_owners))
+    return _build_ring_cached(tuple(owners), n, tuple(next_owners), spread)
 
 
 @lru_cache(maxsize=RING_CACHE_SIZE)
@@ -138,18 +145,22 @@ def _regional_ring(owners: tuple[NodeId, ...], n: int, regions: Regions) -> Ring
 
 
 @lru_cache(maxsize=RING_CACHE_SIZE)
-def _build_ring_cached(owners: tuple[NodeId, ...], n: int, next_owners: tuple[NodeId, ...]) -> Ring:
-    walks = [preference_list(owners, first, len(owners)) for first in range(len(owners))]
-    if not next_owners:
-        return Ring(tuple(walk[:n] for walk in walks), tuple(walk[n:] for walk in walks))
-    next_preferences = tuple(
-        preference_list(next_owners, first, n) for first in range(len(next_owners))
-    )
-    fallbacks = (
-        tuple(node for node in walk[n:] if node not in new_owners)
-        for walk, new_owners in zip(walks, next_preferences, strict=True)
-    )
-    return Ring(tuple(walk[:n] for walk in walks), tuple(fallbacks), next_preferences)
+def _build_ring_cached(
+    owners: tuple[NodeId, ...], n: int, next_owners: tuple[NodeId, ...], spread: Regions
+) -> Ring:
+    preferences, fallbacks, next_preferences = [], [], []
+    for first in range(len(owners)):
+        walk = preference_list(owners, first, len(owners))
+        primaries = choose_replicas(walk, n, spread)
+        future: tuple[NodeId, ...] = ()
+        if next_owners:
+            next_walk = preference_list(next_owners, first, len(next_owners))
+            future = choose_replicas(next_walk, n, spread)
+            next_preferences.append(future)
+        preferences.append(primaries)
+        taken = {*primaries, *future}
+        fallbacks.append(tuple(node for node in walk if node not in taken))
+    return Ring(tuple(preferences), tuple(fallbacks), tuple(next_preferences))
 
 
 def reassign_partitions(

@@ -3,11 +3,10 @@
 from collections.abc import Iterator
 from dataclasses import dataclass, fields
 from enum import StrEnum
-from functools import lru_cache
 
-from leaderless.dynamo.ring import Regions
 from replication.promises import Promises
 from replication.protocol import MILLISECOND_NS, SECOND_NS, setting
+from replication.values.placement import Regions, parse_regions, spread_problems
 from replication.values.versions import Version, Versions
 
 
@@ -125,11 +124,6 @@ class RingChanges(StrEnum):
     EAGER = "eager"  # new owners answer before they have the data
 
 
-@lru_cache(maxsize=8)  # called for every operation
-def _parse_regions(text: str) -> Regions:
-    return tuple(tuple(group.split()) for group in text.split(",") if group.strip())
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DynamoSettings:
     """The settings of a cluster, the same on all nodes.
@@ -148,9 +142,12 @@ class DynamoSettings:
     quorum: Quorum = setting(
         Quorum.STRICT, "strict: only primaries count; sloppy: fallback nodes too"
     )
+    spread_replicas: bool = setting(
+        False, "spread a key's N replicas over the regions; cluster.regions implies it"
+    )
     per_region: bool = setting(False, "keep N replicas in each region; regional levels imply it")
     region_members: str = setting(
-        "", 'per_region: the nodes of each region, "n1 n3, n2 n4"; default: by cluster.regions'
+        "", 'the nodes of each region, "n1 n3, n2 n4"; default: by cluster.regions'
     )
     partitions: int = setting(64, "partitions of the consistent-hashing ring")
     versions: Versions = setting(
@@ -243,7 +240,13 @@ class DynamoSettings:
     @property
     def region_nodes(self) -> Regions:
         """The nodes of each region; empty unless replicas are placed per region."""
-        return _parse_regions(self.region_members) if self.per_region else ()
+        return parse_regions(self.region_members) if self.per_region else ()
+
+    @property
+    def spread_regions(self) -> Regions:
+        """The nodes of each region; empty unless the N replicas are spread over the regions."""
+        is_spread = self.spread_replicas and not self.per_region
+        return parse_regions(self.region_members) if is_spread else ()
 
     @property
     def replicas(self) -> int:
@@ -280,6 +283,8 @@ class DynamoSettings:
                 yield f"{name} is {count}, expected {least} to {self.replicas_text}"
         if self.per_region:
             yield from self._region_problems(members)
+        elif self.spread_replicas:
+            yield from spread_problems(self.region_members, members)
         if not members <= self.partitions <= PARTITIONS_MAX:
             yield (
                 f"partitions is {self.partitions}, expected {members} (the number of members) "
@@ -361,7 +366,16 @@ class DynamoSettings:
         hints = "hint_delay_min hint_delay_max hint_window hint_expiry hints_max hint_bytes_per_s"
         needs = (
             ("suspect_after", self.detector is DetectorKind.SILENCE, 'detector = "silence"'),
-            ("region_members", self.per_region, "per_region = true"),
+            (
+                "region_members",
+                self.per_region or self.spread_replicas,
+                "per_region or spread_replicas",
+            ),
+            (
+                "spread_replicas",
+                bool(self.spread_regions) or not self.spread_replicas,
+                "several regions, without per_region",
+            ),
             ("phi_threshold", self.detector is DetectorKind.PHI, 'detector = "phi"'),
             (swim, self.detector is DetectorKind.SWIM, 'detector = "swim"'),
             ("hint_flush", self.hints is Hints.BUFFERED, 'hints = "buffered"'),

@@ -1,15 +1,16 @@
-"""Per-region replica placement: tells a backend which nodes share a region."""
+"""Region-aware replica placement: tells a backend which nodes share a region."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
-from replication.plan.parts import member_names
+from replication.plan.parts import member_names, spare_names
 from replication.plan.regions import assign_regions
 from replication.plan.schema.parsing import read_document
 from replication.plan.schema.tables import Document
 from replication.plan.validation.problems import Path, Problems
 from replication.promises import REGIONAL_LEVELS
-from replication.protocol import Family
+from replication.protocol import Backend, Family, NodeId
+from replication.values.placement import Regions, format_regions
 
 
 def uses_per_region_placement(tables: dict[str, Any]) -> bool:
@@ -63,9 +64,35 @@ def add_region_placement_settings(
         if fault.kind and fault.kind.spec.changes_members and fault.side in (None, family):
             reason = f"is not supported with per-region placement ({cause})"
             problems.add(("fault", index, "kind"), f'"{fault.kind}" {reason}')
-    members: dict[str, list[str]] = {}
-    placement = assign_regions(document.cluster.regions, member_names(document), {})
-    for node, region in placement.items():
+    regions = _group_by_region(document, member_names(document))
+    return {"region_members": format_regions(regions), **table, "per_region": True}
+
+
+def add_spread_settings(
+    document: Document, backend: Backend, table: Mapping[str, Any], names: Collection[str]
+) -> Mapping[str, Any]:
+    """Return the settings ``table`` with ``spread_replicas`` and ``region_members`` filled in.
+
+    Regions imply the spread if one of them has several nodes. A model spreads its replicas only if
+    its product does, and the runs of earlier labs never do.
+    """
+    if "spread_replicas" not in names or table.get("per_region") is True:
+        return table
+    nodes = (*member_names(document), *spare_names(document))
+    regions = _group_by_region(document, nodes)
+    if document.run.lab_format:
+        default = False
+    elif backend.model:
+        default = backend.model.presets.get("spread_replicas", False)
+    else:
+        default = len(regions) < len(nodes)
+    if len(regions) < 2 or table.get("spread_replicas", default) is not True:
+        return table
+    return {"region_members": format_regions(regions), **table, "spread_replicas": True}
+
+
+def _group_by_region(document: Document, nodes: Sequence[NodeId]) -> Regions:
+    members: dict[str, list[NodeId]] = {}
+    for node, region in assign_regions(document.cluster.regions, nodes, {}).items():
         members.setdefault(region, []).append(node)
-    groups = ", ".join(" ".join(nodes) for nodes in members.values())
-    return {"region_members": groups, **table, "per_region": True}
+    return tuple(map(tuple, members.values()))

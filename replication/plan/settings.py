@@ -9,7 +9,7 @@ from replication.backends.registry import LIKE, add_side_to_program_name, backen
 from replication.errors import ConfigError
 from replication.history import OperationKind
 from replication.plan.model import BackendChoice
-from replication.plan.placement import add_region_placement_settings
+from replication.plan.placement import add_region_placement_settings, add_spread_settings
 from replication.plan.schema.parsing import read_table
 from replication.plan.schema.reference import settings_schema
 from replication.plan.schema.tables import Document
@@ -76,6 +76,7 @@ def _read_backend(
         if runs:
             names = setting_names(backend.settings_type)
             own = add_region_placement_settings(document, family, own, names, path, problems)
+            own = add_spread_settings(document, backend, own, names)
             own = {**_slowed_timers(backend, document.cluster.cpu_share, problems), **own}
         settings = read_settings(backend, own, path, members, problems)
         if settings is not None:

@@ -63,9 +63,13 @@ def equivalent_release(scenario: str, release: int) -> int:
 
 def overrides_of_release(scenario: str, release: int) -> tuple[str, ...]:
     """Return the overrides that give ``scenario`` the settings that it had in ``release``."""
-    if release >= FITTED_RELEASE:
+    if release > UNBOUNDED_TURNS_RELEASE:
         return ()
-    return (_UNFITTED_COSTS, *_EARLIER_DEFAULTS.get((release, scenario), ()))
+    # The planner reads this too: it determines the number of clients and the replica placement.
+    lab_format = f"run.lab_format={max(release, UNFITTED_RELEASE)}"
+    if release >= FITTED_RELEASE:
+        return (lab_format,)
+    return (lab_format, _UNFITTED_COSTS, *_EARLIER_DEFAULTS.get((release, scenario), ()))
 
 
 def as_in_release(plan: Plan, release: int) -> Plan:

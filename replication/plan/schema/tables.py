@@ -127,7 +127,7 @@ class RunSection(Section):
     )
     operations_max: int = schema_field(1_000_000, "limit on the operations of one side", ge=1)
     lab_format: int | None = schema_field(
-        None, "for labs: use the clients and simulated links of this lab.lock format", 4, ge=3, le=4
+        None, "for labs: use the clients and simulated links of this lab.lock format", 4, ge=3, le=5
     )
 
 

@@ -75,7 +75,7 @@ def check_run(document: Document, problems: Problems) -> None:
         or workload.transactions > 0
         or any(operation.transaction for operation in workload.operation)
     )
-    if run.lab_format and (workload.route is Route.TOKEN_AWARE or has_transactions):
+    if run.lab_format in (3, 4) and (workload.route is Route.TOKEN_AWARE or has_transactions):
         here.add("lab_format", "supports neither token-aware routing nor transactions; remove it")
     if run.duration == 0:
         here.add("duration", '"0s" is too short, expected more than 0s')

@@ -571,6 +571,17 @@ def test_round_robin_ranges_start_evenly_spread_and_stay_there() -> None:
     assert voters() == initial
 
 
+@pytest.mark.parametrize("is_spread", [False, True])
+def test_initial_ranges_keep_the_spread_that_they_began_with(is_spread: bool) -> None:
+    settings = ShardedSettings(replicas=2, split_at="b", round_robin=True)
+    settings = replace(settings, spread_replicas=is_spread, region_members="n1 n4, n2 n3 n5")
+    cluster = ShardedCluster(settings, size=5)
+    cluster.settings = replace(settings, spread_replicas=not is_spread)
+    cluster.start("n2")
+    voters = cluster.group("n2", "b").core.replica.configuration.voters
+    assert voters == (("n2", "n4") if is_spread else ("n2", "n3"))
+
+
 def test_ranges_have_the_configured_number_of_replicas() -> None:
     cluster = ShardedCluster(replace(NO_MAINTENANCE, replicas=3, split_at="d,m"), size=5)
     cluster.run(3 * SECOND)

@@ -186,7 +186,9 @@ class OracleWatcher:
                 self.oracle.on_write_refused(*write)
         self.oracle.check_refused_writes()
         settings = self.oracle.settings
-        ring = make_ring(tuple(nodes), settings.partitions, settings.n)
+        ring = make_ring(
+            tuple(nodes), settings.partitions, settings.n, spread=settings.spread_regions
+        )
         for key in keys:
             self.oracle.check_no_lost_writes(key, ring.preference_list(key))
             if repaired:

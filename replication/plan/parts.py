@@ -1,7 +1,7 @@
 """Builds the parts of a plan from a validated scenario document."""
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import fields, replace
 from itertools import cycle, groupby
 from math import ceil
@@ -163,11 +163,32 @@ def _longest_region_round_trip_ns(document: Document) -> int:
 def client_names(document: Document) -> tuple[str, ...]:
     """Return the names of the planned clients: c1, c2 ...
 
-    Unless the scenario sets their number, there are as many as the arrival rate needs.
+    Unless the scenario sets their number, there are as many as the arrival rate needs, and equally
+    many at each home node.
     """
     stated = document.workload.clients or document.workload.initial_clients
-    count = stated or required_client_count(document) or DEFAULT_CLIENT_COUNT
-    return tuple(f"c{number + 1}" for number in range(count))
+    return tuple(f"c{number + 1}" for number in range(stated or _default_client_count(document)))
+
+
+def _default_client_count(document: Document) -> int:
+    """Return the number of clients that the workload needs, as a multiple of the home nodes."""
+    workload = document.workload
+    needed = required_client_count(document) or DEFAULT_CLIENT_COUNT
+    homes = len(_home_nodes(document))
+    if document.run.lab_format or workload.kind is WorkloadKind.EXPLICIT or not homes:
+        return needed
+    limit = CLIENTS_MAX
+    if workload.keys.pick is KeyDistribution.OWN and needed <= workload.keys.count:
+        # More clients than keys would give a key several writers.
+        limit = min(limit, workload.keys.count)
+    clients_per_home = min(ceil(needed / homes), limit // homes)
+    return clients_per_home * homes or needed
+
+
+def _home_nodes(document: Document) -> Sequence[str]:
+    """Return the nodes to which clients are assigned round-robin."""
+    placement = document.workload.placement
+    return member_names(document) if isinstance(placement, str) else placement
 
 
 def workload_keys(document: Document) -> tuple[str, ...]:
@@ -189,7 +210,7 @@ def value_size_bytes(document: Document) -> int:
 def build_clients(document: ScenarioDocument) -> tuple[PlannedClient, ...]:
     """Return the clients of the plan, assigned to their home nodes round-robin."""
     workload = document.workload
-    homes = member_names(document) if isinstance(workload.placement, str) else workload.placement
+    homes = _home_nodes(document)
     think_ns = workload.arrival.think or 0 if workload.arrival is not None else 0
     names, far_ns = client_names(document), longest_node_round_trip_ns(document)
     stays_local = any(level in LOCAL_LEVELS for level in workload.consistency.leaderless.values())

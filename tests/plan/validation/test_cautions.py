@@ -10,10 +10,10 @@ WAN = ('cluster.regions=["eu-west", "us-east", "ap-southeast"]', "cluster.nodes=
 @pytest.mark.parametrize(
     ("changes", "clients"),
     [
-        ((), 38),
+        ((), 40),
         (('run.operation_timeout="2s"',), 75),
         (('workload.arrival.rate="1/s"',), 5),  # one per node
-        (WAN, 107),
+        (WAN, 108),
         (('workload.arrival={ kind = "closed" }',), 10),
     ],
 )

@@ -52,6 +52,8 @@ LIMITS = {
     "error messages": constant("plan.validation.problems:MESSAGES_MAX"),
     "clients": constant("plan.model:CLIENTS_MAX"),
     "keys": constant("plan.schema.tables:KEYS_MAX"),
+    "`swarm.keys`": constant("plan.schema.simulation:SWARM_KEYS_MAX"),
+    "accounts": constant("plan.transfers:ACCOUNTS_MAX"),
     "preloaded keys": constant("plan.preload:PRELOAD_KEYS_MAX"),
     "preloaded values": constant("plan.preload:PRELOAD_BYTES_MAX"),
     "runs of one": constant("cli.compare:RUNS_MAX"),

@@ -13,6 +13,7 @@ from replication.plan.faults import parse_target
 from replication.plan.model import FaultKind, PlannedFault
 from replication.plan.plan import Plan
 from replication.plan.redundancy import redundancy
+from replication.plan.workload import ExplicitWorkload
 from replication.protocol import Backend, Family
 from replication.runner.lag import progress_key_stride
 
@@ -98,12 +99,14 @@ class Side:
         # These depend on the amount of stored data, or on where the leader is.
         if plan.preload or plan.regions or plan.cpu_share < 1 or self.demand.cores == inf:
             return False
+        # Only listed keys can have long names.
+        keys = plan.keys() if isinstance(plan.workload, ExplicitWorkload) else ()
         # A run's keys get a suffix, which moves them on the ring.
         return (
             redundancy(plan, self.family).copies == len(plan.nodes)
             and all(parse_target(fault.targets[self.family]).key is None for fault in self.faults)
             and all(fault.kind in _TRANSIENT or fault.kind.affects_links for fault in self.faults)
-            and all(len(name.encode()) <= _NAME_BYTES_MAX for name in (*plan.keys(), *plan.homes))
+            and all(len(name.encode()) <= _NAME_BYTES_MAX for name in (*keys, *plan.homes))
         )
 
 

@@ -1,4 +1,4 @@
-"""Plans the final reads, which read every key back after all faults have healed.
+"""Plans the final reads, which read the keys back after all faults have healed.
 
 Keys whose read failed are read again. This module does no I/O.
 """
@@ -11,14 +11,32 @@ from replication.client.session import Session
 from replication.history import Operation, OperationKind, Outcome, Phase
 from replication.plan.model import PlannedClient, PlannedOperation, Route
 from replication.plan.plan import Plan
+from replication.plan.workload import named_rng
 from replication.protocol import Family, NodeId
 from replication.v1 import storage_pb2
 
 READERS = 8
 ATTEMPTS_MAX = 3  # attempts to get an answer for a key
 TIMEOUT_NS_MIN = 1_000_000_000  # a short timeout of the workload must not hide the final state
+# A sample of the unused keys shows data that no client wrote. It fills up the keys that are read
+# to KEYS_MIN, and has at least UNUSED_KEYS_MIN.
+KEYS_MIN = 1_000
+UNUSED_KEYS_MIN = 100
 
 ReadAssignments = list[tuple[Session, list[PlannedOperation]]]
+
+
+def keys_to_read(plan: Plan, operations: Iterable[Operation]) -> list[str]:
+    """Return every key that ``operations`` used, and a seeded sample of the plan's other keys."""
+    declared = plan.keys()
+    keys = {operation.key for operation in operations}
+    wanted = max(KEYS_MIN, len(keys) + UNUSED_KEYS_MIN)
+    if len(declared) <= wanted:
+        return [*declared, *sorted(keys.difference(declared))]
+    draw = named_rng(plan.seed, "final reads").random
+    while len(keys) < wanted:
+        keys.add(declared[int(draw() * len(declared))])
+    return sorted(keys)
 
 
 def unread_keys(keys: Iterable[str], operations: Iterable[Operation]) -> list[str]:
@@ -41,15 +59,14 @@ def assign_final_reads_to_clients(
     nodes: Sequence[NodeId],
     offered: Collection[storage_pb2.Consistency.ValueType],
     keys: Sequence[str],
-    attempt: int,
+    earlier_reads: int,
     session_type: type[Session] = Session,
 ) -> ReadAssignments:
     """Divide the final reads of ``keys`` among clients that start at different nodes.
 
-    Returns each client's session with its planned reads. ``attempt`` is the zero-based number of
-    this pass over the keys, and ``offered`` has the consistency levels that the backend supports.
+    Returns each client's session with its planned reads. Their sequence numbers start after
+    ``earlier_reads``. ``offered`` has the consistency levels that the backend supports.
     """
-    key_count = len(plan.keys())
     # A node with a CPU share pauses between its turns, so it needs more requests in each.
     readers = round(READERS / plan.cpu_share)
     work = []
@@ -62,7 +79,7 @@ def assign_final_reads_to_clients(
         timeout_ns = max(plan.timing.operation_timeout_ns, TIMEOUT_NS_MIN)
         session = session_type(client, Topology(family, nodes), timeout_ns)
         own_keys = keys[number::readers]
-        work.append((session, plan_reads(client.name, own_keys, offered, 1 + attempt * key_count)))
+        work.append((session, plan_reads(client.name, own_keys, offered, 1 + earlier_reads)))
     return work
 
 

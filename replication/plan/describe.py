@@ -14,6 +14,7 @@ from replication.plan.faults import (
     describe_region_links,
     parse_target,
 )
+from replication.plan.keys import KeyDistribution
 from replication.plan.metrics import metric_label, unit_ns
 from replication.plan.mixed import MixedWorkload
 from replication.plan.model import (
@@ -36,8 +37,6 @@ from replication.plan.workload import (
     ClosedArrival,
     ExplicitWorkload,
     GeneratedWorkload,
-    KeyDistribution,
-    KeySpace,
     OpenArrival,
     Spacing,
 )
@@ -165,21 +164,32 @@ def _describe_workload(plan: Plan) -> list[str]:
         if removals:
             mix += f", {removals * 100:g}% remove (a get, then the removal of one of its elements)"
         return [
-            f"{load}: {mix} on {_describe_keys(workload.keys)}.",
+            f"{load}: {mix} on {_describe_keys(workload)}.",
             _describe_updates(plan, workload.update),
         ]
-    mix = ", ".join(f"{share * 100:g}% {kind}" for kind, share in workload.mix)
-    keys = _describe_keys(workload.keys)
+    mix = _describe_mix(workload)
+    keys = _describe_keys(workload)
     if isinstance(workload, MixedWorkload):
         keys += f"; {workload.transaction_fraction * 100:g}% are transactions on up to three keys"
     return [f"{load}: {mix} on {keys}.", _describe_writes(workload)]
 
 
-def _describe_keys(keys: KeySpace) -> str:
+def _describe_mix(workload: GeneratedWorkload) -> str:
+    shares: dict[str, float] = dict(workload.mix)
+    if workload.insert_fraction:
+        shares["insert"] = shares[OperationKind.PUT] * workload.insert_fraction
+        shares[OperationKind.PUT] -= shares["insert"]
+    return ", ".join(f"{share * 100:g}% {kind}" for kind, share in shares.items() if share)
+
+
+def _describe_keys(workload: GeneratedWorkload) -> str:
+    keys = workload.keys
     text = pluralize(keys.count, "key")
     match keys.pick:
-        case KeyDistribution.ZIPFIAN:
-            return f"{text}, zipfian (theta {keys.theta:g}), most often k0001"
+        case KeyDistribution.ZIPFIAN | KeyDistribution.SCRAMBLED_ZIPFIAN:
+            return f"{text}, {keys.pick} (theta {keys.theta:g}), most often k0001"
+        case KeyDistribution.LATEST if workload.insert_fraction:
+            return f"{text} and the inserted ones, most often the newest"
         case KeyDistribution.LATEST:
             return f"{text}, written round-robin; reads prefer the latest"
         case KeyDistribution.OWN:

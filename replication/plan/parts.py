@@ -22,6 +22,7 @@ from replication.plan.hardware import (
     UniformDelay,
     delay_range_ns,
 )
+from replication.plan.keys import KeyDistribution, KeySpace
 from replication.plan.mixed import MixedWorkload
 from replication.plan.model import (
     CLIENTS_MAX,
@@ -36,6 +37,7 @@ from replication.plan.model import (
     Update,
 )
 from replication.plan.pairs import KeyPairWorkload
+from replication.plan.preload import preloaded_keys_max
 from replication.plan.regions import (
     ROUND_TRIPS_PER_OPERATION_MAX,
     assign_regions,
@@ -53,8 +55,6 @@ from replication.plan.workload import (
     ClosedArrival,
     ExplicitWorkload,
     GeneratedWorkload,
-    KeyDistribution,
-    KeySpace,
     OpenArrival,
     Spacing,
     Workload,
@@ -69,6 +69,7 @@ ANSWERS_PER_TIMEOUT = 4  # clients are provisioned for a latency of the timeout 
 DEFAULT_HOLD_NS = 5_000_000  # default ``hold`` of duplicate and reorder faults
 DEFAULT_MIX: Mapping[str, float] = {OperationKind.GET: 0.5, OperationKind.PUT: 0.5}
 ADD_OPERATION = "add"  # in the mix of a workload that updates
+INSERT_OPERATION = "insert"  # in the mix of a register workload: a put of a new key
 REMOVE_OPERATION = "remove"  # in the mix of a set workload
 NATIVE_TYPE_UPDATE = "type"  # server-side update method; see UpdateTable
 UPDATE_BY_WORKLOAD: Mapping[WorkloadKind, Update] = {
@@ -86,10 +87,12 @@ TRANSACTIONAL_WORKLOADS = (
     WorkloadKind.ON_CALL,
     WorkloadKind.POSTS,
 )
-# YCSB's core workloads: key distributions and operation mixes.
+# YCSB's core workloads (workloads/workloada to workloadf): key distributions and operation mixes.
+# What YCSB's files call "zipfian" is its ScrambledZipfianGenerator.
 YCSB_KEY_DISTRIBUTIONS: Mapping[WorkloadKind, KeyDistribution] = {
     **dict.fromkeys(
-        (kind for kind in WorkloadKind if kind.startswith("ycsb-")), KeyDistribution.ZIPFIAN
+        (kind for kind in WorkloadKind if kind.startswith("ycsb-")),
+        KeyDistribution.SCRAMBLED_ZIPFIAN,
     ),
     WorkloadKind.YCSB_D: KeyDistribution.LATEST,
 }
@@ -97,7 +100,7 @@ YCSB_MIXES: Mapping[WorkloadKind, Mapping[str, float]] = {
     WorkloadKind.YCSB_A: DEFAULT_MIX,
     WorkloadKind.YCSB_B: {OperationKind.GET: 0.95, OperationKind.PUT: 0.05},
     WorkloadKind.YCSB_C: {OperationKind.GET: 1.0},
-    WorkloadKind.YCSB_D: {OperationKind.GET: 0.95, OperationKind.PUT: 0.05},
+    WorkloadKind.YCSB_D: {OperationKind.GET: 0.95, INSERT_OPERATION: 0.05},
 }
 YCSB_VALUE_BYTES = 1000
 
@@ -191,8 +194,8 @@ def _home_nodes(document: Document) -> Sequence[str]:
     return member_names(document) if isinstance(placement, str) else placement
 
 
-def workload_keys(document: Document) -> tuple[str, ...]:
-    """Return every key that an operation may touch."""
+def workload_keys(document: Document) -> Sequence[str]:
+    """Return the keys that an operation may use, apart from those that it inserts."""
     if document.workload.kind is not WorkloadKind.EXPLICIT:
         return build_key_space(document).names()
     keys = {operation.key for operation in document.workload.operation}
@@ -205,6 +208,29 @@ def value_size_bytes(document: Document) -> int:
     if table.kind in YCSB_KEY_DISTRIBUTIONS and "value_bytes" not in table.model_fields_set:
         return YCSB_VALUE_BYTES
     return table.value_bytes
+
+
+def preloads(document: Document) -> bool:
+    """Return whether every key is written before the load.
+
+    By default that is so for a YCSB workload within the limits, as in YCSB's load phase.
+    """
+    table = document.workload
+    if table.preload is not None:
+        return table.preload
+    is_ycsb = table.kind in YCSB_KEY_DISTRIBUTIONS
+    return is_ycsb and table.keys.count <= preloaded_keys_max(value_size_bytes(document))
+
+
+def missing_preload_warnings(document: Document) -> Iterator[str]:
+    """Yield a warning if a YCSB workload has too many keys for its load phase."""
+    table = document.workload
+    if table.kind in YCSB_KEY_DISTRIBUTIONS and table.preload is None and not preloads(document):
+        yield (
+            f"Unlike in YCSB, the keys start empty, and many reads find no value: at most "
+            f"{preloaded_keys_max(value_size_bytes(document)):,} can be preloaded. Lower "
+            "workload.keys.count, or set workload.preload = false."
+        )
 
 
 def build_clients(document: ScenarioDocument) -> tuple[PlannedClient, ...]:
@@ -236,6 +262,10 @@ def build_workload(document: Document) -> Workload:
     if update is not None:
         updates = 0.5 if table.mix is None else table.mix.get(ADD_OPERATION, 0.0) + removals
         mix = {OperationKind.PUT: updates, OperationKind.GET: 1 - updates}
+    mix = dict(mix)
+    inserts = mix.pop(INSERT_OPERATION, 0.0)
+    if inserts:
+        mix[OperationKind.PUT] = mix.get(OperationKind.PUT, 0.0) + inserts
     drawn = GeneratedWorkload(
         mix=tuple((OperationKind(kind), share) for kind, share in mix.items() if share > 0),
         keys=build_key_space(document),
@@ -246,6 +276,7 @@ def build_workload(document: Document) -> Workload:
         update=update,
         read_before_write=table.read_before_write,
         items_max=table.items_max,
+        insert_fraction=inserts / mix[OperationKind.PUT] if inserts else 0.0,
     )
     given = {field.name: getattr(drawn, field.name) for field in fields(drawn)}
     match table.kind:

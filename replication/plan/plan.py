@@ -266,9 +266,18 @@ class Plan:
         """Return whether a side has a power loss fault, which discards unsynced writes."""
         return any(fault.is_power_loss and family in fault.targets for fault in self.faults)
 
-    def keys(self) -> tuple[str, ...]:
-        """Return every key that the workload may use. These keys are read back after the run."""
+    def keys(self) -> Sequence[str]:
+        """Return the keys that the workload may use, apart from those that it inserts.
+
+        There may be a billion, so do not iterate over them.
+        """
         return self.workload.key_names()
+
+    def with_shared_write_order(self) -> "Plan":
+        """Return a copy for one run, whose closed-loop clients see each other's newest keys."""
+        if not isinstance(self.workload, GeneratedWorkload):
+            return self
+        return replace(self, workload=replace(self.workload, write_order=[]))
 
     def consistency(self, family: Family, kind: OperationKind) -> str | None:
         """Return the level that this ``kind`` requests, such as "one"; None for the default."""

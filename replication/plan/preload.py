@@ -19,11 +19,16 @@ PRELOAD_BYTES_MAX = 100_000_000  # of all preloaded values
 KeyGroup: TypeAlias = tuple[str, ...]  # keys that one transaction must write
 
 
+def preloaded_keys_max(value_bytes: int) -> int:
+    """Return how many keys with values of this size can be preloaded."""
+    return min(PRELOAD_KEYS_MAX, PRELOAD_BYTES_MAX // max(value_bytes, 1))
+
+
 def key_groups(workload: Workload) -> list[KeyGroup]:
     """Return the workload's keys, one per group, except that an order is with its items."""
     keys = workload.key_names()
     size = 2 if workload.kind == WorkloadKind.ORDERS else 1
-    return [keys[first : first + size] for first in range(0, len(keys), size)]
+    return [tuple(keys[first : first + size]) for first in range(0, len(keys), size)]
 
 
 def preload_operations(

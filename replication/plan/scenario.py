@@ -159,7 +159,7 @@ def read_scenario(
         backends={family: backends[family].choice for family in Family},
         expectations=expectations,
         workload=parts.build_workload(document),
-        preload=document.workload.preload,
+        preload=parts.preloads(document),
         scenario=deepcopy(dict(raw)),
         levels={family: getattr(document.workload.consistency, family) for family in Family},
         replica_counts=document.workload.replicas,
@@ -178,7 +178,12 @@ def read_scenario(
             sorted((moment.at, moment.say, moment.ask, moment.show) for moment in document.moment)
         ),
         room=parts.build_simulation_settings(document.simulation),
-        cautions=(*parts.client_count_warnings(document), *warnings, *unused_retries),
+        cautions=(
+            *parts.client_count_warnings(document),
+            *parts.missing_preload_warnings(document),
+            *warnings,
+            *unused_retries,
+        ),
         model_changes={family: changes_to_model(backends[family]) for family in Family},
         adds_clients=parts.adds_clients(document),
         estimated_operations=estimate_operations(document),

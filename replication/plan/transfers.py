@@ -9,6 +9,7 @@ from replication.plan.workload import GeneratedWorkload, due_times_ns, named_rng
 
 OPENING_BALANCE = 100  # opening balance of an account that has not been written yet
 AMOUNT_MAX = 9
+ACCOUNTS_MAX = 100_000  # a sum reads all of them
 
 
 @dataclass(frozen=True, slots=True)

@@ -31,7 +31,8 @@ NUMBER = r"(?:(?:[0-9]{1,3}(?:[,_][0-9]{3})+|[0-9]+)(?:\.[0-9]+)?|[0-9]+,[0-9]+)
 _THOUSANDS = re.compile(r"[-+]?[1-9][0-9]{0,2}(?:[,_][0-9]{3})+(?:\.[0-9]+)?")
 _ONE_COMMA = re.compile(r"[-+]?[0-9]+,[0-9]+")
 _DURATION = re.compile(rf"(-?{NUMBER}) ?([a-zµμ]+)")
-_RATE = re.compile(rf"(-?{NUMBER}) ?/ ?([a-z]+)")
+_RATE = re.compile(rf"(-?{NUMBER}) ?([kKM]?) ?/ ?([a-zA-Z]+)")
+_RATE_PREFIXES = {"": 1, "k": 1_000, "K": 1_000, "M": 1_000_000}
 # "1.000" is 1 or 1000, depending on the locale.
 _AMBIGUOUS_THOUSANDS = re.compile(r"[1-9][0-9]{0,2}\.[0-9]{3}")
 _BANDWIDTH = re.compile(rf"({NUMBER}) ?(B|KB|MB|GB) ?/ ?s", re.ASCII)
@@ -140,17 +141,18 @@ def bandwidth_text(bytes_per_s: int) -> str:
 
 
 def parse_rate(value: object) -> float:
-    """Parse "400/s" to operations per second; raise ValueError with a hint."""
+    """Parse "400/s" or "5.8k/s" to operations per second; raise ValueError with a hint."""
     if isinstance(value, int | float) and not isinstance(value, bool):
         raise _invalid(value, f'has no unit, write "{value}/s"')
-    match = _RATE.fullmatch(value.strip().lower()) if isinstance(value, str) else None
-    if match is None or _UNIT_SPELLINGS.get(match[2]) not in ("s", "m"):
+    match = _RATE.fullmatch(value.strip()) if isinstance(value, str) else None
+    if match is None or _UNIT_SPELLINGS.get(match[3].lower()) not in ("s", "m"):
         raise _invalid(value, 'is not a rate, expected text such as "400/s"')
-    if _AMBIGUOUS_THOUSANDS.fullmatch(match[1]):
-        one, many = f"{float(match[1]):g}/{match[2]}", f"{match[1].replace('.', '')}/{match[2]}"
+    number, prefix, unit = match[1], match[2], match[3].lower()
+    if not prefix and _AMBIGUOUS_THOUSANDS.fullmatch(number):
+        one, many = f"{float(number):g}/{unit}", f"{number.replace('.', '')}/{unit}"
         raise _invalid(value, f'is ambiguous, write "{one}" or "{many}"')
-    amount = parse_number(match[1], is_small_unit=True)
-    rate = float(amount) / (60 if _UNIT_SPELLINGS[match[2]] == "m" else 1)
+    amount = parse_number(number, is_small_unit=not prefix) * _RATE_PREFIXES[prefix]
+    rate = float(amount) / (60 if _UNIT_SPELLINGS[unit] == "m" else 1)
     if not _RATE_PER_S_ZERO < rate <= RATE_PER_S_MAX:
         raise _invalid(value, 'is out of range, expected more than 0 and at most "1000000/s"')
     return rate

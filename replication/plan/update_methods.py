@@ -7,6 +7,7 @@ from replication.plan.parts import UPDATE_BY_WORKLOAD, server_side_update_famili
 from replication.plan.schema.tables import Document
 from replication.plan.settings import SelectedBackend
 from replication.plan.validation.support import refusals
+from replication.plan.workload import WorkloadKind
 from replication.protocol import Family
 
 
@@ -14,10 +15,13 @@ def update_method(document: Document, family: Family, chosen: SelectedBackend) -
     """Return one side's ``workload.update``.
 
     By default, the clients of leaderless consensus compare and set, like those of a leader, and
-    those of a system without compare-and-set put.
+    those of a system without compare-and-set put. So do all clients of YCSB F, whose write is
+    unconditional, unless the scenario asks them to retry conflicts.
     """
-    update = document.workload.update
+    workload, update = document.workload, document.workload.update
     if family not in update.model_fields_set:
+        if workload.kind is WorkloadKind.YCSB_F and not workload.conflict_retries:
+            return OperationKind.PUT
         refused = refusals(chosen.backend, chosen.choice.settings)
         if OperationKind.COMPARE_AND_SET in refused:
             return OperationKind.PUT

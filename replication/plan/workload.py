@@ -1,12 +1,14 @@
 """Workloads: client operations generated from the seed, or listed explicitly.
 
 Every client has two random streams of its own, one for start times and one for operations. So a
-client's n-th operation does not depend on the rate, the number of clients or the cluster.
+client's n-th operation does not depend on the rate, the number of clients or the cluster. Only
+the names of new and of recent keys do.
 """
 
-from bisect import bisect_right
+from array import array
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum
 from functools import lru_cache
 from hashlib import blake2b
@@ -16,6 +18,7 @@ from random import Random
 from typing import TypeAlias
 
 from replication.history import OperationKind
+from replication.plan.keys import KeyDistribution, KeySpace, key_name, zipfian_rank
 from replication.plan.model import PlannedOperation, Update
 from replication.protocol import SECOND_NS
 
@@ -28,16 +31,6 @@ def named_rng(seed: int, *names: str | int) -> Random:
     """
     text = "/".join(str(part) for part in (seed, *names))
     return Random(int.from_bytes(blake2b(text.encode(), digest_size=16).digest(), "big"))
-
-
-class KeyDistribution(StrEnum):
-    """The distribution from which keys are chosen."""
-
-    UNIFORM = "uniform"
-    ZIPFIAN = "zipfian"  # the k-th key with a probability proportional to 1 / k**theta
-    HOTSPOT = "hotspot"  # a fraction of the operations goes to a fraction of the keys
-    LATEST = "latest"  # writes take the keys in turn, reads prefer the latest written
-    OWN = "own"  # each client has its own key, or shares one if there are too few
 
 
 class WorkloadKind(StrEnum):
@@ -54,7 +47,7 @@ class WorkloadKind(StrEnum):
     YCSB_A = "ycsb-a"  # 50 % reads, 50 % writes
     YCSB_B = "ycsb-b"  # 95 % reads
     YCSB_C = "ycsb-c"  # reads only
-    YCSB_D = "ycsb-d"  # 95 % reads, of the latest written keys
+    YCSB_D = "ycsb-d"  # 95 % reads, mostly of the newest keys; 5 % inserts
     YCSB_E = "ycsb-e"  # scans, which the API lacks
     YCSB_F = "ycsb-f"  # 50 % reads, 50 % reads followed by a write
     EXPLICIT = "explicit"
@@ -65,48 +58,6 @@ class Spacing(StrEnum):
 
     POISSON = "poisson"  # exponential, as for independent clients
     CONSTANT = "constant"
-
-
-@dataclass(frozen=True, slots=True)
-class KeySpace:
-    """The number of keys in a workload, and the distribution from which they are chosen.
-
-    In a skewed distribution, k0001 is the most popular key. YCSB scrambles the popularity ranks
-    because its stores are ordered by key. That is unnecessary here, since keys are hashed onto a
-    ring.
-    """
-
-    count: int
-    pick: KeyDistribution = KeyDistribution.UNIFORM
-    # Zipfian and latest: 0 is uniform, and YCSB's 0.99 gives the hottest of 100 keys 19 %.
-    theta: float = 0.99
-    hot_keys: float = 0.2  # hotspot: the fraction of keys that are hot
-    hot_operations: float = 0.8  # hotspot: the fraction of operations on hot keys
-
-    def names(self) -> tuple[str, ...]:
-        """Return every key, the most popular first."""
-        return tuple(key_name(rank) for rank in range(self.count))
-
-
-def key_name(rank: int) -> str:
-    """Return the name of the key with the zero-based ``rank``, such as "k0001" for rank 0."""
-    return f"k{rank + 1:04d}"
-
-
-@lru_cache(maxsize=8)
-def _cumulative_weights(keys: KeySpace) -> tuple[float, ...]:
-    """Return the cumulative weights for choosing a key, in the order of ``keys.names()``."""
-    match keys.pick:
-        case KeyDistribution.UNIFORM | KeyDistribution.OWN:
-            weights = [1.0] * keys.count
-        case KeyDistribution.ZIPFIAN | KeyDistribution.LATEST:
-            weights = [(rank + 1) ** -keys.theta for rank in range(keys.count)]
-        case KeyDistribution.HOTSPOT:
-            hot = min(keys.count, max(1, round(keys.count * keys.hot_keys)))
-            cold = keys.count - hot
-            weights = [keys.hot_operations / hot] * hot
-            weights += [(1 - keys.hot_operations) / cold] * cold if cold else []
-    return tuple(accumulate(weights))
 
 
 @dataclass(frozen=True, slots=True)
@@ -145,6 +96,10 @@ class GeneratedWorkload:
     update: Update | None = None
     read_before_write: bool = False  # read the key before each write, even without ``update``
     items_max: int = 0  # of a set; 0: no limit
+    insert_fraction: float = 0.0  # of the puts; an insert writes a new key
+    # For ``latest`` in a closed loop, whose order only the run decides: the ranks of the keys that
+    # have become the newest. The clients of one run share this list; None gives each its own.
+    write_order: list[int] | None = field(default=None, compare=False)
 
     @property
     def kind(self) -> str:
@@ -162,8 +117,8 @@ class GeneratedWorkload:
         """Whether every write follows a read of its key."""
         return self.update is not None or self.read_before_write
 
-    def key_names(self) -> tuple[str, ...]:
-        """Return every key that an operation may use."""
+    def key_names(self) -> Sequence[str]:
+        """Return the keys that an operation may use, apart from those that it inserts."""
         return self.keys.names()
 
     def operations(self, seed: int, client: int, duration_ns: int) -> Iterator[PlannedOperation]:
@@ -172,14 +127,7 @@ class GeneratedWorkload:
         In a closed-loop workload, the iterator never ends.
         """
         name, sequence = f"c{client + 1}", 0
-        draw = named_rng(seed, "workload", name, "what").random
-        kinds = [kind for kind, _ in self.mix]
-        cumulative = list(accumulate(share for _, share in self.mix))
-        choice = _KeyChooser(self.keys, self.clients, client)
-        for due_ns in due_times_ns(self.arrival, self.clients, seed, client, duration_ns):
-            # Every operation makes both draws, so its kind does not affect later keys.
-            kind = kinds[_choose_weighted_index(cumulative, draw())]
-            key = choice.choose_key(draw(), kind.is_write)
+        for due_ns, kind, key in self._arrivals_with_keys(seed, client, duration_ns):
             updates = self.reads_before_each_write and kind.is_write
             if updates:
                 sequence += 1
@@ -199,6 +147,66 @@ class GeneratedWorkload:
                 items_max=self.items_max,
             )
 
+    def _arrivals(
+        self, seed: int, client: int, duration_ns: int
+    ) -> Iterator[tuple[int | None, OperationKind, float, int | None]]:
+        """Yield (due time, kind, draw for the key, rank) for each arrival of one client.
+
+        The rank is None unless the write takes the next key: an insert does, and so does every
+        write of a ``latest`` workload without inserts, which reuses its keys round-robin.
+        """
+        name = f"c{client + 1}"
+        draw = named_rng(seed, "workload", name, "what").random
+        inserts = named_rng(seed, "workload", name, "inserts") if self.insert_fraction else None
+        is_round_robin = self.keys.pick is KeyDistribution.LATEST and inserts is None
+        kinds = [kind for kind, _ in self.mix]
+        cumulative = list(accumulate(share for _, share in self.mix))
+        turns = count(client, self.clients)  # no two clients have the same turn
+        for due_ns in due_times_ns(self.arrival, self.clients, seed, client, duration_ns):
+            # Every operation makes both draws, so its kind does not affect later keys.
+            kind = kinds[_choose_weighted_index(cumulative, draw())]
+            rank = None
+            if is_round_robin and kind.is_write:
+                rank = next(turns) % self.keys.count
+            elif inserts and kind is OperationKind.PUT and inserts.random() < self.insert_fraction:
+                rank = self.keys.count + next(turns)
+            yield due_ns, kind, draw(), rank
+
+    def _arrivals_with_keys(
+        self, seed: int, client: int, duration_ns: int
+    ) -> Iterator[tuple[int | None, OperationKind, str]]:
+        """Yield (due time, kind, key) for each arrival of one client."""
+        is_latest = self.keys.pick is KeyDistribution.LATEST
+        scheduled: tuple[Sequence[int], Sequence[int]] = (), ()
+        if is_latest and isinstance(self.arrival, OpenArrival):
+            scheduled = _scheduled_write_order(self, seed, duration_ns)
+        finished = [] if self.write_order is None else self.write_order
+        for due_ns, kind, draw, next_rank in self._arrivals(seed, client, duration_ns):
+            if next_rank is not None:
+                rank = next_rank
+            elif not is_latest:
+                rank = self.keys.choose_rank(draw, client)
+            elif due_ns is None:
+                rank = self._recent_rank(draw, finished, len(finished))
+            else:
+                times_ns, ranks = scheduled
+                rank = self._recent_rank(draw, ranks, bisect_left(times_ns, due_ns))
+            yield due_ns, kind, key_name(rank)
+            # A client of a closed loop asks for its next operation when this one has ended.
+            if is_latest and due_ns is None and next_rank is not None:
+                finished.append(next_rank)
+
+    def _recent_rank(self, draw: float, order: Sequence[int], written: int) -> int:
+        """Return the key that ``latest`` selects after the first ``written`` writes of ``order``.
+
+        The initial keys are older than these writes, and the last of them is the newest.
+        """
+        existing = self.keys.count + (written if self.insert_fraction else 0)
+        age = zipfian_rank(draw, existing, self.keys.theta)
+        if age < written:
+            return order[written - 1 - age]
+        return self.keys.count - 1 - (age - written)
+
     def _update_for_write(self, kind: OperationKind) -> Update | None:
         """Return how a write of this ``kind`` derives its value from the preceding read.
 
@@ -217,28 +225,19 @@ class GeneratedWorkload:
         return f"{client}-{sequence}".ljust(self.value_bytes, ".")
 
 
-class _KeyChooser:
-    """Chooses keys for one client."""
-
-    def __init__(self, keys: KeySpace, clients: int, client: int) -> None:
-        self._weights = _cumulative_weights(keys)
-        self._prefers_latest = keys.pick is KeyDistribution.LATEST
-        self._own_key_rank = client % keys.count if keys.pick is KeyDistribution.OWN else None
-        self._count = keys.count
-        self._clients = clients
-        self._next_write_position = client  # LATEST: in the round-robin of writes
-
-    def choose_key(self, draw: float, is_write: bool) -> str:
-        """Return the key of the next operation, given a random number ``draw`` from 0 to 1."""
-        if self._own_key_rank is not None:
-            return key_name(self._own_key_rank)
-        rank = _choose_weighted_index(self._weights, draw)
-        if self._prefers_latest and is_write:
-            rank = self._next_write_position % self._count
-            self._next_write_position += self._clients
-        elif self._prefers_latest:
-            rank = (self._next_write_position - 1 - rank) % self._count
-        return key_name(rank)
+@lru_cache(maxsize=4)
+def _scheduled_write_order(
+    workload: GeneratedWorkload, seed: int, duration_ns: int
+) -> tuple[Sequence[int], Sequence[int]]:
+    """Return the due times and ranks of all clients' writes that take the next key, by time."""
+    writes = []
+    for client in range(workload.clients):
+        for due_ns, _, _, rank in workload._arrivals(seed, client, duration_ns):
+            assert due_ns is not None, "an open loop has due times"
+            if rank is not None:
+                writes.append((due_ns, rank))
+    writes.sort()
+    return array("q", (due_ns for due_ns, _ in writes)), array("q", (rank for _, rank in writes))
 
 
 def due_times_ns(
@@ -292,7 +291,7 @@ class ExplicitWorkload:
         """The kinds of operations that the workload contains."""
         return {operation.kind for operation in self.planned_operations}
 
-    def key_names(self) -> tuple[str, ...]:
+    def key_names(self) -> Sequence[str]:
         parts = (
             part for operation in self.planned_operations for part in (operation, *operation.also)
         )

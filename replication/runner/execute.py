@@ -5,7 +5,7 @@ faults.
 """
 
 import asyncio
-from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Iterator, Mapping
 from contextlib import AsyncExitStack, contextmanager
 from dataclasses import asdict, dataclass
 from enum import StrEnum
@@ -262,7 +262,8 @@ class SideRun:
         self, contexts: dict[str, CausalContext], window: LoadWindow
     ) -> Callable[[], Coroutine[Any, Any, None]]:
         """Return a function that runs the workload; ``contexts`` are those of preloaded keys."""
-        plan, family, promises = self._plan, self._family, self.history.promises
+        plan = self._plan.with_shared_write_order()
+        family, promises = self._family, self.history.promises
         create_session = implementation(plan, session_factory)(plan, family, promises)
 
         def prepare(client: PlannedClient, operations: Iterator[PlannedOperation]) -> Work:
@@ -312,9 +313,11 @@ class SideRun:
                 contents, self._clock.now_ns(), absent_differ=False, cache=cache
             )
             self.history.samples.append(comparison)
+            if comparison.keys > COMPARED_KEYS_MAX:  # after inserts
+                return
 
     async def _settle_and_read_back(self) -> None:
-        """Wait for convergence, read every key back, and record the contents of every replica."""
+        """Wait for convergence, read the keys back, and record the contents of every replica."""
         history, system = self.history, self._system
         operator = self.nemesis.operator
         self._enter_stage(Stage.SETTLING)
@@ -326,7 +329,7 @@ class SideRun:
         history.settle_end_ns = self._clock.now_ns()
         self._enter_stage(Stage.READING_BACK)
         await self._read_back()
-        # Reading every key back triggers read repair, so compare again. Replicas that had converged
+        # Reading the keys back triggers read repair, so compare again. Replicas that had converged
         # get the full time limit again, since delayed writes of the load may have arrived.
         if history.samples[-1].differing:
             limit_ns = READ_REPAIR_NS_MAX
@@ -339,7 +342,8 @@ class SideRun:
 
     async def _read_back(self) -> None:
         operator = self.nemesis.operator
-        keys: Sequence[str] = self._plan.keys()
+        keys = final_reads.keys_to_read(self._plan, self.driver.operations)
+        key_count = len(keys)
         for turn in range(final_reads.ATTEMPTS_MAX):
             statuses = await self._system.statuses(operator.members)
             nodes = without_excluded(operator.members, statuses) or operator.members
@@ -349,7 +353,7 @@ class SideRun:
                 nodes,
                 self._consistency_levels,
                 keys,
-                turn,
+                turn * key_count,
                 implementation(self._plan, Session),
             )
             window = LoadWindow(self._clock.now_ns(), None, Phase.FINAL)

@@ -26,6 +26,19 @@ def read(key: str, outcome: Outcome, phase: Phase = Phase.FINAL) -> Operation:
     )
 
 
+@pytest.mark.parametrize(
+    ("declared", "used", "total"),
+    [(20, 3, 20), (1_000, 0, 1_000), (1_001, 5, 1_000), (10**8, 195, 1_000), (10**8, 3_000, 3_100)],
+)
+def test_used_keys_are_read_with_a_sample_of_the_others(declared, used, total) -> None:
+    plan = make_plan(keys=declared)
+    operations = [read(key, Outcome.UNKNOWN, Phase.LOAD) for key in plan.keys()[:used]]
+    keys = final_reads.keys_to_read(plan, operations)
+    assert len(keys) == len(set(keys)) == total
+    assert set(plan.keys()[:used]) <= set(keys)
+    assert keys == final_reads.keys_to_read(plan, reversed(operations))
+
+
 def test_readers_share_all_keys_and_begin_at_different_nodes() -> None:
     plan = make_plan(keys=20)
     work = final_reads.assign_final_reads_to_clients(
@@ -48,7 +61,7 @@ def test_failed_read_is_retried_with_a_new_sequence_number() -> None:
         plan, Family.LEADERLESS, NODES, OFFERED, keys, 0
     )
     again = final_reads.assign_final_reads_to_clients(
-        plan, Family.LEADERLESS, NODES, OFFERED, left, 1
+        plan, Family.LEADERLESS, NODES, OFFERED, left, len(keys)
     )
     assert [planned.key for _, reads in again for planned in reads] == left
 

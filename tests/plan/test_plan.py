@@ -104,7 +104,7 @@ def test_the_plan_has_the_values_of_the_scenario(path: Path) -> None:
     assert plan.backends[Family.LEADER].path == "leader.raft:backend"
     assert plan.backends[Family.LEADER].settings.heartbeat_ns == 20_000_000
     assert plan.backends[Family.LEADERLESS].settings.versions == "lww"
-    assert plan.keys() == tuple(f"k{rank:04d}" for rank in range(1, 11))
+    assert tuple(plan.keys()) == tuple(f"k{rank:04d}" for rank in range(1, 11))
 
 
 def test_faults_are_numbered_in_order_of_time(path: Path) -> None:

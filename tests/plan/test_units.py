@@ -88,6 +88,14 @@ def test_rates_are_per_second() -> None:
     assert parse_rate("1,000/s") == parse_rate("1_000/S") == 1000
 
 
+def test_a_rate_can_have_a_metric_prefix() -> None:
+    assert parse_rate("5.8k/s") == parse_rate("5,8 K/s") == parse_rate("5.800k/sec") == 5_800
+    assert parse_rate("1.2M/min") == 20_000
+    for text in ("5m/s", "1,250k/s", "2M/s", "k/s"):
+        with pytest.raises(ValueError, match=r"rate|ambiguous|range"):
+            parse_rate(text)
+
+
 @pytest.mark.parametrize(
     ("value", "message"),
     [

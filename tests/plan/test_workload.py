@@ -5,23 +5,19 @@ import json
 import subprocess
 import sys
 from collections import Counter
+from dataclasses import replace
 from itertools import islice, pairwise
 from math import sqrt
 
 import pytest
 
+from replication.errors import ConfigError
 from replication.history import OperationKind
 from replication.plan.describe import describe
+from replication.plan.keys import KeyDistribution, KeySpace
 from replication.plan.model import PlannedOperation, Update
 from replication.plan.scenario import read_scenario
-from replication.plan.workload import (
-    ClosedArrival,
-    GeneratedWorkload,
-    KeyDistribution,
-    KeySpace,
-    OpenArrival,
-    Spacing,
-)
+from replication.plan.workload import ClosedArrival, GeneratedWorkload, OpenArrival, Spacing
 from replication.protocol import Family
 from tests.support.paths import ROOT
 
@@ -133,7 +129,7 @@ def plan_digest() -> str:
         [repr(operation) for client in plan.clients for operation in plan.operations(client.name)],
         [repr(resolve(fault, view, plan.fault_rng(fault))) for fault in plan.faults],
         [repr(step) for step in schedule(plan, Family.LEADER)],
-        plan.keys(),
+        list(plan.keys()),
     ]
     return hashlib.sha256(json.dumps(decided).encode()).hexdigest()
 
@@ -204,11 +200,6 @@ def test_a_hotspot_gets_its_share() -> None:
     assert_shares(found, {f"k{rank:04d}": 1 / 3 for rank in range(1, 4)})
 
 
-def test_keys_are_named_by_rank() -> None:
-    assert KeySpace(3).names() == ("k0001", "k0002", "k0003")
-    assert KeySpace(10_000).names()[-1] == "k10000"
-
-
 def dues(work: GeneratedWorkload, client: int, seconds: int) -> list[int]:
     found = [operation.due_ns for operation in work.operations(7, client, seconds * SECOND_NS)]
     assert None not in found
@@ -277,29 +268,85 @@ def test_an_open_loop_schedules_the_read_and_its_write_follows() -> None:
     assert {operation.due_ns for operation in operations[1::2]} == {None}
 
 
-def test_latest_writes_in_turn_and_reads_what_was_written_last() -> None:
+def by_due_time(work: GeneratedWorkload, seconds: int) -> list[PlannedOperation]:
+    operations = []
+    for client in range(work.clients):
+        operations += work.operations(1, client, seconds * SECOND_NS)
+    return sorted(operations, key=lambda operation: operation.due_ns or 0)
+
+
+def test_latest_without_inserts_writes_the_keys_round_robin() -> None:
     keys = KeySpace(12, KeyDistribution.LATEST)
     work = GeneratedWorkload(MIX[:2], keys, ClosedArrival(), 3, 4, with_context=True)
-    operations = take(work, 3000, client=1)
-    written = [operation.key for operation in operations if operation.kind is OperationKind.PUT]
+    written = [operation.key for operation in take(work, 50, client=1) if operation.kind.is_write]
     assert written[:5] == ["k0002", "k0005", "k0008", "k0011", "k0002"], "every third one is ours"
-    newest, near, reads = 1, 0, 0
-    for operation in operations:
-        if operation.kind is OperationKind.PUT:
-            newest += 3
+
+
+@pytest.mark.parametrize("insert_fraction", [0.0, 1.0])
+@pytest.mark.parametrize("clients", [1, 80])
+def test_latest_is_zipfian_by_age_for_any_number_of_clients(clients, insert_fraction) -> None:
+    keys = KeySpace(5_000, KeyDistribution.LATEST)
+    mix = ((OperationKind.GET, 0.95), (OperationKind.PUT, 0.05))
+    work = GeneratedWorkload(mix, keys, OpenArrival(500.0), clients, 0)
+    newest_last, found = list(keys.names()), Counter[str]()
+    for operation in by_due_time(replace(work, insert_fraction=insert_fraction), 10):
+        if operation.kind.is_write:
+            newest_last.append(operation.key)
+        elif operation.key == newest_last[-1]:
+            found["newest"] += 1
         else:
-            reads += 1
-            distance = (newest - 1 - (int(operation.key[1:]) - 1)) % 12
-            near += distance < 3
-    assert near > 0.5 * reads
+            found["next nine" if operation.key in newest_last[-10:] else "older"] += 1
+    total = sum(age**-0.99 for age in range(1, 5_001))
+    ten = sum(age**-0.99 for age in range(1, 11))
+    assert_shares(
+        found, {"newest": 1 / total, "next nine": (ten - 1) / total, "older": 1 - ten / total}
+    )
 
 
+@pytest.mark.parametrize("pick", ["uniform", "scrambled-zipfian", "latest"])
+def test_an_insert_writes_a_new_key_and_other_operations_use_existing_ones(pick: str) -> None:
+    table = {
+        "arrival": {"kind": "open", "rate": "500/s"},
+        "mix": {"get": 0.5, "put": 0.2, "insert": 0.3},
+        "keys": {"count": 50, "pick": pick},
+    }
+    plan = read_scenario({"title": "t", "question": "q", "workload": table}, "y", "y.toml").plan
+    existing, found = set(plan.keys()), Counter[str]()
+    for operation in by_due_time(plan.workload, 6):
+        is_insert = operation.key not in existing
+        assert operation.kind is OperationKind.PUT or not is_insert
+        found["insert" if is_insert else operation.kind.value] += 1
+        existing.add(operation.key)
+    assert_shares(found, table["mix"])
+    assert any("50% get, 20% put, 30% insert" in line for line in describe(plan))
+
+
+@pytest.mark.parametrize(
+    ("kind", "written", "meant"),
+    [
+        *(("register", name, "put") for name in ("set", "SET", "update", "write")),
+        ("register", "read", "get"),
+        ("register", "del", "delete"),
+        ("register", "cas", "compare-and-set"),
+        ("counter", "set", "add"),
+        ("counter", "incr", "add"),
+        ("set", "delete", "remove"),
+    ],
+)
+def test_another_tools_name_for_an_operation_leads_to_ours(kind, written, meant) -> None:
+    table = {"kind": kind, "arrival": {"kind": "closed"}, "mix": {written: 1}}
+    with pytest.raises(ConfigError) as caught:
+        read_scenario({"title": "t", "question": "q", "workload": table}, "y", "y.toml")
+    assert caught.value.problems[0].endswith(f'did you mean "{meant}"?')
+
+
+# From workloads/workloada to workloadf in YCSB. A read-modify-write is a get and a put.
 YCSB = {
     "ycsb-a": {"get": 0.5, "put": 0.5},
     "ycsb-b": {"get": 0.95, "put": 0.05},
     "ycsb-c": {"get": 1.0},
     "ycsb-d": {"get": 0.95, "put": 0.05},
-    "ycsb-f": {"get": 2 / 3, "compare-and-set": 1 / 3},
+    "ycsb-f": {"get": 2 / 3, "put": 1 / 3},
 }
 
 
@@ -317,7 +364,9 @@ def test_ycsb_workloads_have_their_mix_and_their_keys(kind: str) -> None:
         1000
     }
     there = list(islice(plan.operations("c1", Family.LEADERLESS), 2000))
-    assert [operation.key for operation in there] == [operation.key for operation in operations]
-    assert all(operation.kind is not OperationKind.COMPARE_AND_SET for operation in there)
-    (sentence,) = [line for line in describe(plan) if "keys" in line and line.startswith("For ")]
-    assert ("written round-robin" if kind == "ycsb-d" else "zipfian") in sentence
+    assert contents(there) == contents(operations)
+    assert plan.preload
+    is_d = kind == "ycsb-d"
+    assert plan.workload.keys.pick == ("latest" if is_d else "scrambled-zipfian")
+    written = [operation.key for operation in operations if operation.kind.is_write]
+    assert all((key in plan.workload.key_names()) != is_d for key in written), "only D inserts"

@@ -26,7 +26,7 @@ from replication.host.timers import TimerfdClock
 from replication.node.events import event_record
 from replication.plan.model import ClockFault, FaultKind, LinkRule
 from replication.plan.plan import Plan
-from replication.plan.workload import named_rng
+from replication.plan.workload import GeneratedWorkload, named_rng
 from replication.protocol import Family, NodeId
 from replication.system import (
     DiskCounts,
@@ -73,6 +73,12 @@ UNKNOWN_DESTINATION_HINTS = {
     ),
     "n0": "node ids start at n1; use --set first=0 to start at n0",  # src/maelstrom/core.clj
 }
+CREATED_KEYS_MAX = 100_000  # with more, a key is created by its first write
+
+
+def _uses_compare_and_set(plan: Plan, family: Family) -> bool:
+    kinds = (plan.update_kinds.get(family), *plan.workload.operation_kinds)
+    return OperationKind.COMPARE_AND_SET in kinds
 
 
 class MaelstromCluster:
@@ -113,11 +119,11 @@ class MaelstromCluster:
         self._events: list[NodeEvent] = []
         workload_type: type[Workload] = Broadcast if family in plan.updates_applied else LinKv
         hosts = {node: program.host for node, program in self._nodes.items()}
-        self._workload = workload_type(self._request_client, hosts, plan.keys())
+        keys = plan.keys() if len(plan.keys()) <= CREATED_KEYS_MAX else ()
+        self._workload = workload_type(self._request_client, hosts, keys)
         self._adapter = KvAdapter(self._workload, "", self.is_up, contexts=False)
         self._clients = ClientLinks(self._adapter, self.clock, rng)
-        operation_kinds = (plan.update_kinds.get(family), *plan.workload.operation_kinds)
-        self._uses_compare_and_set = OperationKind.COMPARE_AND_SET in operation_kinds
+        self._uses_compare_and_set = _uses_compare_and_set(plan, family)
         self._cpu_wait_monitor = CpuContentionMonitor(tuple)
 
     @staticmethod
@@ -131,6 +137,13 @@ class MaelstromCluster:
             yield (
                 f"programs do not support counter updates. {SUPPORTED_WORKLOADS_NOTE}; for a "
                 f'lin-kv program, set workload.update.{family} = "put"'
+            )
+        inserts = isinstance(plan.workload, GeneratedWorkload) and plan.workload.insert_fraction
+        needs_keys = family in plan.updates_applied or _uses_compare_and_set(plan, family)
+        if needs_keys and (inserts or len(plan.keys()) > CREATED_KEYS_MAX):
+            yield (
+                "compare-and-set and sets in a program need every key before the load starts; "
+                f"use no inserts, and at most {CREATED_KEYS_MAX:,} keys"
             )
 
     # Messages.

@@ -57,6 +57,9 @@ class Workload(Store):
     async def contents(self, node: NodeId) -> Sequence[control_pb2.KeyContents]:
         """Return the replica's contents, obtained through reads."""
 
+    def _key_number(self, key: str) -> int:
+        return self._keys.setdefault(key, len(self._keys) + 1)
+
     def _encode_value(self, text: str) -> int:
         number = self._numbers.setdefault(text, ABSENT_VALUE + 1 + len(self._numbers))
         self._texts[number] = text
@@ -74,7 +77,7 @@ class LinKv(Workload):
     required_requests = ("read", "write")
 
     async def prepare(self, node: NodeId) -> None:
-        """Create every key, because compare-and-set works only on existing keys."""
+        """Create the known keys, because compare-and-set works only on existing keys."""
         await gather_to_completion(
             self._request(node, "write", key=key, value=ABSENT_VALUE) for key in self._keys.values()
         )
@@ -89,7 +92,7 @@ class LinKv(Workload):
         """
         keys = [*self._written][-COMPARED_KEYS_MAX:]
         try:
-            reads = [self._read_value(node, self._keys[key]) for key in keys]
+            reads = [self._read_value(node, self._key_number(key)) for key in keys]
             values = await asyncio.gather(*reads)
         except NotLeader:
             return ()
@@ -110,17 +113,19 @@ class LinKv(Workload):
         return None if value is None or value == ABSENT_VALUE else self._decode_value(value)
 
     async def read(self, host: Host, key: str, level: Level) -> StoredValue | None:
-        text = await self._read_value(host.node, self._keys[key])
+        text = await self._read_value(host.node, self._key_number(key))
         return None if text is None else StoredValue(text)
 
     async def write(self, host: Host, key: str, text: str, level: Level) -> None:
         self._record_written_key(key)
-        await self._request(host.node, "write", key=self._keys[key], value=self._encode_value(text))
+        await self._request(
+            host.node, "write", key=self._key_number(key), value=self._encode_value(text)
+        )
 
     async def swap(self, host: Host, key: str, old: str | None, new: str) -> bool:
         self._record_written_key(key)
         before = ABSENT_VALUE if old is None else self._numbers[old]
-        body = {"key": self._keys[key], "from": before, "to": self._encode_value(new)}
+        body = {"key": self._key_number(key), "from": before, "to": self._encode_value(new)}
         try:
             await self._request(host.node, "cas", **body)
         except PreconditionFailed:

@@ -12,7 +12,6 @@ from pydantic import (
 from replication.plan.model import CLIENTS_MAX, FaultKind
 from replication.plan.schema.tables import (
     DRIFT_PPM_MAX,
-    KEYS_MAX,
     PROCESSES_MAX,
     Document,
     Duration,
@@ -35,6 +34,7 @@ from replication.plan.units import (
 )
 from replication.wording.phrases import join_names
 
+SWARM_KEYS_MAX = 100_000
 SWARM_FAULTS_MAX = 500  # of each of the three ranges in [swarm], for one seed
 PROFILE_WEIGHT_MAX = 1_000
 
@@ -162,7 +162,7 @@ class SimulationTable(Section):
 
 _PAIR = Field(min_length=2, max_length=2)
 IntRange: TypeAlias = Annotated[list[Annotated[int, Field(ge=0)]], _PAIR]
-KeyCountRange: TypeAlias = Annotated[list[Annotated[int, Field(ge=0, le=KEYS_MAX)]], _PAIR]
+KeyCountRange: TypeAlias = Annotated[list[Annotated[int, Field(ge=0, le=SWARM_KEYS_MAX)]], _PAIR]
 FaultCountRange: TypeAlias = Annotated[
     list[Annotated[int, Field(ge=0, le=SWARM_FAULTS_MAX)]], _PAIR
 ]

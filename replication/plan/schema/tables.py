@@ -18,6 +18,7 @@ from pydantic import (
 )
 
 from replication.history import OperationKind
+from replication.plan.keys import KeyDistribution
 from replication.plan.model import (
     CLIENTS_MAX,
     Direction,
@@ -39,7 +40,7 @@ from replication.plan.units import (
     parse_signed_duration_ns,
     rate_text,
 )
-from replication.plan.workload import KeyDistribution, Spacing, WorkloadKind
+from replication.plan.workload import Spacing, WorkloadKind
 from replication.protocol import VALUE_BYTES_MAX, Family
 
 NODES_MAX = 1000  # in a simulation
@@ -47,7 +48,7 @@ PROCESSES_MAX = 51  # nodes per side when each node is a real process
 SPARES_MAX = 10
 CPU_SHARE_MIN = 0.01
 DRIFT_PPM_MAX = 200_000
-KEYS_MAX = 100_000
+KEYS_MAX = 1_000_000_000
 SEED_MAX = 2**63 - 1
 
 Duration: TypeAlias = Annotated[
@@ -162,12 +163,12 @@ class ClusterSection(Section):
 class KeysTable(Section):
     """``workload.keys``: number and distribution of keys."""
 
-    count: int = schema_field(100, "number of keys", ge=1, le=KEYS_MAX)
+    count: int = schema_field(100, "number of keys, not counting inserted ones", ge=1, le=KEYS_MAX)
     pick: KeyDistribution = schema_field(
         KeyDistribution.UNIFORM, "distribution of operations over keys"
     )
     theta: float | None = schema_field(
-        None, "zipfian, latest: the k-th key has weight 1 / k**theta", 0.99, ge=0, le=10
+        None, "zipfians, latest: the k-th rank has weight 1 / k**theta", 0.99, ge=0, le=10
     )
     hot_keys: Fraction | None = schema_field(
         None, "hotspot: fraction of the keys that are hot", 0.2
@@ -285,8 +286,10 @@ class WorkloadSection(Section):
     keys: KeysTable = KeysTable()
     arrival: ArrivalTable | None = None
     value_bytes: int = schema_field(64, "size of a written value", ge=0, le=VALUE_BYTES_MAX)
-    preload: bool = schema_field(
-        False, "write every key before the load starts; at most 10,000 keys"
+    preload: bool | None = schema_field(
+        None,
+        "write every key before the load starts; at most 10,000 keys; default: on for YCSB",
+        True,
     )
     context: bool = schema_field(
         True, "a write carries the causal context of its client's last read"

@@ -12,11 +12,13 @@ from typing import Any, TypeAlias
 from replication.errors import ConfigError
 from replication.history import OperationKind
 from replication.plan import preload
+from replication.plan.keys import KeyDistribution
 from replication.plan.metrics import answer_template_errors, find_metric, suggest_metric
 from replication.plan.model import Route, Update
 from replication.plan.model_settings import subtable
 from replication.plan.parts import (
     ADD_OPERATION,
+    INSERT_OPERATION,
     REMOVE_OPERATION,
     TRANSACTIONAL_WORKLOADS,
     UPDATE_BY_WORKLOAD,
@@ -37,10 +39,11 @@ from replication.plan.regions import (
 )
 from replication.plan.schema.tables import KEYS_MAX, Document, OperationTable, WorkloadSection
 from replication.plan.settings import SelectedBackend
+from replication.plan.transfers import ACCOUNTS_MAX
 from replication.plan.units import duration_text, format_for_message
 from replication.plan.validation.problems import Problems, format_alternatives, unknown_key_error
 from replication.plan.validation.support import refusals
-from replication.plan.workload import KeyDistribution, WorkloadKind
+from replication.plan.workload import WorkloadKind
 from replication.promises import REGIONAL_LEVELS
 from replication.protocol import Family, level_name
 
@@ -49,7 +52,7 @@ REPLICA_KINDS = (OperationKind.GET, OperationKind.PUT, OperationKind.DELETE)
 
 # Options of workload.keys that apply only to some key distributions; the others apply to all.
 _DISTRIBUTIONS_BY_OPTION = {
-    "theta": (KeyDistribution.ZIPFIAN, KeyDistribution.LATEST),
+    "theta": (KeyDistribution.ZIPFIAN, KeyDistribution.SCRAMBLED_ZIPFIAN, KeyDistribution.LATEST),
     "hot_keys": (KeyDistribution.HOTSPOT,),
     "hot_operations": (KeyDistribution.HOTSPOT,),
 }
@@ -193,6 +196,8 @@ def _check_generated_workload(document: Document, here: Problems) -> None:
         here.add("update", f"applies only to kind = {format_alternatives(UPDATE_BY_WORKLOAD)}")
     if workload.kind is WorkloadKind.ON_CALL and workload.keys.count < 2:
         here.add(("keys", "count"), f"{workload.kind} works on pairs of keys, expected 2 or more")
+    if workload.kind is WorkloadKind.TRANSFERS and workload.keys.count > ACCOUNTS_MAX:
+        here.add(("keys", "count"), f"a sum reads every account, expected at most {ACCOUNTS_MAX:,}")
     pick = build_key_space(document).pick
     for key, picks in _DISTRIBUTIONS_BY_OPTION.items():
         if pick not in picks and key in workload.keys.model_fields_set:
@@ -226,7 +231,7 @@ def check_preloaded_keys(raw: Mapping[str, Any], source: str) -> None:
 def _check_preload_size(document: Document, here: Problems) -> None:
     """Report an error if the initial data is too large to write and check in reasonable time."""
     keys, value_bytes = len(workload_keys(document)), value_size_bytes(document)
-    if keys > preload.PRELOAD_KEYS_MAX or keys * value_bytes > preload.PRELOAD_BYTES_MAX:
+    if keys > preload.preloaded_keys_max(value_bytes):
         here.add("preload", _describe_preload_limit(keys, value_bytes))
 
 
@@ -251,6 +256,8 @@ def _check_mix(workload: WorkloadSection, here: Problems) -> None:
     kinds = [OperationKind.GET, ADD_OPERATION] if updates else [*OperationKind]
     if workload.kind is WorkloadKind.SET:
         kinds.append(REMOVE_OPERATION)
+    elif workload.kind is WorkloadKind.REGISTER:
+        kinds.append(INSERT_OPERATION)
     for kind in workload.mix:
         if kind not in kinds:
             here.add(kind, unknown_key_error(kind, kinds))

@@ -112,11 +112,11 @@ def test_regions_keep_the_names_that_the_user_gave_them() -> None:
 
 
 def test_scaled_down_rate_and_capped_key_count_are_stated() -> None:
-    needs = Needs(reads_per_s=5_000, writes_per_s=1_000, keys=1_000_000)
+    needs = Needs(reads_per_s=5_000, writes_per_s=1_000, keys=2_000_000_000)
     check_simulatable(needs, candidates(needs)[:1], "needs.toml")
     output = output_for(needs)
     assert "scaled down to 3,000 of your 6,000 operations per second" in output
-    assert "capped at 100,000 of your 1,000,000" in output
+    assert "capped at 1,000,000,000 of your 2,000,000,000" in output
     assert "Note:" not in output_for(Needs(can_merge=True, together=True))
 
 

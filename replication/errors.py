@@ -3,7 +3,8 @@
     ReplicationError
     ├── OperationError          an operation was refused or is not known to have taken effect
     │   ├── InvalidRequest      definite
-    │   │   └── NoMember        definite
+    │   │   ├── NoMember        definite
+    │   │   └── TooManySiblings definite
     │   ├── Conflict            definite
     │   ├── NotLeader           definite
     │   ├── QuorumUnreachable   definite
@@ -182,6 +183,10 @@ class NoMember(InvalidRequest):
         super().__init__(message, {"node": node, "members": members})
 
 
+class TooManySiblings(InvalidRequest):
+    """The write would exceed the key's limit of siblings. The client should read the key first."""
+
+
 class Conflict(OperationError):
     """A compare-and-set did not find the expected value. The client should read the key again."""
 
@@ -322,7 +327,7 @@ class Indefinite(OperationError):
 
 
 _NODE_ERRORS = (
-    *(InvalidRequest, NoMember, Conflict, NotLeader, QuorumUnreachable),
+    *(InvalidRequest, NoMember, TooManySiblings, Conflict, NotLeader, QuorumUnreachable),
     *(Overloaded, WrongCluster, LeadershipLost, QuorumTimeout),
 )
 

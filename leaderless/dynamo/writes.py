@@ -13,7 +13,7 @@ from leaderless.dynamo.quorum import (
 from leaderless.dynamo.ring import TargetReplicas
 from leaderless.dynamo.settings import Purge, Resolve
 from leaderless.v1 import dynamo_pb2
-from replication.errors import InvalidRequest, Overloaded, QuorumTimeout
+from replication.errors import InvalidRequest, Overloaded, QuorumTimeout, TooManySiblings
 from replication.protocol import VALUE_BYTES_MAX, Instant, NodeId
 from replication.v1 import event_pb2, storage_pb2
 from replication.values import counters_and_sets
@@ -261,7 +261,7 @@ class WriteCoordinator:
         if staying >= limit:
             excessive = event_pb2.SiblingsExcessive(key=key, siblings=staying, refused=True)
             self._node.emit_event(excessive)
-            raise InvalidRequest(
+            raise TooManySiblings(
                 f"the key has {len(stored.versions)} siblings, at most {limit} are kept: "
                 "read it and write with the context of that read"
             )

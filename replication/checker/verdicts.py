@@ -17,8 +17,9 @@ WITNESSES_MAX = 5  # for each check
 _RULE_OF_THREE = 3
 _NOTHING_TO_CHECK = "there was nothing to check"
 _WEAK_LEVELS = ("local", "one", "local-one", "any")
-# Errors that do not indicate unavailability: a comparison failed, or the request was not sent.
-_NOT_OUTAGE_ERRORS = ("Conflict", "NothingRead")
+# Errors that do not indicate unavailability: a replica refused the write because of the key's
+# current versions, or the request was not sent.
+_NOT_OUTAGE_ERRORS = ("Conflict", "TooManySiblings", "NothingRead")
 
 
 @dataclass(frozen=True, slots=True)

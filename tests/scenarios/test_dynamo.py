@@ -9,6 +9,7 @@ import pytest
 from replication import api
 from replication.analysis.metrics.lookup import metric_value
 from replication.plan.scenario import make_plan
+from tests.support.harness import shipped_runs
 from tests.support.harness.scenario_seeds import (
     leaderless_expectation_results,
     load_checked_scenario,
@@ -83,3 +84,10 @@ def test_the_quorum_table_shows_what_w_and_r_cost() -> None:
     (w1, r3), (w2, r2), (w3, r1) = map(latencies, ("n3-w1-r3", "n3-w2-r2", "n3-w3-r1"))
     assert w1 < w2 < w3
     assert r1 < r2 < r3
+
+
+def test_refusals_at_the_sibling_limit_leave_a_run_conclusive() -> None:
+    overrides = ["leaderless.dynamo.siblings_max=60", "run.duration=4s", "workload.keys.count=1"]
+    (run,) = shipped_runs.simulate("sibling-explosion:version-vector", overrides, [7])
+    assert metric_value(run.sides["leaderless"], "writes-acknowledged") < 0.5
+    assert run.verdict == "valid"

@@ -20,6 +20,7 @@ _CAUSES = {
     errors.Unreachable.__name__: ("no connection to a node", False),
     errors.Overloaded.__name__: ("overloaded", True),
     errors.InvalidRequest.__name__: ("rejected", True),
+    errors.TooManySiblings.__name__: ("rejected", True),
     errors.Expired.__name__: ("never sent, because the client was busy", False),
     errors.NothingRead.__name__: ("never sent", True),
 }

@@ -13,6 +13,7 @@ from replication.errors import (
     Overloaded,
     QuorumTimeout,
     QuorumUnreachable,
+    TooManySiblings,
 )
 from replication.protocol import Persist, Send
 from replication.v1 import storage_pb2
@@ -300,7 +301,7 @@ def test_key_at_the_sibling_limit_refuses_only_blind_writes() -> None:
     for number in (1, 2, 3):
         cluster.write(FIRST_REPLICA, put(KEY, f"a{number}"))
     refused = cluster.result(FIRST_REPLICA, put(KEY, "a4"))
-    assert isinstance(refused, InvalidRequest)
+    assert isinstance(refused, TooManySiblings)
     assert "read it and write with the context" in refused.message
     read = cluster.read(FIRST_REPLICA, KEY)
     assert write_names(read) == ["a1", "a2", "a3"]

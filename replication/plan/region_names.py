@@ -9,10 +9,17 @@ from itertools import combinations
 
 from replication.plan.faults import TargetRole, parse_target
 from replication.plan.parts import client_names, member_names, spare_names
-from replication.plan.regions import REGION_ALIASES, find_region, merge_round_trips
+from replication.plan.regions import (
+    REGION_ALIASES,
+    find_provider_region,
+    find_region,
+    merge_round_trips,
+)
 from replication.plan.schema.simulation import ScenarioDocument
 from replication.plan.schema.tables import ClusterSection, FaultTable, TargetTable
 from replication.wording.suggestions import closest_name
+
+_TYPO_SIMILARITY_MIN = 0.8  # "Dubln" is a typing error for Dublin, and "Berlin" is not
 
 
 def with_resolved_regions(document: ScenarioDocument) -> ScenarioDocument:
@@ -28,7 +35,12 @@ def with_resolved_regions(document: ScenarioDocument) -> ScenarioDocument:
 
 
 def closest_region(name: str, regions: Iterable[str]) -> str | None:
-    """Return the region name or alias that ``name`` is probably a misspelling of, or None."""
+    """Return the region name or alias that ``name`` is probably a misspelling of, or None.
+
+    A name with a digit gets no suggestion: us-east-2 is another region than us-east-1.
+    """
+    if any(char.isdigit() for char in name):
+        return None
     spellings = {
         spelling.casefold(): spelling
         for region in regions
@@ -38,8 +50,24 @@ def closest_region(name: str, regions: Iterable[str]) -> str | None:
             region,
         )
     }
-    match = closest_name(name.casefold(), spellings)
+    match = closest_name(name.casefold(), spellings, _TYPO_SIMILARITY_MIN)
     return None if match is None else spellings[match]
+
+
+def spell_region(name: str, regions: Sequence[str]) -> str:
+    """Return the spelling that ``regions`` has for the region ``name``, or else ``name``.
+
+    If ``regions`` has several at that place, only a provider's name selects one of them.
+    """
+    matches = {region for region in regions if _canonical_name(region) == _canonical_name(name)}
+    if len(matches) > 1:
+        identity = find_provider_region(name) or name.casefold()
+        matches = {
+            region
+            for region in matches
+            if (find_provider_region(region) or region.casefold()) == identity
+        }
+    return matches.pop() if len(matches) == 1 else name
 
 
 def _canonical_name(name: str) -> str:
@@ -50,17 +78,25 @@ def _canonical_name(name: str) -> str:
 def _unify_aliases(cluster: ClusterSection) -> list[str]:
     """Return ``cluster.regions`` with each alias replaced by the region's first spelling.
 
-    Two names with an explicit round trip between them are different regions.
+    Two names are different regions if they have an explicit round trip between them, or if they
+    belong to different providers.
     """
     explicit = merge_round_trips(cluster.round_trips)
+
+    def is_same_region(one: str, other: str) -> bool:
+        providers = {find_provider_region(one), find_provider_region(other)} - {None}
+        is_same_place = _canonical_name(one) == _canonical_name(other)
+        return is_same_place and len(providers) < 2 and (one, other) not in explicit
+
     spellings: dict[str, str] = {}
+    aliases: dict[str, list[str]] = {}  # of each region, by its first spelling
     for name in dict.fromkeys(cluster.regions):
-        aliases = (
-            other
-            for other in spellings.values()
-            if _canonical_name(other) == _canonical_name(name) and (other, name) not in explicit
-        )
-        spellings[name] = next(aliases, name)
+        spellings[name] = name
+        for first, names in aliases.items():
+            if all(is_same_region(other, name) for other in names):
+                spellings[name] = first
+                break
+        aliases.setdefault(spellings[name], []).append(name)
     return [spellings[name] for name in cluster.regions]
 
 
@@ -70,11 +106,13 @@ def complete_round_trips(
     """Return the ``configured`` round-trip times, plus those known for other pairs of ``regions``.
 
     Added entries use the spelling in ``regions``. A time that is configured under an alias of a
-    region takes precedence over the built-in table.
+    region takes precedence over the built-in table. Two providers' regions at one place have no
+    delay between them by default.
     """
     entries = [(one, other, ns) for one, row in configured.items() for other, ns in row.items()]
     explicit = {frozenset((one, other)) for one, other, _ in entries}
     aliased = {frozenset(pair): ns for pair, ns in merge_round_trips({}).items()}
+    aliased |= {frozenset([region]): 0 for region in REGION_ALIASES}
     aliased |= {frozenset(map(_canonical_name, (one, other))): ns for one, other, ns in entries}
     trips = {one: dict(row) for one, row in configured.items()}
     for pair in combinations(dict.fromkeys(regions), 2):
@@ -88,11 +126,7 @@ def _resolve_fault_regions(
     fault: FaultTable, regions: Sequence[str], endpoints: set[str]
 ) -> FaultTable:
     def spelled(name: str) -> str:
-        if name in endpoints or name in regions:
-            return name
-        return next(
-            (region for region in regions if _canonical_name(region) == _canonical_name(name)), name
-        )
+        return name if name in endpoints else spell_region(name, regions)
 
     def expression(text: str) -> str:
         target = parse_target(text)

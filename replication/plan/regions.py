@@ -6,6 +6,7 @@ networking/azure-network-latency; CC BY 4.0). Other providers are in or near the
 use similar routes. A scenario can give its own values in ``cluster.round_trips``.
 """
 
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import combinations, permutations
 from typing import TypeAlias
@@ -31,24 +32,54 @@ ROUND_TRIP_MS: dict[str, tuple[int, ...]] = {
     "eu-north": (100, 162, 34, 29, 251, 190, 203, 283, 31, 39),
     "ap-south": (204, 218, 149, 142, 126, 60, 307, 153, 137, 137, 162),
     "kr-central": (193, 126, 238, 245, 31, 67, 287, 131, 239, 239, 260, 122),
+    "us-california": (74, 31, 137, 153, 109, 173, 173, 146, 144, 146, 161, 225, 135),
 }
 
-# Aliases of each region: the city, then its names at Amazon, Google and Microsoft.
-REGION_ALIASES: dict[str, tuple[str, ...]] = {
-    "us-east": ("Virginia", "us-east-1", "us-east4", "eastus"),
-    "us-west": ("Oregon", "us-west-2", "us-west1", "westus2"),
-    "eu-west": ("Ireland", "eu-west-1", "northeurope", "Dublin"),
-    "eu-central": ("Frankfurt", "eu-central-1", "europe-west3", "germanywestcentral"),
-    "ap-northeast": ("Tokyo", "ap-northeast-1", "asia-northeast1", "japaneast"),
-    "ap-southeast": ("Singapore", "ap-southeast-1", "asia-southeast1", "southeastasia"),
-    "sa-east": ("São Paulo", "sa-east-1", "southamerica-east1", "brazilsouth", "Sao Paulo"),
-    "au-southeast": ("Sydney", "ap-southeast-2", "australia-southeast1", "australiaeast"),
-    "uk-south": ("London", "eu-west-2", "europe-west2", "uksouth"),
-    "fr-central": ("Paris", "eu-west-3", "europe-west9", "francecentral"),
-    "eu-north": ("Stockholm", "eu-north-1", "europe-north2", "swedencentral"),
-    "ap-south": ("Mumbai", "ap-south-1", "asia-south1", "centralindia"),
-    "kr-central": ("Seoul", "ap-northeast-2", "asia-northeast3", "koreacentral"),
+REGION_CITIES: dict[str, tuple[str, ...]] = {
+    "us-east": ("Virginia",),
+    "us-west": ("Oregon",),
+    "eu-west": ("Ireland", "Dublin"),
+    "eu-central": ("Frankfurt",),
+    "ap-northeast": ("Tokyo",),
+    "ap-southeast": ("Singapore",),
+    "sa-east": ("São Paulo", "Sao Paulo"),
+    "au-southeast": ("Sydney",),
+    "uk-south": ("London",),
+    "fr-central": ("Paris",),
+    "eu-north": ("Stockholm",),
+    "ap-south": ("Mumbai",),
+    "kr-central": ("Seoul",),
+    "us-california": ("California",),
 }
+
+# The regions of Amazon, Google and Microsoft at each place. Microsoft's westus2 is in Washington,
+# swedencentral in Gävle and centralindia in Pune. Google's us-west2 is in Los Angeles, far from the
+# two regions in northern California.
+PROVIDER_REGIONS: dict[str, tuple[str, ...]] = {
+    "us-east": ("us-east-1", "us-east4", "eastus"),
+    "us-west": ("us-west-2", "us-west1", "westus2"),
+    "eu-west": ("eu-west-1", "northeurope"),
+    "eu-central": ("eu-central-1", "europe-west3", "germanywestcentral"),
+    "ap-northeast": ("ap-northeast-1", "asia-northeast1", "japaneast"),
+    "ap-southeast": ("ap-southeast-1", "asia-southeast1", "southeastasia"),
+    "sa-east": ("sa-east-1", "southamerica-east1", "brazilsouth"),
+    "au-southeast": ("ap-southeast-2", "australia-southeast1", "australiaeast"),
+    "uk-south": ("eu-west-2", "europe-west2", "uksouth"),
+    "fr-central": ("eu-west-3", "europe-west9", "francecentral"),
+    "eu-north": ("eu-north-1", "europe-north2", "swedencentral"),
+    "ap-south": ("ap-south-1", "asia-south1", "centralindia"),
+    "kr-central": ("ap-northeast-2", "asia-northeast3", "koreacentral"),
+    "us-california": ("us-west-1", "westus"),
+}
+
+REGION_ALIASES = {
+    region: (*cities, *PROVIDER_REGIONS[region]) for region, cities in REGION_CITIES.items()
+}
+_REGIONS_BY_NAME = {
+    name: region for region, aliases in REGION_ALIASES.items() for name in (region, *aliases)
+}
+# Here a hyphen decides between two places: Amazon's us-west-1 is not Google's us-west1.
+_AMBIGUOUS_WITHOUT_SEPARATORS = ("useast1", "uswest1", "uswest2")
 
 
 def builtin_regions() -> list[str]:
@@ -56,20 +87,41 @@ def builtin_regions() -> list[str]:
     return sorted(ROUND_TRIP_MS)
 
 
+def builtin_cities() -> list[str]:
+    """Return the city or state of each built-in region, sorted."""
+    return sorted(cities[0] for cities in REGION_CITIES.values())
+
+
 def find_region(name: str) -> str | None:
     """Return the built-in region with this name or alias; None if there is none."""
-    return _REGIONS_BY_NAME.get(_normalize_name(name))
+    return _REGIONS_BY_NAME.get(_listed_name(name))
 
 
-def _normalize_name(name: str) -> str:
-    return "".join(char for char in name.casefold() if char.isalnum())
+def find_provider_region(name: str) -> str | None:
+    """Return the provider's region that ``name`` spells; None for a city or an unknown name."""
+    listed = _listed_name(name)
+    return listed if listed in PROVIDER_REGIONS.get(_REGIONS_BY_NAME.get(listed, ""), ()) else None
 
 
-_REGIONS_BY_NAME = {
-    _normalize_name(name): region
-    for region, aliases in REGION_ALIASES.items()
-    for name in (region, *aliases)
-}
+def _listed_name(name: str) -> str:
+    """Return the built-in name or alias that ``name`` spells, or "".
+
+    Letter case is ignored, and "_" or a space equals "-". Separators may also be added or omitted,
+    as in "Germany West Central", unless the result could be another provider's region.
+    """
+    hyphenated, joined = _spellings(name)
+    if joined in _AMBIGUOUS_WITHOUT_SEPARATORS:
+        return hyphenated if hyphenated in _REGIONS_BY_NAME else ""
+    return _NAMES_WITHOUT_SEPARATORS.get(joined, "")
+
+
+def _spellings(name: str) -> tuple[str, str]:
+    """Return ``name`` in lower case, with hyphens between its words and without separators."""
+    words = re.findall(r"[^\W_]+", name.casefold())
+    return "-".join(words), "".join(words)
+
+
+_NAMES_WITHOUT_SEPARATORS = {_spellings(name)[1]: name for name in _REGIONS_BY_NAME}
 
 # Most round trips per operation: one from client to node and two between nodes, since a leader
 # confirms a read with a round of messages, which may have to wait for the round in progress.

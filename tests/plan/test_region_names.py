@@ -11,6 +11,7 @@ from replication.plan.describe import describe
 from replication.plan.faults import UnresolvableTarget, resolve
 from replication.plan.model import ClusterView, ResolvedFault
 from replication.plan.plan import Plan
+from replication.plan.regions import REGION_ALIASES, find_region
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.simulation.execute import simulate
@@ -172,13 +173,82 @@ def test_the_description_names_the_region_and_counts_its_nodes() -> None:
         (shop(f'kind = "partition", sides = [{CITIES}]'), "all nodes are on one side"),
         (shop('kind = "partition", sides = [["Dublin"], ["n5"]]'), "part of another side"),
         (shop('kind = "partition", sides = [["Dubln"]]'), 'did you mean "Dublin"?'),
-        (shop(regions='["Dublin", "Frankfrut"]'), 'did you mean "Frankfurt"?'),
+        (shop(regions='["Dublin", "Frankfrut"]'), '{ Frankfrut = { Dublin = "?ms" } }'),
     ],
     ids=lambda value: "" if "\n" in value else value,
 )
 def test_an_unusable_region_is_reported_once(text: str, error: str) -> None:
     (message,) = validation_errors(text)
     assert error in message
+
+
+@pytest.mark.parametrize(
+    ("name", "region"),
+    [
+        ("us-west-1", "us-california"),
+        ("US-West-1", "us-california"),
+        ("us_west_1", "us-california"),
+        ("West US", "us-california"),
+        ("us-west1", "us-west"),
+        ("us-west-2", "us-west"),
+        ("West US 2", "us-west"),
+        ("US East 1", "us-east"),
+        ("eu-west1", "eu-west"),
+        ("europe-west-3", "eu-central"),
+        ("us-east1", None),
+        ("us-west2", None),
+        ("uswest1", None),
+        ("us-east-2", None),
+        ("eastus2", None),
+    ],
+)
+def test_a_spelling_never_selects_another_place(name: str, region: str | None) -> None:
+    assert find_region(name) == region
+
+
+def test_every_alias_selects_its_own_region() -> None:
+    for region, aliases in REGION_ALIASES.items():
+        assert {find_region(name.upper()) for name in (region, *aliases)} == {region}
+
+
+@pytest.mark.parametrize(
+    ("regions", "target", "delay_ns"),
+    [
+        ('["us-west1", "us-west-1", "Tokyo"]', "California", 31 * MS // 2),
+        ('["us-east-1", "us-east4", "Tokyo"]', "US-EAST4", 0),
+        ('["Virginia", "eastus", "Tokyo", "us-east-1"]', "Tokyo", None),
+    ],
+)
+def test_the_loss_of_a_region_spares_its_neighbours(
+    regions: str, target: str, delay_ns: int | None
+) -> None:
+    plan = plan_of(shop(f'kind = "kill", target = "{target}"', regions, "nodes = 4"))
+    assert len(set(plan.regions)) == 3
+    lost = plan.faults[0].targets[Family.LEADER]
+    assert sum(plan.placement[node] == lost for node in plan.nodes) == 1
+    delays = {(rule.source, rule.destination): rule.delay_ns for rule in plan.region_delay_rules()}
+    assert delays.get(("n1", "n2")) == delay_ns
+
+
+def test_a_city_with_regions_of_two_providers_is_no_target() -> None:
+    text = shop('kind = "kill", target = "London"', '["eu-west-2", "uksouth", "Paris"]')
+    assert len(validation_errors(text)) == 1
+
+
+@pytest.mark.parametrize("unknown", ["eu-central-2", "us-east1", "Berlin", "New York"])
+def test_the_line_in_the_error_makes_an_unknown_region_usable(unknown: str) -> None:
+    regions = f'["Dublin", "{unknown}", "us-east-1", "Lima"]'
+    (message,) = validation_errors(shop(regions=regions))
+    assert "did you mean" not in message
+    line = message[message.index("round_trips = ") :].replace("?", "20")
+    plan = plan_of(shop(regions=regions, cluster=f"nodes = 4, {line}"))
+    assert plan.round_trips[unknown, "Dublin"] == plan.round_trips[unknown, "Lima"] == 20 * MS
+
+
+@pytest.mark.parametrize("target", ["eu-central-2", "us-east-2", "Berlin"])
+def test_no_other_region_is_suggested_for_an_unknown_target(target: str) -> None:
+    (message,) = validation_errors(shop(f'kind = "kill", target = "{target}"'))
+    assert "did you mean" not in message
 
 
 def shop_history(regions: str, target: str, family: Family) -> History:

@@ -108,6 +108,7 @@ PLACES = {  # degrees north and east
     "eu-north": (59.3, 18.1),
     "ap-south": (19.1, 72.9),
     "kr-central": (37.6, 127.0),
+    "us-california": (37.4, -122.0),
 }
 
 

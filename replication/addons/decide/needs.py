@@ -13,7 +13,7 @@ from replication.plan.region_names import complete_round_trips
 from replication.plan.regions import (
     REGION_ALIASES,
     REGIONS_MAX,
-    builtin_regions,
+    builtin_cities,
     find_region,
     merge_round_trips,
     region_pairs_without_round_trip,
@@ -260,7 +260,7 @@ def _distinct_regions(names: Iterable[str], custom_regions: Collection[str]) -> 
             aliases = {alias.casefold(): alias for alias in REGION_ALIASES[region]}
             spellings.setdefault(region, aliases.get(name.casefold(), region))
         else:
-            cities = ", ".join(REGION_ALIASES[built_in][0] for built_in in builtin_regions())
+            cities = ", ".join(builtin_cities())
             raise ValueError(
                 f"unknown region {name}. Built-in regions: {cities}; for others, set round_trips "
                 "in a file (replication decide --example)"

@@ -30,9 +30,8 @@ from replication.plan.parts import (
     value_size_bytes,
     workload_keys,
 )
-from replication.plan.region_names import closest_region
 from replication.plan.regions import (
-    builtin_regions,
+    builtin_cities,
     find_region,
     merge_round_trips,
     region_pairs_without_round_trip,
@@ -40,12 +39,13 @@ from replication.plan.regions import (
 from replication.plan.schema.tables import KEYS_MAX, Document, OperationTable, WorkloadSection
 from replication.plan.settings import SelectedBackend
 from replication.plan.transfers import ACCOUNTS_MAX
-from replication.plan.units import duration_text, format_for_message
+from replication.plan.units import duration_text, format_for_message, toml_value
 from replication.plan.validation.problems import Problems, format_alternatives, unknown_key_error
 from replication.plan.validation.support import refusals
 from replication.plan.workload import WorkloadKind
 from replication.promises import REGIONAL_LEVELS
 from replication.protocol import Family, level_name
+from replication.wording.phrases import join_names
 
 OPERATION_TIMEOUT_NS_MIN = 10_000_000
 REPLICA_KINDS = (OperationKind.GET, OperationKind.PUT, OperationKind.DELETE)
@@ -94,15 +94,16 @@ def check_round_trips(document: Document, problems: Problems) -> None:
     """Check that the round trip between every pair of the cluster's regions is known."""
     cluster = document.cluster
     known = merge_round_trips(cluster.round_trips)
-    unknown = {name for name in cluster.regions if not find_region(name)}
-    suggestions = {name: closest_region(name, builtin_regions()) for name in unknown}
+    missing: dict[str, dict[str, str]] = {}
     for one, other in region_pairs_without_round_trip(cluster.regions, known):
-        meant = suggestions.get(other if find_region(one) else one)
-        hint = f'; did you mean "{meant}"?' if meant else ""
+        unknown, peer = (other, one) if find_region(one) else (one, other)
+        missing.setdefault(unknown, {})[peer] = "?ms"
+    if missing:
+        names = join_names([*map(format_for_message, missing)])
         message = (
-            f"no round-trip time is known between {one} and {other}; expected for example "
-            f'{{ {one} = {{ {other} = "80ms" }} }}, or a built-in region'
-            f" ({', '.join(builtin_regions())}){hint}"
+            f"no round-trip times are known for {names} "
+            f"(built in: {', '.join(builtin_cities())}); add this line to [cluster], "
+            f"with your measured times: round_trips = {toml_value(missing)}"
         )
         problems.add(("cluster", "round_trips"), message)
 

@@ -31,7 +31,10 @@ class Election:
     promotion_ns: int = 0  # from the election until the new leader serves
     manual: bool = False  # failover happens only on an operator's command
     resigns_after_ns: int | None = None  # an isolated leader steps down after this; None: never
-    priority: tuple[str, ...] = ()  # preferred leaders, highest priority first
+    # Preferred leaders, highest priority first. Each one lengthens the timeouts of the nodes after
+    # it, except that of ``first_leader``.
+    priority: tuple[str, ...] = ()
+    first_leader: str = ""  # the node that the settings choose for a new cluster
 
     @property
     def failover_ns(self) -> int:

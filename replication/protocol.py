@@ -331,6 +331,11 @@ class CpuCosts:
     entry_ns: int = 17_000  # for an entry written to the store
 
 
+def split_names(text: str) -> tuple[str, ...]:
+    """Return the names in a comma-separated setting, such as "n1, n2"."""
+    return tuple(name.strip() for name in text.split(",") if name.strip())
+
+
 def majority_redundancy(settings: Any, members: int) -> tuple[int, int]:
     """Return the copies and tolerated failures of ``members`` replicas that need a majority."""
     return members, (members - 1) // 2
@@ -359,6 +364,9 @@ class Backend:
     fixed_members: bool = False  # no node joins, leaves or is replaced
     # If true, suites skip the variants that need compare-and-set.
     lacks_compare_and_set: bool = field(default=False, kw_only=True)
+    # The names in its setting ``priority``, given the settings: the first leader, then successors.
+    # A scenario may name regions there, which the planner replaces by nodes.
+    preferred_leaders: Callable[[Any], tuple[str, ...]] | None = field(default=None, kw_only=True)
     model: "Model | None" = None  # the system that it imitates, whose settings are the defaults
     # Phrases for column headings, such as "async", given the settings and the number of members.
     # Quorums, the election timeout and the read level are taken from ``promises``.

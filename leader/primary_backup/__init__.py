@@ -70,6 +70,7 @@ backend = Backend(
     promises=promises,
     unused=PrimaryBackupSettings.unused,
     refusals=PrimaryBackupSettings.refusals,
+    preferred_leaders=lambda settings: settings.preferred,
     redundancy=redundancy,
     arbiters=PrimaryBackupSettings.arbiters,
 )

@@ -41,6 +41,9 @@ JITTER_NS_MAX = 1_000_000_000  # Redis: up to 1 s
 # the timeout doubles with each attempt that times out.
 FIRST_HEARTBEAT_NS = 50_000_000
 FIRST_TIMEOUT_NS = 400_000_000
+# A preferred node's head start in a new cluster, in detection timeouts. It covers one round trip
+# for O_DOWN, the attempts that time out, one for the votes, and the announcement.
+HEAD_START_TIMEOUTS = 5
 
 
 @dataclass(slots=True)
@@ -68,6 +71,7 @@ class Monitor:
         self.failover: Failover | None = None
         self._suspect_at_ns = 0  # suspected if silent until then
         self._quiet_until_ns = 0  # this monitor starts no failover before then
+        self._first_turn_ns = 0  # nor before then, while the cluster has never had a primary
         self._resend_due_ns = 0
         self._agreeing_nodes: set[NodeId] = set()
         self._highest_peer_epoch = 0  # the newest epoch that another node voted in
@@ -87,11 +91,18 @@ class Monitor:
         at_once = self._replica.state.epoch == 0 or self._resumes_as_primary
         self._suspect_at_ns = now_ns + (self._heartbeat_ns if at_once else self._timeout_ns)
         self._quiet_until_ns = self._suspect_at_ns + self._jitter_ns()
-        if not self._replica.state.primary:
-            # Stagger by priority, so that a preferred node reaches all voters before the next one
-            # becomes a candidate.
-            rank = self._replica.settings.rank(self._replica.node)
-            self._quiet_until_ns += rank * FIRST_TIMEOUT_NS
+        # Stagger by priority, so that a preferred node is the first primary before the next one
+        # becomes a candidate.
+        settings = self._replica.settings
+        step_ns = HEAD_START_TIMEOUTS * max(settings.detection_timeout_ns, FIRST_TIMEOUT_NS)
+        self._first_turn_ns = now_ns + settings.rank(self._replica.node) * step_ns
+
+    @property
+    def _candidacy_due_ns(self) -> int:
+        """The earliest time at which this monitor starts a failover."""
+        if self._replica.state.primary:
+            return self._quiet_until_ns
+        return max(self._quiet_until_ns, self._first_turn_ns)
 
     @property
     def _resumes_as_primary(self) -> bool:
@@ -174,7 +185,7 @@ class Monitor:
             if self.failover.decide_ns is not None and not self.failover.target:
                 due.append(self.failover.decide_ns)
         elif self._may_start_failover():
-            due.append(self._quiet_until_ns)
+            due.append(self._candidacy_due_ns)
         return min(due)
 
     @property
@@ -223,7 +234,8 @@ class Monitor:
         return len(self._agreeing_nodes) >= self._majority
 
     def _start_failover_if_agreed(self, now_ns: int) -> None:
-        if self.failover is None and self._may_start_failover() and now_ns >= self._quiet_until_ns:
+        is_due = now_ns >= self._candidacy_due_ns
+        if self.failover is None and self._may_start_failover() and is_due:
             self._start_failover(now_ns)
 
     def _start_failover(self, now_ns: int) -> None:

@@ -7,7 +7,7 @@ from enum import StrEnum
 from leader.raft.membership import majority
 from replication.node.settings import format_ms, values_below_one
 from replication.promises import Election, Promises
-from replication.protocol import NodeId, format_exact_duration, setting
+from replication.protocol import NodeId, format_exact_duration, setting, split_names
 
 ARBITER = "arbiter"  # the name of its process
 
@@ -104,7 +104,9 @@ class PrimaryBackupSettings:
         "how a failed primary is replaced: automatic, or manual (by an operator)",
     )
     promotion_delay_ns: int = setting(0, "delay before a promoted standby starts serving")
-    priority: str = setting("", 'preferred primaries, best first: "n1, n2"')
+    priority: str = setting(
+        "", 'node or region of the first primary; a list such as "n1, n2" breaks ties in failovers'
+    )
     default_read: DefaultRead = setting(
         DefaultRead.PRIMARY, "where reads are served by default: primary, or local (any node)"
     )
@@ -182,9 +184,14 @@ class PrimaryBackupSettings:
                 f"{CLOCK_RATE_MARGIN:g} x lease = {format_ms(needed_ns)}"
             )
 
+    @property
+    def preferred(self) -> tuple[str, ...]:
+        """The preferred primaries from the ``priority`` setting, best first."""
+        return split_names(self.priority)
+
     def rank(self, node: str) -> int:
         """Return the position of ``node`` in ``priority``, from 0. Unlisted nodes come last."""
-        names = [name.strip() for name in self.priority.split(",") if name.strip()]
+        names = self.preferred
         return names.index(node) if node in names else len(names)
 
     def arbiters(self, members: int) -> tuple[NodeId, ...]:
@@ -291,6 +298,7 @@ def promises(settings: PrimaryBackupSettings, members: int) -> Promises:
             promotion_ns=settings.promotion_delay_ns,
             manual=settings.failover is FailoverMode.MANUAL,
             resigns_after_ns=settings.lease_ns if settings.fencing else None,
+            first_leader=next(iter(settings.preferred), ""),
         ),
     )
 

@@ -55,7 +55,7 @@ Differences from the paper, and why:
   round: no extra message confirms a leader.
 * The commit index travels with the next append or heartbeat, never in a message of its own.
 * A node that has never known a term waits less for its first election, so a new cluster serves
-  sooner.
+  sooner. ``priority`` gives one node a head start in that election.
 * A write is dropped if a newer one of the same client was applied (dissertation §6.3 leaves this
   open).
 * Voters always change by joint consensus (``Configuration`` says why); learners come and go in one
@@ -86,6 +86,7 @@ backend = Backend(
     summary=RaftSettings.summary,
     unused=RaftSettings.unused,
     refusals=lambda settings: {"split": ""},
+    preferred_leaders=lambda settings: settings.preferred,
     create=create,
     consistencies=frozenset(
         {

@@ -51,6 +51,10 @@ from replication.protocol import (
 )
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 
+# A preferred node's head start in a new cluster, in minimum election timeouts. Its own wait, its
+# pre-vote and its vote each take less than one, if it is near enough to a majority to lead it.
+HEAD_START_TIMEOUTS = 3
+
 
 @with_old_members
 class RaftCore:
@@ -69,6 +73,8 @@ class RaftCore:
         self._compaction = Compaction(self.replica)
         self._settings = settings
         self._rng = rng
+        # No node waits for the first leader, whose failure is the reason for the next election.
+        self._failover_rank = max(settings.rank(self.replica.node) - 1, 0)
         self._now_ns = 0
         # At most one of the two is set; with neither the node is a follower.
         self.leader: Leader | None = None
@@ -114,10 +120,10 @@ class RaftCore:
                 self._leader_heard_ns = self._now_ns
         else:
             # This node has never heard of a leader that it could disturb, so a new cluster need not
-            # wait for a full timeout. The waits still differ (Raft §5.2), and preferred leaders
-            # come first.
-            spread_ns = self._settings.election_timeout_min_ns - self._settings.heartbeat_ns
-            later_ns = spread_ns * self._settings.rank(self.replica.node)
+            # wait for a full timeout. The waits still differ (Raft §5.2).
+            timeout_ns = self._settings.election_timeout_min_ns
+            spread_ns = timeout_ns - self._settings.heartbeat_ns
+            later_ns = HEAD_START_TIMEOUTS * timeout_ns * self._settings.rank(self.replica.node)
             wait_ns = self._settings.heartbeat_ns + later_ns + self._rng.randrange(spread_ns)
             self._election_due_ns = self._now_ns + wait_ns
         self._report_role()
@@ -471,7 +477,7 @@ class RaftCore:
         """Choose the timeout of the next wait. A timer that is running is not changed."""
         low_ns = self._settings.election_timeout_min_ns
         spread_ns = self._settings.election_timeout_max_ns - low_ns
-        later_ns = spread_ns * self._settings.rank(self.replica.node)
+        later_ns = spread_ns * self._failover_rank
         self._election_timeout_ns = later_ns + low_ns + self._rng.randrange(spread_ns)
 
     def _report_role(self) -> None:

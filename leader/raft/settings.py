@@ -6,7 +6,7 @@ from enum import StrEnum
 
 from replication.node.settings import format_ms, values_below_one
 from replication.promises import Election, Promises
-from replication.protocol import setting
+from replication.protocol import setting, split_names
 from replication.v1 import storage_pb2
 
 # With a shorter election timeout, one or two lost messages look like a dead leader.
@@ -40,8 +40,9 @@ class RaftSettings:
     A lease (§6.4.1) lasts ``election_timeout_min / (1 + clock_drift_max)``. Without
     ``check_quorum`` there are no leases, and a majority confirms a lease read like any other read.
 
-    Each position further down in ``priority`` makes a node wait ``election_timeout_max -
-    election_timeout_min`` longer before it starts an election. Nodes that are not listed come last.
+    The first node in ``priority`` is the first leader of a new cluster. A single name has no other
+    effect. Further names are its successors: a node's election timeout is ``election_timeout_max -
+    election_timeout_min`` longer for each successor before it. Nodes that are not listed come last.
 
     A new snapshot (§5) is taken only when the entries since the last snapshot are at least as large
     as that snapshot (§5.1.3), so writing snapshots costs no more than writing the log. Entries that
@@ -67,8 +68,8 @@ class RaftSettings:
     follower_reads: bool = setting(False, "followers also serve linearizable reads")
     priority: str = setting(
         "",
-        'preferred leaders, best first: "n1, n2"; a node\'s election timeout grows by max - min '
-        "for each node listed before it",
+        'node or region of the first leader, optionally with successors: "n1, n2"; a node\'s '
+        "election timeout grows by max - min for each successor before it",
     )
     append_entries_max: int = setting(1024, "maximum log entries per message to a follower")
     append_bytes_max: int = setting(
@@ -131,7 +132,12 @@ class RaftSettings:
     @property
     def preferred(self) -> tuple[str, ...]:
         """The preferred leaders from the ``priority`` setting, best first."""
-        return tuple(name.strip() for name in self.priority.split(",") if name.strip())
+        return split_names(self.priority)
+
+    @property
+    def successors(self) -> tuple[str, ...]:
+        """The nodes that should follow the first leader, best first."""
+        return self.preferred[1:]
 
     def rank(self, node: str) -> int:
         """Return the position of ``node`` in ``priority``, from 0. Unlisted nodes come last."""
@@ -140,7 +146,10 @@ class RaftSettings:
 
     def summary(self, members: int) -> list[str]:
         features = {"no pre-vote": self.pre_vote, "no check-quorum": self.check_quorum}
-        return [phrase for phrase, enabled in features.items() if not enabled]
+        phrases = [phrase for phrase, enabled in features.items() if not enabled]
+        if self.successors:
+            phrases.append("failover by priority")
+        return phrases
 
     def unused(self) -> dict[str, str]:
         names = () if self.sessions else ("session_timeout", "sessions_max")
@@ -166,7 +175,8 @@ def promises(settings: RaftSettings, members: int) -> Promises:
             timeout_max_ns=settings.election_timeout_max_ns,
             rounds=2 if settings.pre_vote else 1,
             resigns_after_ns=settings.election_timeout_min_ns if settings.check_quorum else None,
-            priority=settings.preferred,
+            first_leader=next(iter(settings.preferred), ""),
+            priority=settings.successors,
         ),
     )
 

@@ -10,6 +10,7 @@ from replication.errors import ConfigError
 from replication.history import OperationKind
 from replication.plan.model import BackendChoice
 from replication.plan.placement import add_region_placement_settings, add_spread_settings
+from replication.plan.priority import with_resolved_priority
 from replication.plan.schema.parsing import read_table
 from replication.plan.schema.reference import settings_schema
 from replication.plan.schema.tables import Document
@@ -73,6 +74,7 @@ def _read_backend(
         path: Path = (family.value, backend.name)
         members = document.cluster.nodes if runs else None
         own: Mapping[str, Any] = tables.pop(backend.name, {})
+        own = with_resolved_priority(document, backend, own)
         if runs:
             names = setting_names(backend.settings_type)
             own = add_region_placement_settings(document, family, own, names, path, problems)

@@ -296,6 +296,7 @@ def _resolve_nodes_and_settings(
     from replication.addons.service.state import SPEC_FILE, read_spec
     from replication.host.config import build_settings
     from replication.plan.load import apply_overrides
+    from replication.plan.priority import check_priority
     from replication.plan.settings import read_settings, setting_names
     from replication.plan.validation.problems import Problems
 
@@ -308,6 +309,8 @@ def _resolve_nodes_and_settings(
     for problem in errors:
         problems.add_full_message((), problem)
     settings = read_settings(backend, chosen, (backend.name,), None if stored else nodes, problems)
+    if stored is None:  # a stored cluster has its leader, and its members may have changed
+        check_priority(backend, settings, nodes, (backend.name,), problems)
     problems.raise_if_any()
     if stored is not None:
         names = setting_names(backend.settings_type)

@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
+from replication.plan.priority import check_priority
 from replication.plan.settings import read_settings, setting_names
 from replication.plan.validation.problems import Problems
 from replication.protocol import Backend
@@ -21,5 +22,6 @@ def split_settings(
     own = {key: value for key, value in chosen.items() if key not in others}
     problems = Problems(name)
     settings = read_settings(backend, own, (), nodes, problems)
+    check_priority(backend, settings, nodes, (), problems)
     problems.raise_if_any()
     return settings, others

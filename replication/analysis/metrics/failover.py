@@ -134,6 +134,8 @@ def predict_failover(
     # With priorities, a follower waits an extra (max - min) for each node ranked before it.
     names, low, high = election.priority, election.timeout_min_ns, election.timeout_max_ns
     ranks = [names.index(follower) if follower in names else len(names) for follower in followers]
+    if election.first_leader in followers:
+        ranks[followers.index(election.first_leader)] = 0
     contenders, longer_ns = ranks.count(min(ranks)), min(ranks) * (high - low)
     low, high = low + longer_ns, high + longer_ns
     gap_ns = None if cannot_receive else _mean_write_interval_ns(view, at_ns)

@@ -5,6 +5,7 @@ from typing import Any
 
 from replication.plan.metrics import metric_path, metric_unit, unit_ns
 from replication.plan.model import Expectation
+from replication.plan.priority import with_resolved_priority
 from replication.plan.quantity import Quantity
 from replication.plan.schema.tables import Bound, Document, ExpectTable, Section, WhenTable
 from replication.plan.settings import FindBackend, find_backend, read_settings, setting_names
@@ -114,7 +115,8 @@ def _matches_when_condition(
                     read_settings(other, table, (family, name), None, here)
                 applies = False
                 continue
-            wanted = read_settings(chosen.backend, table, (family, name), None, here)
+            resolved = with_resolved_priority(document, chosen.backend, table)
+            wanted = read_settings(chosen.backend, resolved, (family, name), None, here)
             names = setting_names(chosen.backend.settings_type)
             applies &= wanted is not None and all(
                 getattr(wanted, names[key]) == getattr(chosen.choice.settings, names[key])

@@ -12,7 +12,7 @@ from replication.plan.faults import TargetRole, parse_target
 from replication.plan.guarantees import effective_quorums
 from replication.plan.model import FaultKind, PartitionShape, PlannedFault, Route
 from replication.plan.plan import Plan
-from replication.protocol import Family
+from replication.protocol import Family, split_names
 from replication.wording.phrases import join_names, pluralize
 
 _PARTIAL_SHAPES = (PartitionShape.ONE_WAY, PartitionShape.BRIDGE, PartitionShape.MAJORITIES_RING)
@@ -21,8 +21,8 @@ _ROLES = {
     TargetRole.MINORITY: "leader",
     TargetRole.FOLLOWER: "follower",
 }
-# These follow from the regions, or only choose the first leader.
-_IGNORED_SETTINGS = ("priority", "per_region", "region_members")
+# These follow from the regions.
+_IGNORED_SETTINGS = ("per_region", "region_members")
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,6 +71,9 @@ def _settings(plan: Plan, family: Family, entries: list[Coverage]) -> Iterator[U
     covered = {*_IGNORED_SETTINGS, *(name for entry in entries for name in entry.settings)}
     if "detection_timeout" in covered & changed.keys():
         covered.add("lease")
+    # A single name only places the first leader. Several also change the failover.
+    if len(split_names(changed.get("priority", ""))) < 2:
+        covered.add("priority")
     if "synchronous_mode" in covered & changed.keys():
         covered.add("mode")
     yield from (Uncovered(name, f"a changed `{name}`") for name in changed if name not in covered)

@@ -12,6 +12,7 @@ from replication.history import OperationKind
 from replication.plan.faults import TargetRole
 from replication.plan.model import FaultKind
 from replication.plan.plan import Plan
+from replication.plan.priority import priority_problems
 from replication.protocol import Backend, Family
 
 # The fuzzer sends such requests on purpose, and the scenarios that it wrote must stay repeatable.
@@ -39,7 +40,13 @@ def check_support(plan: Plan, source: str) -> None:
 
 def _problems(plan: Plan, family: Family) -> Iterator[str]:
     choice = plan.backends[family]
-    refused = refusals(load_backend(choice.path), choice.settings)
+    backend = load_backend(choice.path)
+    refused = refusals(backend, choice.settings)
+    if backend.preferred_leaders is not None:
+        names = backend.preferred_leaders(choice.settings)
+        regions = plan.regions[: len(plan.nodes)]
+        for text in priority_problems(names, plan.nodes, plan.spares, regions):
+            yield f"{family}.{_quote(backend.name)}.priority: {text}"
 
     def problem(place: str, what: str, feature: str, otherwise: str) -> str:
         if setting := refused[feature]:

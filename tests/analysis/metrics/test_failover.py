@@ -105,6 +105,14 @@ def test_only_the_highest_priority_followers_compete() -> None:
     assert (expected.followers, expected.timeout_min_ns) == (4, 600 * MS)
 
 
+def test_the_first_leader_competes_with_its_first_successor() -> None:
+    script = failover_script()
+    set_election(script, replace(RAFT, first_leader="n3", priority=("n4", "n5")))
+    expected = analyse(script.history).failovers[0].prediction
+    assert expected is not None
+    assert (expected.followers, expected.timeout_min_ns) == (2, 300 * MS)
+
+
 def test_a_leadership_transfer_gets_no_prediction() -> None:
     script = failover_script()
     script.history.faults[0].kind, script.history.faults[0].takes_down = "restart", False

@@ -385,17 +385,18 @@ def test_a_read_index_response_from_before_a_restart_is_ignored() -> None:
     assert number not in cluster.replies
 
 
-def test_the_preferred_node_has_the_shortest_election_timeout() -> None:
-    cluster = Cluster(3, RaftSettings(priority="n3, n1"))
-    cluster.elect("n1")
-    waits = {}
-    for _ in range(20):
-        for node in cluster.members:
-            core = cluster.cores[node]
+@pytest.mark.parametrize(
+    ("priority", "extra_ranges"),
+    [("n3", [0, 0, 0, 0]), ("n3, n1", [0, 1, 0, 1]), ("n3, n1, n4", [0, 2, 0, 1])],
+)
+def test_only_successors_lengthen_the_election_timeouts_of_later_nodes(
+    priority: str, extra_ranges: list[int]
+) -> None:
+    cluster = Cluster(4, RaftSettings(priority=priority))
+    for core, extra in zip(cluster.cores.values(), extra_ranges, strict=True):
+        for _ in range(20):
             core._restart_election_timer()
-            waits.setdefault(node, []).append(core._election_timeout_ns)
-    assert max(waits["n3"]) <= min(waits["n1"])
-    assert max(waits["n1"]) <= min(waits["n2"])
+            assert 300 * MS <= core._election_timeout_ns - extra * 300 * MS < 600 * MS
 
 
 def test_the_preferred_node_campaigns_first_in_a_new_cluster() -> None:

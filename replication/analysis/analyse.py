@@ -71,6 +71,7 @@ from replication.plan.model import Expectation
 from replication.plan.quantity import LowerBound, Quantity
 from replication.plan.units import duration_text
 from replication.protocol import SECOND_NS
+from replication.wording.notes import Note
 
 Clock = Callable[[], float]  # seconds; only to time the checks
 
@@ -89,9 +90,10 @@ class RunHeader:
     expectations: Sequence[Expectation] = ()
     folder: str | None = None
     answer: str = ""  # a template (see ``plan.metrics``)
-    remark: str = ""  # a note shown with the results
+    remark: str = ""  # the texts of ``scenario_notes``; earlier releases stored only this
     measures: Sequence[str] = ()
     stretch: int = 1  # the factor by which the scenario's times were multiplied
+    scenario_notes: Sequence[Note] = ()
 
 
 @with_callable_module
@@ -291,6 +293,7 @@ def combine_sides(header: RunHeader, sides: dict[str, SideFindings]) -> RunFindi
         measures=list(header.measures),
         metric_definitions=METRIC_DEFINITIONS,
         stretch=header.stretch,
+        scenario_notes=list(header.scenario_notes),
     )
 
 

@@ -42,6 +42,7 @@ from replication.errors import ConfigError, check_format
 from replication.history import DriverReport, FaultRecord, MachineReport
 from replication.history.old_phrases import upgrade_findings
 from replication.wording.amounts import format_rate
+from replication.wording.notes import Note
 
 
 @dataclass(slots=True)
@@ -220,10 +221,11 @@ class RunFindings:
     folder: str | None = None
     answer: str = ""  # headline that answers the scenario's question in a sentence or two
     answer_form: str = ""  # template of the headline, with placeholders for the metrics
-    remark: str = ""  # a note shown with the results
+    remark: str = ""  # the texts of the scenario's notes, joined
     measures: list[str] = field(default_factory=list)  # names of the scenario's main metrics
     metric_definitions: int = 1  # version of the metric definitions; compare only equal versions
     stretch: int = 1  # the factor by which the scenario's times were multiplied
+    scenario_notes: list[Note] = field(default_factory=list)  # as found before the run
 
     def __repr__(self) -> str:
         outcome = f"{self.verdict}. {self.answer}" if self.answer else self.verdict

@@ -18,7 +18,7 @@ from replication.batch.runs import (
     renamed,
 )
 from replication.plan.plan import Plan
-from replication.plan.scenario import Scenario
+from replication.plan.scenario import Scenario, unused_setting_notes
 from replication.plan.units import toml_value
 from replication.protocol import Family
 
@@ -122,8 +122,9 @@ def plan_runs(
     ``families`` as its sides; all but "simulate" use real processes.
     """
     runs = []
+    unused = unused_setting_notes([variant.scenario for variant in sweep_variants])
     for number, variant in enumerate(sweep_variants):
-        scenario = variant.scenario
+        scenario = replace(variant.scenario, plan=variant.scenario.plan.with_notes(*unused))
         sides = tuple(family for family, run_by in variant.run_by.items() if run_by == number)
         for seed in ([scenario.plan.seed] if seeds is None else seeds) if sides else ():
             command_line = format_reproduce_command(command, scenario, families, str(seed))

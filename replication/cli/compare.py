@@ -7,7 +7,7 @@ brackets or quotes is part of a value.
 """
 
 import sys
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from math import prod
 from pathlib import Path
 from typing import Any, NoReturn
@@ -43,6 +43,7 @@ from replication.cli.overrides import warn_of_unused_settings, warn_of_unused_sy
 from replication.cli.progress import scenario_progress
 from replication.cli.suggestions import corrected_command
 from replication.errors import ConfigError
+from replication.plan.validation.unused_settings import UNUSED_SETTING
 from replication.portability import require_linux, require_open_files, sigterm_interrupts
 from replication.protocol import Family
 
@@ -211,14 +212,18 @@ def print_findings(
     comparison: Path | None = None,
     interrupted: bool = False,
     quiet: bool = False,
+    announced: Collection[str] = (),
 ) -> NoReturn:
     """Print the reports of one or more runs in the format ``output``, then exit.
 
     Several runs are shown together in one table, or as a list in JSON. The exit code reflects the
     worst verdict among the runs. With ``full``, every table of every run is printed.
+    ``announced`` has the kinds of notes that were printed before the runs.
     """
     from replication.report import outputs
+    from replication.report.documents.formats import sanitize_prose
     from replication.report.pages import variants
+    from replication.report.pages.notes import collect_notes
     from replication.report.pages.spreadsheet import as_csv
 
     if output == JSON:
@@ -230,7 +235,11 @@ def print_findings(
     elif output == MARKDOWN:
         sys.stdout.write(outputs.markdown(runs, full=full))
     else:
-        outputs.print_runs(runs, Console(), comparison, full=full, quiet=quiet)
+        outputs.print_runs(runs, Console(), comparison, full=full, quiet=quiet, announced=announced)
+    if output in (JSON, CSV):
+        for note in collect_notes(runs):
+            if note.is_warning and note.kind not in announced:
+                click.echo(f"warning: {sanitize_prose(note.text)}", err=True)
     sides = [side for findings in runs for side in findings.sides.values()]
     problems = [problem for side in sides for problem in side.errors]
     for problem in problems:
@@ -291,8 +300,6 @@ def run_and_report(planned: Sequence[PlannedRun], options: dict[str, Any]) -> No
 
     warn_of_unused_systems(options, {side for run in planned for side in run.families})
     warn_of_unused_settings([run.scenario for run in planned])
-    for warning in dict.fromkeys(text for run in planned for text in run.scenario.run_warnings):
-        click.echo(f"warning: {warning}", err=True)
     progress = scenario_progress(planned, options["quiet"])
     with sigterm_interrupts(), progress as (on_progress, advance):
         batch = Batch(options["runs"], options.get("workers"), on_progress)
@@ -300,4 +307,5 @@ def run_and_report(planned: Sequence[PlannedRun], options: dict[str, Any]) -> No
         runs, interrupted = batch.execute_sweep(planned, advance)
     page = write_comparison(options["runs"], runs) if len(runs) > 1 else None
     open_if_requested(page or Path(runs[0].folder or "", PAGE))
-    print_findings(runs, options["output"], options["full"], page, interrupted, options["quiet"])
+    output, full, quiet = options["output"], options["full"], options["quiet"]
+    print_findings(runs, output, full, page, interrupted, quiet, announced=[UNUSED_SETTING])

@@ -283,6 +283,7 @@ def run_fuzzer(
 
 def _load_scenario(options: dict[str, Any], families: Sequence[Family]) -> "Scenario":
     from replication import api
+    from replication.cli.overrides import warn_of_unused_settings
     from replication.fuzz.profiles import without_overridden_keys
 
     systems = [f"cluster.{family}={options[family]}" for family in Family if options[family]]
@@ -291,8 +292,7 @@ def _load_scenario(options: dict[str, Any], families: Sequence[Family]) -> "Scen
         scenario = api.load_scenario(*arguments)  # the same campaign key for either side
     except ConfigError:
         scenario = api.load_scenario(*arguments, families)  # only the other side may be invalid
-    for warning in scenario.warnings:
-        click.echo(f"warning: {warning}", err=True)
+    warn_of_unused_settings([scenario])
     tables = without_overridden_keys(scenario.plan.scenario, options["overrides"])
     return replace(scenario, plan=replace(scenario.plan, scenario=tables))
 

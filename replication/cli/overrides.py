@@ -5,21 +5,17 @@ from typing import Any
 
 import click
 
-from replication.plan.scenario import Scenario
-from replication.plan.validation.unused_settings import unused_setting_warnings, used_settings
+from replication.plan.scenario import Scenario, unused_setting_notes
 from replication.protocol import Family
 
 
 def warn_of_unused_settings(scenarios: Sequence[Scenario]) -> None:
     """Print a warning for each setting that has no effect in any of the ``scenarios``.
 
-    ``--quiet`` does not suppress these warnings.
+    This happens before the runs, even with ``--quiet``, and the summary does not repeat it.
     """
-    unused = {path: reason for scenario in scenarios for path, reason in scenario.unused.items()}
-    used = used_settings(scenario.plan for scenario in scenarios) if unused else set()
-    never_used = {path: reason for path, reason in unused.items() if path not in used}
-    for warning in unused_setting_warnings(never_used):
-        click.echo(f"warning: {warning}", err=True)
+    for note in unused_setting_notes(scenarios):
+        click.echo(f"warning: {note.text}", err=True)
 
 
 def warn_of_unused_systems(options: Mapping[str, Any], sides: Collection[str]) -> None:

@@ -11,18 +11,21 @@ import click
 from replication.backends.registry import LIKE, installed_backends, load_addon, load_backend
 from replication.cli.options import format_option
 from replication.errors import ConfigError, UnknownName
-from replication.plan.describe import describe
+from replication.plan.describe import describe, describe_note
 from replication.plan.load import find_suite, list_scenarios, new_scenario, scenarios_page
 from replication.plan.metrics import METRICS, format_metric_list, select_metrics
 from replication.plan.plan import Plan
+from replication.plan.scenario import unused_setting_notes
 from replication.plan.schema.reference import (
     all_reference_tables,
     backend_reference_table,
     select_tables,
 )
+from replication.plan.validation.notes import plan_notes
 from replication.plan.validation.problems import did_you_mean
 from replication.portability import is_linux, require_linux
 from replication.protocol import Backend
+from replication.wording.notes import Note, merge_notes
 
 set_option = click.option(
     "--set", "overrides", multiple=True, metavar="PATH=VALUE", help="Change a setting."
@@ -114,8 +117,8 @@ def show_command(scenario: str, overrides: tuple[str, ...]) -> None:
     loaded = load_scenario(scenario, overrides)
     for line in describe(loaded.plan):
         click.echo(line)
-    for warning in loaded.warnings:
-        click.echo(f"Warning: {warning}.")
+    for note in unused_setting_notes([loaded]):
+        click.echo(describe_note(note))
     if loaded.variants:
         click.echo("Variants, each run separately:")
         for variant in loaded.variants:
@@ -267,15 +270,17 @@ def validate_command(files: tuple[str, ...], overrides: tuple[str, ...]) -> None
             problems += error.problems
         else:
             click.echo(f"{name}: valid: {scenario.title}")
-            for warning in scenario.warnings:
-                click.echo(f"{name}: warning: {warning}")
-            cautions = (text for each in variants or [scenario] for text in each.plan.cautions)
-            for caution in dict.fromkeys(cautions):
-                click.echo(f"{name}: caution: {caution}")
-            if scenario.plan.remark:
-                click.echo(f"{name}: note: {scenario.plan.remark}")
+            named = dict(zip(scenario.variants, variants, strict=True)) or {name: scenario}
+            by_variant = {variant: plan_notes(each.plan) for variant, each in named.items()}
+            _print_notes(name, [*unused_setting_notes([scenario]), *merge_notes(by_variant)])
     if problems:
         raise ConfigError(problems)
+
+
+def _print_notes(name: str, notes: Sequence[Note]) -> None:
+    for note in notes:
+        if not note.is_detail:
+            click.echo(f"{name}: {'warning' if note.is_warning else 'note'}: {note.text}")
 
 
 def _check_real_systems(plans: Sequence[Plan]) -> None:
@@ -296,13 +301,16 @@ def _check_real_systems(plans: Sequence[Plan]) -> None:
 def _validate_suite(name: str, path: Path, overrides: tuple[str, ...]) -> None:
     from replication.suite.cases import Request, plan_cases
     from replication.suite.load import load_suite
+    from replication.suite.notes import planned_notes
 
     suite = load_suite(path)
-    cases = plan_cases(suite, Request("", False, {}, overrides), f"{path.name}: ")
+    request = Request("", False, {}, overrides)
+    cases = plan_cases(suite, request, f"{path.name}: ")
     click.echo(f"{name}: valid suite: {suite.title}")
     for case in cases:
         if case.scenario is None:
             click.echo(f"{name}: warning: {case.id} is skipped: {case.unavailable}")
+    _print_notes(name, planned_notes(request, cases))
 
 
 @click.command("settings")

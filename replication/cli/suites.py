@@ -18,19 +18,23 @@ from replication.cli.arguments import refuse_databases, require_installed
 from replication.cli.browser import open_if_requested
 from replication.cli.exit_codes import exit_code
 from replication.cli.options import CSV, JSON, MARKDOWN, TEXT
-from replication.cli.overrides import warn_of_unused_settings, warn_of_unused_systems
+from replication.cli.overrides import warn_of_unused_systems
 from replication.cli.suite_progress import SuiteDisplay
 from replication.errors import ConfigError
+from replication.plan.validation.unused_settings import UNUSED_SETTING
 from replication.protocol import Family
+from replication.report.documents.formats import sanitize_prose
 from replication.report.pages.spreadsheet import rows_as_csv
 from replication.report.storage import run_directory
 from replication.suite.cases import Case, Request, plan_cases
 from replication.suite.compose import compose, compose_markdown
 from replication.suite.inputs import changed_inputs, digest_inputs
+from replication.suite.notes import suite_notes
 from replication.suite.pipeline import execute_suite, make_request, metric_rows, start_suite
 from replication.suite.results import Results, read_results, start_results
 from replication.suite.schema import SEEDS_MAX, Suite
 from replication.suite.terminal import AnswerPrinter
+from replication.wording.notes import Note
 from replication.wording.phrases import join_names
 
 NODES = "cluster.nodes="
@@ -45,9 +49,12 @@ def run_suite(command: str, families: Sequence[Family], options: dict[str, Any])
     open_if_requested(folder / run_directory.PAGE)
     for override in results.request.overrides:
         if override.startswith(NODES):
-            results.warnings.append(f"This run sets {override}; the text may give other sizes.")
+            text = f"This run sets {override}; the text may give other sizes."
+            results.notes.append(Note("resized", text))
     output, full = options["output"], options["full"]
     display = SuiteDisplay(results, prints_rows=output == TEXT and not full, quiet=options["quiet"])
+    if not options["resume"]:
+        display.printer.announced.add(UNUSED_SETTING)
     errors, interrupted = execute_suite(
         command,
         folder,
@@ -84,8 +91,9 @@ def _start(request: Request, options: dict[str, Any]) -> tuple[Path, Results, li
         for case in cases:
             if case.scenario is None and case.family in request.sides:
                 click.echo(f"warning: {case.id} is skipped: {case.unavailable}", err=True)
-        scenarios = [case.scenario for case in cases if case.scenario and not case.fixed_system]
-        warn_of_unused_settings(scenarios)
+    for note in results.notes:
+        if note.kind == UNUSED_SETTING:
+            click.echo(f"warning: {note.text}", err=True)
     return folder, results, cases
 
 
@@ -220,6 +228,11 @@ def print_results(
     else:
         printer = printer or AnswerPrinter(results, Console())
         printer.print_answer(folder / run_directory.PAGE, full=full)
+    if output in (JSON, CSV):
+        announced = printer.announced if printer else ()
+        for note in suite_notes(results):
+            if note.is_warning and note.kind not in announced:
+                click.echo(f"warning: {sanitize_prose(note.text)}", err=True)
     for error in errors:
         click.echo(f"the run failed: {error}", err=True)
     raise SystemExit(int(exit_code(results.verdict, errors, interrupted)))

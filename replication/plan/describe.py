@@ -32,7 +32,7 @@ from replication.plan.regions import assign_regions, expand_regions, is_region
 from replication.plan.set_removals import SetWorkloadWithRemovals
 from replication.plan.stretch import stretch_notice
 from replication.plan.units import duration_text, format_for_message
-from replication.plan.validation.model_coverage import coverage_warning
+from replication.plan.validation.notes import plan_notes
 from replication.plan.workload import (
     ClosedArrival,
     ExplicitWorkload,
@@ -41,6 +41,7 @@ from replication.plan.workload import (
     Spacing,
 )
 from replication.protocol import Family
+from replication.wording.notes import Note
 from replication.wording.phrases import pluralize
 
 
@@ -61,9 +62,7 @@ def describe(plan: Plan) -> list[str]:
         *_describe_workload(plan),
         *(_describe_consistency_levels(plan, family) for family in plan.families),
         *(_describe_fault(fault, plan) for fault in plan.faults),
-        *_plan_warnings(plan),
-        *(coverage_warning(plan, family) for family in plan.families),
-        plan.remark,
+        *map(describe_note, plan_notes(plan)),
         f"At {duration_text(plan.timing.duration_ns)} the load ends: all faults are healed, the "
         f"replicas have up to {duration_text(plan.timing.settle_ns)} to converge, and every "
         "key is read back.",
@@ -346,21 +345,8 @@ def _describe_target(text: str) -> str:
     return _ROLE_DESCRIPTIONS.get(target.role, ", ".join(target.arguments))
 
 
-def _plan_warnings(plan: Plan) -> list[str]:
-    sizes = {TargetRole.ALL: len(plan.nodes), TargetRole.MINORITY: (len(plan.nodes) - 1) // 2}
-    warnings = [f"Warning: {caution}" for caution in plan.cautions]
-    for fault in plan.faults:
-        if fault.kind is not FaultKind.WIPE or Family.LEADER not in fault.targets:
-            continue
-        target = parse_target(fault.targets[Family.LEADER])
-        count = len(expand_regions(target.arguments, plan.placement, plan.nodes))
-        count = count or sizes.get(target.role, 1)
-        if 2 * count > len(plan.nodes):
-            warnings.append(
-                f"Warning: fault {fault.number} wipes {count} of {len(plan.nodes)} nodes. No "
-                "system guarantees to survive the loss of a majority."
-            )
-    return warnings
+def describe_note(note: Note) -> str:
+    return f"Warning: {note.text}" if note.is_warning else note.text
 
 
 def describe_expectation(expectation: Expectation) -> str:

@@ -29,6 +29,7 @@ from replication.plan.schema.parsing import read_document
 from replication.plan.schema.reference import ReferenceTable, scenario_keys
 from replication.plan.settings import setting_names
 from replication.plan.stretch import STRETCHED_KEYS
+from replication.plan.validation.notes import with_built_in_expectations
 from replication.plan.validation.problems import (
     Problems,
     did_you_mean,
@@ -36,7 +37,6 @@ from replication.plan.validation.problems import (
     format_alternatives,
     format_path,
 )
-from replication.plan.validation.remarks import with_built_in_expectations
 from replication.plan.validation.run_size import check_list_lengths, check_memory
 from replication.plan.validation.support import check_support
 from replication.plan.validation.unused_settings import (
@@ -305,7 +305,7 @@ def load_scenario(
         if is_built_in:
             systems = {family: system_name(raw, family) for family in Family}
             return replace(parsed, plan=with_built_in_expectations(parsed.plan, systems))
-        return replace(parsed, plan=parsed.plan.with_remarks(*parsed.omissions))
+        return parsed
 
     scenario = read(variant)
     problems: list[str] = []

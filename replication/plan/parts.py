@@ -49,7 +49,6 @@ from replication.plan.schema.tables import Document, FaultTable, TargetTable
 from replication.plan.set_removals import SetWorkloadWithRemovals
 from replication.plan.transfers import TransferWorkload, combine_operations
 from replication.plan.triggers import StepEffects, Trigger, parse_event
-from replication.plan.units import duration_text
 from replication.plan.workload import (
     Arrival,
     ClosedArrival,
@@ -62,7 +61,6 @@ from replication.plan.workload import (
 )
 from replication.promises import LOCAL_LEVELS, Promises
 from replication.protocol import MILLISECOND_NS, SECOND_NS, Family
-from replication.wording.phrases import pluralize
 
 DEFAULT_CLIENT_COUNT = 10  # default if the workload has no arrival rate
 ANSWERS_PER_TIMEOUT = 4  # clients are provisioned for a latency of the timeout divided by this
@@ -505,16 +503,3 @@ def _build_delay(value: int | DelayTable | None, default: Delay) -> Delay:
     if value.floor is not None:
         return ExponentialDelay(value.floor, value.mean or 0)
     return UniformDelay(value.low or 0, value.high or 0)
-
-
-def client_count_warnings(document: Document) -> Iterator[str]:
-    """Yield a warning if the scenario fixes a number of clients that is small for its rate."""
-    needed, clients = required_client_count(document), len(client_names(document))
-    if needed is not None and clients < needed and not adds_clients(document):
-        assert document.workload.arrival is not None
-        rate = document.workload.arrival.rate or 0
-        answer = duration_text(round(clients / rate * 1000) * MILLISECOND_NS)
-        yield (
-            f"{pluralize(clients, 'client')} can sustain {rate:g}/s only while latency is "
-            f"below {answer}. Omit workload.clients to get as many as are needed."
-        )

@@ -26,19 +26,24 @@ from replication.plan.regions import RoundTrips, assign_regions, region_delay_ru
 from replication.plan.workload import ClosedArrival, GeneratedWorkload, Workload, named_rng
 from replication.promises import Promises
 from replication.protocol import Family, NodeId
+from replication.wording.notes import Note, Priority
 from replication.wording.phrases import pluralize
 
 FORMAT = 2  # in format 1, every scenario was stretched as with ``run.stretch``
-ASSUMED_COSTS_CAVEAT = (
+ASSUMED_COSTS = Note(
+    "assumed-costs",
     "Throughput follows from this scenario's own CPU costs, in which storing a write is free. "
-    "Without them, the simulator uses costs that are fitted to real nodes."
+    "Without them, the simulator uses costs that are fitted to real nodes.",
+    Priority.EXPLANATION,
 )
-_SHARED_CORES_CAVEAT = (
+SHARED_CORES = Note(
+    "shared-cores",
     "This scenario sets the CPU speed of each node, which only a simulation can do. "
     "Here the nodes share one machine's cores, so more nodes lower the throughput: "
     "don't use these rates to compare designs. To give real nodes independent CPU "
-    "budgets, set cluster.cpu_share."
+    "budgets, set cluster.cpu_share.",
 )
+NOT_APPLICABLE = "not-applicable"  # the kind of note on a fault or expectation that a run omits
 
 
 @with_old_members
@@ -76,8 +81,7 @@ class Plan:
     # Pauses of a live lesson: (time, explanation, question shown first, what the nodes display).
     moments: tuple[tuple[int, str, str, str], ...] = ()
     room: SimulationSettings = field(default_factory=SimulationSettings)  # if it is simulated
-    remark: str = field(default="", compare=False)  # caveats to show with the results
-    cautions: tuple[str, ...] = ()  # warnings about settings that may distort the comparison
+    notes: tuple[Note, ...] = field(default=(), compare=False)  # stored with the results
     # The settings in which the scenario departs from the model of a side, by their name in it.
     model_changes: Mapping[Family, Mapping[str, Any]] = field(default_factory=dict, kw_only=True)
     preload: bool = False  # every key is written before the load starts
@@ -92,35 +96,38 @@ class Plan:
     adds_clients: bool = False
     lab_format: int | None = None  # run as the release with this format of ``lab.lock`` did
 
-    def with_remarks(self, *sentences: str) -> "Plan":
-        """Return this plan with ``sentences`` added to its remark."""
-        return replace(self, remark=" ".join(filter(None, (self.remark, *sentences))))
+    def with_notes(self, *notes: Note) -> "Plan":
+        """Return this plan with further notes."""
+        return replace(self, notes=(*self.notes, *notes))
 
     def without_expectations(self, omitted: Sequence[Expectation], reason: str) -> "Plan":
-        """Return this plan without the expectations ``omitted``, and with a remark on them."""
+        """Return this plan without the expectations ``omitted``, and with a note on them."""
         if not omitted:
             return self
         kept = tuple(expectation for expectation in self.expectations if expectation not in omitted)
         systems = dict.fromkeys(self.backends[expectation.side].name for expectation in omitted)
-        return replace(self, expectations=kept).with_remarks(
+        text = (
             f"Not evaluated for {' and '.join(systems)}: "
             f"{pluralize(len(omitted), 'expectation')} {reason}."
         )
+        note = Note(NOT_APPLICABLE, text, Priority.EXPLANATION)
+        return replace(self, expectations=kept).with_notes(note)
 
     def for_real_processes(self) -> "Plan":
-        """Return this plan with remarks on the settings that only a simulation can apply.
+        """Return this plan with notes on the settings that only a simulation can apply.
 
         If a built-in scenario sets the CPU speed of nodes, its bounds on metrics do not apply.
         """
         plan = self
         if self.assumes_request_cost:
-            plan = replace(self, remark=self.remark.replace(ASSUMED_COSTS_CAVEAT, "").strip())
-            plan = plan.with_remarks(_SHARED_CORES_CAVEAT)
+            kept = (note for note in self.notes if note.kind != ASSUMED_COSTS.kind)
+            plan = replace(self, notes=(*kept, SHARED_CORES))
         if self.assumes_request_cost and self.has_built_in_expectations:
             bounds = [e for e in self.expectations if e.measure and e.side in self.families]
             plan = plan.without_expectations(bounds, "written for the simulated CPU speed")
         if ignored := [f"[simulation.{name}]" for name in self.scenario.get("simulation", ())]:
-            plan = plan.with_remarks(f"Real processes ignore {' and '.join(ignored)}.")
+            text = f"Real processes ignore {' and '.join(ignored)}."
+            plan = plan.with_notes(Note("simulation-only", text, Priority.EXPLANATION))
         return plan
 
     @property

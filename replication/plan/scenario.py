@@ -1,6 +1,6 @@
 """Validates the tables of a scenario file as a whole and compiles them into a plan."""
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -8,7 +8,7 @@ from typing import Any
 from replication.backends.registry import load_backend
 from replication.plan import parts
 from replication.plan.model import Timing
-from replication.plan.plan import ASSUMED_COSTS_CAVEAT, Plan
+from replication.plan.plan import Plan
 from replication.plan.region_names import with_resolved_regions
 from replication.plan.regions import merge_round_trips
 from replication.plan.schema.parsing import read_document
@@ -19,8 +19,8 @@ from replication.plan.transfer_clients import recommended_transfer_clients
 from replication.plan.update_methods import update_kinds
 from replication.plan.validation.expectations import read_expectations
 from replication.plan.validation.faults import check_faults
+from replication.plan.validation.notes import omission_notes, plan_notes, setup_notes
 from replication.plan.validation.problems import Problems
-from replication.plan.validation.remarks import failover_remarks, omission_remarks
 from replication.plan.validation.run_size import (
     check_list_lengths,
     check_run_size,
@@ -32,15 +32,15 @@ from replication.plan.validation.sections import (
     check_run,
     check_workload,
 )
-from replication.plan.validation.timeouts import check_leader_can_serve, timeout_warnings
+from replication.plan.validation.timeouts import check_leader_can_serve
 from replication.plan.validation.triggers import check_triggers
-from replication.plan.validation.unused_settings import SettingPath, unused_setting_warnings
-from replication.plan.validation.weak_faults import weak_fault_warnings
-from replication.protocol import Family
-
-_UNUSED_RETRIES = (
-    "workload.retries has no effect: leaderless clients never resend a write of unknown outcome"
+from replication.plan.validation.unused_settings import (
+    SettingPath,
+    unused_setting_warnings,
+    used_settings,
 )
+from replication.protocol import Family
+from replication.wording.notes import Note, distinct_notes
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,13 +58,11 @@ class Scenario:
     overrides: tuple[str, ...] = ()
     # The settings that have no effect, with the reason.
     unused: Mapping[SettingPath, str] = field(default_factory=dict, repr=False)
-    omissions: tuple[str, ...] = ()  # notes on faults and expectations that do not apply
-    run_warnings: tuple[str, ...] = field(default=(), kw_only=True)  # also in the plan's cautions
 
     @property
-    def warnings(self) -> list[str]:
-        """The warnings about settings that have no effect, one sentence per table and reason."""
-        return unused_setting_warnings(self.unused)
+    def notes(self) -> list[Note]:
+        """All that is known before a run: unused settings, and the notes on the plan."""
+        return distinct_notes([*unused_setting_notes([self]), *plan_notes(self.plan)])
 
     @property
     def title(self) -> str:
@@ -73,6 +71,14 @@ class Scenario:
     @property
     def question(self) -> str:
         return self.plan.question
+
+
+def unused_setting_notes(scenarios: Sequence[Scenario]) -> list[Note]:
+    """Return a warning for the settings that have no effect in any of the ``scenarios``."""
+    unused = {path: reason for scenario in scenarios for path, reason in scenario.unused.items()}
+    used = used_settings(scenario.plan for scenario in scenarios) if unused else set()
+    never_used = {path: reason for path, reason in unused.items() if path not in used}
+    return unused_setting_warnings(never_used)
 
 
 def make_plan(scenario: Scenario, seed: int | None = None) -> Plan:
@@ -139,9 +145,6 @@ def read_scenario(
     stretch = stretch_factor(document, leader)
     document = stretched(document, stretch)
     run = document.run
-    warnings = (*timeout_warnings(document, backends), *weak_fault_warnings(document, backends))
-    can_retry = run.side != Family.LEADERLESS or promises[Family.LEADERLESS].one_order
-    unused_retries = () if can_retry or not document.workload.retries else (_UNUSED_RETRIES,)
     assert document.title is not None
     assert document.question is not None
     plan = Plan(
@@ -178,24 +181,15 @@ def read_scenario(
             sorted((moment.at, moment.say, moment.ask, moment.show) for moment in document.moment)
         ),
         room=parts.build_simulation_settings(document.simulation),
-        cautions=(
-            *parts.client_count_warnings(document),
-            *parts.missing_preload_warnings(document),
-            *warnings,
-            *unused_retries,
-        ),
         model_changes={family: changes_to_model(backends[family]) for family in Family},
         adds_clients=parts.adds_clients(document),
         estimated_operations=estimate_operations(document),
         stretch=stretch,
         lab_format=run.lab_format,
     )
-    plan = plan.with_remarks(*failover_remarks(plan, leader))
-    if plan.assumes_request_cost and plan.room.processor.entry_ns == 0:
-        plan = plan.with_remarks(ASSUMED_COSTS_CAVEAT)
-    omissions = tuple(omission_remarks(plan, document))
+    plan = plan.with_notes(*setup_notes(plan, document, backends), *omission_notes(plan, document))
     if run.control:
         plan = plan.as_control()
     apart = tuple(table.name for table in document.variant if table.apart)
     variants = tuple(variant for variant in names if variant not in apart)
-    return Scenario(name, plan, variants, apart, omissions=omissions, run_warnings=warnings)
+    return Scenario(name, plan, variants, apart)

@@ -1,6 +1,6 @@
 """The results of one or more runs in a terminal, and as Markdown."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 
 from rich.console import Console
@@ -10,6 +10,7 @@ from replication.report.documents.markdown import blocks_to_markdown, to_markdow
 from replication.report.documents.model import Block, Command, Heading
 from replication.report.documents.terminal import WIDTH_MAX, print_blocks
 from replication.report.pages import summary
+from replication.report.pages.notes import collect_notes
 from replication.report.pages.run_report import all_results, for_display, run_report
 from replication.report.pages.terminal_summary import short_summary
 from replication.report.storage.run_directory import PAGE
@@ -22,17 +23,20 @@ def print_runs(
     *,
     full: bool = False,
     quiet: bool = False,
+    announced: Collection[str] = (),
 ) -> None:
     """Print the summary of ``runs``, whose report is ``page`` if there are several.
 
-    With ``full``, print every metric and verdict of each run. With ``quiet``, print no notes.
+    With ``full``, print every metric, verdict and note of each run. With ``quiet``, print only the
+    warnings among the notes. ``announced`` has the kinds of notes that were printed before the run.
     """
     blocks: list[Block] = []
     for run in map(for_display, runs if full else ()):
         blocks += [Heading(run.name)] if len(runs) > 1 else []
         blocks += [*all_results(run), *_next_steps([run], None)]
     if len(runs) > 1 or not full:
-        blocks += summary_blocks(runs, page, min(console.width, WIDTH_MAX), quiet=quiet)
+        width = min(console.width, WIDTH_MAX)
+        blocks += summary_blocks(runs, page, width, quiet=quiet, announced=announced)
     print_blocks(blocks, console)
 
 
@@ -42,10 +46,14 @@ def summary_blocks(
     width: int = WIDTH_MAX,
     *,
     quiet: bool = False,
+    announced: Collection[str] = (),
 ) -> list[Block]:
     """Return the short summary of ``runs``, which ends with the path of their report."""
     runs = _displayed(runs)
-    return short_summary(runs, [*_next_steps(runs, page)], width, quiet=quiet)
+    notes = [note for note in collect_notes(runs) if note.kind not in announced]
+    if quiet:
+        notes = [note for note in notes if note.is_warning]
+    return short_summary(runs, notes, [*_next_steps(runs, page)], width)
 
 
 def _next_steps(runs: Sequence[RunFindings], page: Path | None) -> Iterator[Block]:

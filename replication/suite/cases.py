@@ -13,13 +13,14 @@ from replication.errors import ConfigError
 from replication.plan.load import keeps_times
 from replication.plan.plan import Plan
 from replication.plan.redundancy import redundancy
-from replication.plan.scenario import Scenario
+from replication.plan.scenario import Scenario, unused_setting_notes
 from replication.promises import Promises
 from replication.protocol import Backend, Family
 from replication.simulation.execute import require_simulatable
 from replication.suite.needs import overrides_for, skip_reason, unmet_reason
 from replication.suite.references import parse_condition
 from replication.suite.schema import Design, ExperimentTable, NeedsTable, Suite, VariantTable
+from replication.wording.notes import Note
 
 RUNS_MAX = 1_500  # not counting repeats on real processes
 NEEDS_SEEDS = "it runs only with --seeds"
@@ -132,6 +133,12 @@ def plan_cases(suite: Suite, request: Request, place: str = "") -> list[Case]:
         )
         for case in cases
     ]
+
+
+def unused_override_notes(request: Request, cases: Sequence[Case]) -> list[Note]:
+    """Return a warning for the user's overrides that no experiment uses."""
+    scenarios = [case.scenario for case in cases if case.scenario and not case.fixed_system]
+    return unused_setting_notes(scenarios) if request.overrides else []
 
 
 def _simulated_baselines(suite: Suite, cases: Sequence[Case]) -> set[str]:

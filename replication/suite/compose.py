@@ -31,14 +31,16 @@ from replication.report.documents.tables import (
     series_by_row,
     source_note,
 )
-from replication.report.pages.caveats import queueing_warning, self_reported_power_loss_warning
+from replication.report.pages.caveats import queueing_warning
 from replication.report.pages.conflict_report import conflict_blocks, key_history_blocks
 from replication.report.pages.failover_report import MAIN_METRIC, failover_blocks
 from replication.report.pages.hosts import host_blocks
+from replication.report.pages.notes import collapsed_notes, note_paragraphs
 from replication.report.pages.sharing import describe_sharing
 from replication.suite.charts import draw_chart, metrics_shown
 from replication.suite.claims import claims_about_the_systems
 from replication.suite.load import DEFAULT_SUITE
+from replication.suite.notes import suite_notes
 from replication.suite.results import Results
 from replication.suite.schema import ResultTable, SectionTable, StatementTable
 from replication.suite.sections import cases_named_by
@@ -50,6 +52,7 @@ from replication.suite.verdicts import (
     judge_claims,
     repeat_command,
 )
+from replication.wording.notes import Note, Priority
 
 RUNS_ANCHOR = "runs"  # of the list of all runs
 REPRODUCE, SEE_ALSO = "Reproduce", "See also"
@@ -67,7 +70,8 @@ _SOURCES = (
 def compose(results: Results) -> Document:
     """Return the whole report."""
     suite = results.suite
-    blocks: list[Block] = [*warning_blocks(results), *_setup(results)]
+    notes = suite_notes(results)
+    blocks: list[Block] = [*warning_blocks(results, notes), *_setup(results)]
     blocks += (Paragraph(line, "conclusion") for line in conclusion_lines(results))
     blocks += filter(None, [main_figure(results)])
     blocks += _paragraphs([StatementTable(text=suite.introduction)], results)
@@ -91,6 +95,7 @@ def compose(results: Results) -> Document:
     for section in skipped:
         reasons = source_note(replace(s, label="") for s in _series_of(section, results))
         blocks.append(Paragraph(f"{section.title}. {reasons}", "small", section.anchor))
+    blocks.append(collapsed_notes(note for note in notes if not note.is_warning))
     machines = "the machines listed above" if results.request.hosts else "one machine"
     runs = [Paragraph(_SOURCES.format(machines=machines)), *_runs(results)]
     blocks.append(Details("Every run and its command", runs, RUNS_ANCHOR))
@@ -137,16 +142,12 @@ def compose_markdown(document: Document, *, full: bool) -> str:
     return to_markdown(document if full else without_details(document))
 
 
-def warning_blocks(results: Results) -> Iterator[Block]:
+def warning_blocks(results: Results, notes: Iterable[Note]) -> Iterator[Block]:
+    """Yield each violated guarantee with a link to its run, then the warnings among ``notes``."""
     for series, run in results.violations():
         text = f"{series.name} violated one of its own guarantees: "
         yield Paragraph([Span(text), Span(run.command, "code", run.href)], "warning")
-    for warning in (*dict.fromkeys(results.warnings), *results.doubts()):
-        yield Paragraph([Span(warning)], "warning")
-    if warning := self_reported_power_loss_warning(results.measured_sides()):
-        yield Paragraph([Span(warning)], "warning")
-    if figure := results.suite.figure:
-        yield from _queueing_blocks(series for series, _ in metrics_shown(figure, results))
+    yield from note_paragraphs(notes, Priority.WARNING)
 
 
 def _queueing_blocks(shown: Iterable[Series]) -> Iterator[Block]:

@@ -44,8 +44,12 @@ from replication.suite.folder import (
 from replication.suite.references import parse_condition
 from replication.suite.results import RUNS, Results, Role, write_results
 from replication.suite.schema import ExperimentTable
+from replication.wording.notes import Note
 
-BUSY_WARNING = "This machine was too busy for valid measurements, so simulations replace them."
+BUSY_WARNING = Note(
+    "simulated-instead",
+    "This machine was too busy for valid measurements, so simulations replace them.",
+)
 SIMULATIONS_WITH_FILES_MAX = 20  # in a larger suite, simulated runs keep only their findings
 _CONTROL_PRIORITY = 3  # after that of every case
 _SIMULATION_S = 0.5  # a first estimate of one simulated run's share of the elapsed time
@@ -111,6 +115,7 @@ class Execution:
         self._expected_rounds = group_by_database(rounds, sources)
         self._done = 0
         self._has_lost_machine = False
+        self._needs_fallbacks = False  # the machine was too busy, so simulations replace runs
         self._finished: dict[Hashable, RunFindings] = {}  # before the suite was resumed
         for run, key in self._keys.items():
             if name := results.finished.get(str(key)):
@@ -251,12 +256,14 @@ class Execution:
             return
         elif side.machine.failure:
             self._has_lost_machine = True
-            results.warnings.append(f"The suite ended early: {side.machine.failure}.")
+            text = f"The suite ended early: {side.machine.failure}."
+            results.notes.append(Note("ended-early", text))
             return
         elif side.problems:
             self._fail(case, f"{side.problems[0]} ({outcome.again})")
         elif run.real and case.simulate and side.machine.too_busy and not is_evidence(outcome):
-            results.warnings.append(BUSY_WARNING)
+            self._needs_fallbacks = True
+            results.notes.append(BUSY_WARNING)
             self._skip([r for r in self._waiting if r.real and self._case(r).simulate])
         else:
             self._add(run, Path(outcome.folder or "").name, outcome)
@@ -272,7 +279,7 @@ class Execution:
     def _fail(self, case: Case, error: str) -> None:
         self.errors.append(f"{case.id}: {error}")
         cause = error.partition("\n")[0]  # the other lines quote a node's log
-        self._results.warnings.append(f"A run of {case.system} failed: {cause}")
+        self._results.notes.append(Note("problem", f"A run of {case.system} failed: {cause}"))
         self._results.set_unavailable(case.id, f"the run failed: {cause}")
 
     def _add(self, run: PlannedRun, name: str, findings: RunFindings) -> None:
@@ -292,8 +299,7 @@ class Execution:
             self._waiting.pop(run, None)
 
     def _runs_left(self) -> list[PlannedRun]:
-        needs_fallbacks = BUSY_WARNING in self._results.warnings
-        return [run for run in self._waiting if needs_fallbacks or run not in self._fallbacks]
+        return [run for run in self._waiting if self._needs_fallbacks or run not in self._fallbacks]
 
     def _store(self) -> None:
         self._results.missing = len(self._runs_left()) + len(self.errors)

@@ -21,6 +21,7 @@ from replication.suite.load import DEFAULT_SUITE, load_suite, suite_of_scenarios
 from replication.suite.results import Results, start_results
 from replication.suite.schema import Suite
 from replication.suite.sections import select_section
+from replication.wording.notes import Note
 
 HAS_REAL_PROCESSES = is_linux()
 NOT_LINUX_WARNING = "Real processes need Linux, so all results come from the simulator."
@@ -121,7 +122,7 @@ def execute_suite(
     is entered while the runs execute. ``notify`` receives notices, such as of an early end.
     """
     if command != "simulate" and not HAS_REAL_PROCESSES:
-        results.warnings.append(NOT_LINUX_WARNING)
+        results.notes.append(Note("simulated-instead", NOT_LINUX_WARNING))
     if notice := stretch_notice(case.scenario.plan.stretch for case in cases if case.scenario):
         notify(notice)
     interrupted = False
@@ -136,7 +137,7 @@ def execute_suite(
             interrupted = True
             notify("interrupted; writing the report of the finished runs")
         except DaskClusterLost as error:
-            results.warnings.append(f"The suite ended early: {error}.")
+            results.notes.append(Note("ended-early", f"The suite ended early: {error}."))
         except (DiskFull, OSError) as error:
             if isinstance(error, OSError) and not is_disk_full(error):
                 raise

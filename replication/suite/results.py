@@ -15,11 +15,12 @@ from replication.plan.stretch import stretch_notice
 from replication.report.documents.series import Figure, Run, Series, needs_simulated_runs
 from replication.report.pages.hosts import is_driver_saturated
 from replication.report.storage import run_directory
-from replication.suite.cases import Case, Request
+from replication.suite.cases import Case, Request, unused_override_notes
 from replication.suite.inputs import VERSION_INPUT, digest_inputs
 from replication.suite.references import Reference
 from replication.suite.schema import Suite
 from replication.suite.setup import describe_setup
+from replication.wording.notes import Note
 from replication.wording.phrases import pluralize
 
 FORMAT = 4
@@ -50,13 +51,14 @@ class Results:
     suite: Suite
     request: Request
     cases: dict[str, StoredCase]
-    warnings: list[str] = field(default_factory=list)
+    notes: list[Note] = field(default_factory=list)  # on the execution; see ``suite_notes``
     full_markdown: bool = False  # ``report.md`` also has the parts that the page collapses
     # The remaining fields are for resuming the suite.
     missing: int = 0  # runs that failed or have not finished
     finished: dict[str, str] = field(default_factory=dict)  # identity of a run -> its folder's name
     inputs: dict[str, str] = field(default_factory=dict)  # see ``digest_inputs``
     series: dict[str, Series] = field(init=False)
+    findings: dict[str, list[RunFindings]] = field(default_factory=dict, init=False)  # by case
     pages: dict[str, str] = field(default_factory=dict, init=False)  # by ``Run.href``
 
     def __post_init__(self) -> None:
@@ -90,6 +92,7 @@ class Results:
         """Insert a finished run of one side into a list of its case."""
         [side] = findings.sides.values()
         self.cases[case_id].runs.setdefault(role, []).insert(position, folder_name)
+        self.findings.setdefault(case_id, []).append(findings)
         run = Run(side, f"#run-{folder_name}", findings.again)
         getattr(self.series[case_id], role).insert(position, run)
 
@@ -205,11 +208,13 @@ def start_results(suite: Suite, request: Request, cases: Sequence[Case]) -> Resu
         )
         for case in cases
     }
-    notice = stretch_notice(case.scenario.plan.stretch for case in cases if case.scenario)
-    notices = [notice] if notice else []
+    notes = unused_override_notes(request, cases)
+    if notice := stretch_notice(case.scenario.plan.stretch for case in cases if case.scenario):
+        notes.append(Note("stretched", notice))
     for name in dict.fromkeys(case.experiment for case in cases if case.unshared):
-        notices.append(f'Each node has its own machine, so "{name}" runs without CPU shares.')
-    return Results(suite, request, stored, notices, inputs=digest_inputs(request, cases))
+        text = f'Each node has its own machine, so "{name}" runs without CPU shares.'
+        notes.append(Note("no-cpu-shares", text))
+    return Results(suite, request, stored, notes, inputs=digest_inputs(request, cases))
 
 
 def write_results(folder: Path, results: Results) -> None:
@@ -223,7 +228,7 @@ def write_results(folder: Path, results: Results) -> None:
         "finished": results.finished,
         "inputs": results.inputs,
         "full_markdown": results.full_markdown,
-        "warnings": results.warnings,
+        "warnings": [note.text for note in results.notes],
         "cases": to_builtins(results.cases),
         "suite": results.suite.model_dump(exclude_defaults=True),
     }
@@ -247,7 +252,8 @@ def read_results(folder: Path) -> Results:
         if record.get("digest"):  # format 2 has one hash of the version and the scenarios
             resumable["inputs"] = {VERSION_INPUT: record["digest"]}
         request = Request(record["command"], **choices)
-        results = Results(suite, request, stored, record["warnings"], **resumable)
+        notes = [Note("execution", text) for text in record["warnings"]]
+        results = Results(suite, request, stored, notes, **resumable)
         results.full_markdown = record.get("full_markdown", record["format"] == 1)
     except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
         raise ConfigError([f"{path} cannot be read: {error}"]) from None

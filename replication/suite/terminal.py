@@ -34,6 +34,7 @@ from replication.suite.compose import (
     skipped_sections,
     warning_blocks,
 )
+from replication.suite.notes import suite_notes
 from replication.suite.results import Results
 from replication.suite.schema import ChartTable
 from replication.suite.text import conclusion_lines
@@ -44,6 +45,7 @@ from replication.suite.verdicts import (
     judge_claims,
     verdict_reason,
 )
+from replication.wording.notes import Note
 
 _WARNINGS_MAX = 2
 
@@ -53,6 +55,7 @@ class AnswerPrinter:
 
     def __init__(self, results: Results, console: Console) -> None:
         self.console = console
+        self.announced: set[str] = set()  # the kinds of notes that were printed before the runs
         self._results = results
         self._width = min(console.width, WIDTH_MAX)
         self._charts = [chart for chart in results.suite.main_charts if chart.kind == "grid"]
@@ -105,16 +108,20 @@ class AnswerPrinter:
         print_blocks(_findings(results, others), console)
         if ends_with_grid:
             print_lines([[], *grids[-1].lines], console)
-        controls = [note for chart in self._charts[-1:] for note in control_notes(chart, results)]
+        notes = [note for note in suite_notes(results) if note.kind not in self.announced]
+        for chart in self._charts[-1:]:
+            notes += (Note("control", text) for text in control_notes(chart, results))
         print_blocks(
-            [*repeat_blocks(results), *_caveats(results, controls), *_footer(results, page)],
-            console,
+            [*repeat_blocks(results), *_caveats(results, notes), *_footer(results, page)], console
         )
 
 
 def answer_blocks(results: Results) -> list[Block]:
     """Return the warnings, the conclusions, the main tables and the claims that did not hold."""
-    return [*_caveats(results), *_findings(results, results.suite.main_charts)]
+    return [
+        *_caveats(results, suite_notes(results)),
+        *_findings(results, results.suite.main_charts),
+    ]
 
 
 def _is_left_out_of_full(block: Block) -> bool:
@@ -122,10 +129,9 @@ def _is_left_out_of_full(block: Block) -> bool:
     return is_footer or (isinstance(block, Details) and block.anchor == RUNS_ANCHOR)
 
 
-def _caveats(results: Results, further_warnings: Sequence[str] = ()) -> Iterator[Block]:
+def _caveats(results: Results, notes: Sequence[Note]) -> Iterator[Block]:
     """Yield the warnings, the machines, and the sections that could not run."""
-    warnings = [*warning_blocks(results)]
-    warnings += (Paragraph(text, "warning") for text in further_warnings)
+    warnings = [*warning_blocks(results, notes)]
     if len(warnings) > _WARNINGS_MAX + 1:
         more = f"The report has {len(warnings) - _WARNINGS_MAX} more warnings."
         warnings[_WARNINGS_MAX:] = [Paragraph(more, "warning")]

@@ -21,6 +21,7 @@ from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.simulation.execute import simulate
+from tests.support.notes import note_texts
 
 pytestmark = pytest.mark.long  # it simulates many clusters
 
@@ -61,7 +62,7 @@ def test_manual_failover_leaves_writes_unavailable_until_the_leader_restarts(nam
     plan = plan_with_model(name)
     history = simulate(plan, Family.LEADER, load_only=True).history
     assert 3 < outage_s(history) < 4, "the fault lasts 3 s"
-    assert "There is no automatic failover" in plan.remark
+    assert note_texts(plan.notes, "manual-failover")
 
 
 @pytest.mark.parametrize(

@@ -25,6 +25,7 @@ from replication.report.outputs import markdown
 from replication.report.storage.run_file import make_header
 from replication.suite.cases import Request, plan_cases
 from replication.suite.load import load_suite
+from tests.support.notes import note_texts
 
 SYSTEMS = [*installed_backends(), *(f"{LIKE}{name}" for name in load_models())]
 SLOW = "cluster.leader=like:redis-sentinel"
@@ -100,7 +101,8 @@ def test_faults_rate_and_expectations_reach_the_run_unchanged(system: str, tmp_p
 def test_a_fault_that_the_end_of_the_load_cuts_short_gets_a_note() -> None:
     crash = 'fault=[{kind="kill",target="leader",at="5s"}]'
     changes = ["cluster.leader=like:rds", "run.duration=9s", "expect=[]", crash]
-    assert "A fault of 4s is shorter" in load_scenario("leader-crash", changes).plan.remark
+    [warning] = note_texts(load_scenario("leader-crash", changes).plan.notes, "short-fault")
+    assert "A fault of 4s is shorter" in warning
 
 
 @pytest.mark.long
@@ -112,7 +114,7 @@ def test_a_short_fault_causes_a_failover_only_if_it_is_stretched(tmp_path: Path)
     ]
     short, long = (Batch(None, 1).execute_one(PlannedRun(scenario)) for scenario in scenarios)
     assert [run.expectations[0].verdict for run in (short, long)] == ["valid", "violated"]
-    assert "shorter than the failure detection timeout of like:mongodb (10s)" in short.remark
+    assert "shorter than the failure detection timeout of like:mongodb (10s)" in short.notes[0].text
     notice = stretch_notice([long.stretch])
     assert notice
     assert notice not in markdown([short], full=True)
@@ -172,7 +174,7 @@ def test_only_built_in_expectations_are_left_out_and_the_report_says_so(
     copy.write_bytes(find_scenario("real-crash").read_bytes())
     built_in = load_scenario("real-crash", [system]).plan
     assert [expectation.side for expectation in built_in.expectations] == [Family.LEADERLESS]
-    assert "Not evaluated" in built_in.remark
+    assert note_texts(built_in.notes, "not-applicable")
     assert len(load_scenario(copy, [system]).plan.expectations) == 2
     changed = load_scenario("real-crash", [system, "expect[1].below=2s"]).plan
     assert changed.expectations[0].below == 2 * SECOND_NS
@@ -190,8 +192,9 @@ def test_only_built_in_expectations_are_left_out_and_the_report_says_so(
 )
 def test_what_a_run_leaves_out_is_reported(override: str, remark: str, tmp_path: Path) -> None:
     path = write(tmp_path, PAUSE)
-    assert not load_scenario(path).plan.for_real_processes().remark
-    assert remark in load_scenario(path, [override]).plan.for_real_processes().remark
+    assert not load_scenario(path).plan.for_real_processes().notes
+    notes = load_scenario(path, [override]).plan.for_real_processes().notes
+    assert any(remark in note.text for note in notes)
 
 
 @pytest.mark.parametrize("when", ["rafft.pre_vote=true", 'primary_backup.mod="async"'])

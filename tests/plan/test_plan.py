@@ -302,8 +302,8 @@ def test_a_plan_can_be_described(path: Path) -> None:
         "(clients stay with their node); heal at 5s.",
         "At 4.5s: delay messages by 10ms to 15ms on every link of the leader to other nodes; "
         "heal when the load ends. Leaderless side: a random node.",
-        "fault[4].sides omits n4, n5, which it therefore partitions from all listed nodes; "
-        "for a partial partition, let sides overlap. "
+        "Warning: fault[4].sides omits n4, n5, which it therefore partitions from all listed "
+        "nodes; for a partial partition, let sides overlap.",
         "expect[4] is not evaluated: its `when` condition does not match.",
         "At 6s the load ends: all faults are healed, the replicas have up to 5s to converge, "
         "and every key is read back.",

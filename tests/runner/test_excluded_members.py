@@ -9,7 +9,7 @@ from click.testing import CliRunner
 from replication import api
 from replication.cli import main
 from replication.protocol import Family
-from replication.report.pages.recovery import exclusion_remarks
+from replication.report.pages.recovery import exclusion_notes
 from replication.simulation.execute import simulate
 from replication.system import NO_MAJORITY_LEFT, not_serving_reason
 from replication.v1 import control_pb2, event_pb2
@@ -38,8 +38,8 @@ def test_the_other_nodes_keep_every_guarantee(nodes, wiped):
     assert [period.node for period in side.roles if period.role == "excluded"] == wiped
     for check in ("linearizability", "durability", "convergence"):
         assert side.findings[check].verdict == "valid"
-    [remark] = exclusion_remarks([run])
-    assert f"{nodes - len(wiped)} of {nodes}" in remark
+    [remark] = exclusion_notes([run])
+    assert f"{nodes - len(wiped)} of {nodes}" in remark.text
 
 
 def test_a_run_that_leaves_no_majority_finishes_and_records_the_outage():

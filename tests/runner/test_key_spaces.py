@@ -12,6 +12,7 @@ from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.simulation.execute import simulate
+from tests.support.notes import note_texts
 
 LARGE = 100_000_000
 OPEN = {"kind": "open", "rate": "0.1k/s"}
@@ -88,7 +89,7 @@ def test_workloads_that_need_every_key_are_refused(workload: dict, place: str) -
 )
 def test_ycsb_has_its_load_phase_or_a_warning(workload: dict, preloads: bool, warns: bool) -> None:
     plan = plan_of(workload)
-    assert (plan.preload, bool(plan.cautions)) == (preloads, warns)
+    assert (plan.preload, bool(note_texts(plan.notes, "no-preload"))) == (preloads, warns)
 
 
 def test_closed_loop_clients_of_unequal_speed_read_each_others_finished_inserts() -> None:

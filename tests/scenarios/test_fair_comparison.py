@@ -8,7 +8,7 @@ import pytest
 from replication import api
 from replication.analysis.metrics.lookup import metric_value
 from replication.history.files import read_history
-from replication.plan.plan import ASSUMED_COSTS_CAVEAT
+from replication.plan.plan import ASSUMED_COSTS
 
 pytestmark = pytest.mark.long
 
@@ -79,7 +79,7 @@ def test_a_scenario_with_its_own_costs_keeps_its_result_and_says_that_it_is_assu
     findings, side = simulate("one-leader-is-full:7-nodes", "leaderless", *settings)
     # A request costs more than a turn's budget, so each has its own turn and its own messages.
     assert side.throughput_per_s == pytest.approx(267, rel=0.05)
-    assert findings.remark == ASSUMED_COSTS_CAVEAT
+    assert findings.scenario_notes == [ASSUMED_COSTS]
 
 
 @pytest.mark.extended

@@ -41,14 +41,14 @@ def test_no_write_takes_longer_than_the_longest_round_trip() -> None:
 def test_a_delay_gives_the_same_warnings_and_clients_as_regions() -> None:
     delayed = plan_with("50ms")
     regional = plan_with(regions=["a", "b"], round_trips={"a": {"b": "100ms"}})
-    assert delayed.cautions == regional.cautions != ()
+    assert delayed.notes == regional.notes != ()
     assert delayed.clients[0] == regional.clients[0]
 
 
 def test_a_replica_timeout_below_the_round_trip_causes_a_warning() -> None:
-    cautions = plan_with({"low": "1ms", "high": "300ms"}).cautions
-    assert any("timeout of dynamo (500ms)" in caution for caution in cautions)
-    assert not plan_with("1ms").cautions
+    notes = plan_with({"low": "1ms", "high": "300ms"}).notes
+    assert any("timeout of dynamo (500ms)" in note.text for note in notes)
+    assert not plan_with("1ms").notes
 
 
 def test_a_lease_below_the_shortest_round_trip_is_refused() -> None:

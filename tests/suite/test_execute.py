@@ -57,7 +57,7 @@ def test_a_busy_machine_gives_simulated_results_and_one_line(suite_file, monkeyp
     result, started = compare(suite_file, monkeypatch, overload)
     assert (result.exit_code, started[-1]) == (0, ["Raft"])
     assert [len(systems) for systems in started].count(1) == 1
-    assert " ".join(result.stdout.split()).count(BUSY_WARNING) == 1
+    assert " ".join(result.stdout.split()).count(BUSY_WARNING.text) == 1
     assert "(measured" not in result.stdout
 
 

@@ -12,6 +12,7 @@ from replication.suite.references import parse_condition
 from replication.suite.results import start_results
 from tests.support.harness.small_suite import invoke
 from tests.support.harness.suites import part_of_suite, plan_suite, run_suite, shipped_suite
+from tests.support.notes import note_texts
 from tests.support.published import read_stored, render_pages
 
 COMPARISON = shipped_suite("comparison")
@@ -89,7 +90,7 @@ def test_the_refusal_of_five_copies_suggests_what_gives_every_variant_five(monke
     assert len(planned) == sum(len(e.variants) for e in shipped_suite("conflicts").experiment)
     for case in planned:
         assert redundancy(case.scenario.plan, case.family).copies == 5, case.id
-        assert not any(scenario.omissions for scenario in case.choices), "a partition omits nodes"
+        assert not any(note_texts(each.plan.notes, "partition-sides") for each in case.choices)
 
 
 def test_the_readme_and_the_manual_show_the_stored_results():

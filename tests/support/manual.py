@@ -66,6 +66,7 @@ ROWS = {
     "conflicts_vanished": "acknowledged write that was overwritten without being read, and why",
     "conflicts_worst_keys": "key among the ten with the most conflicts",
     "expectations": "`[[expect]]` of the scenario, and whether it was met",
+    "scenario_notes": "note that the scenario had before the run",
     "failovers": "fault that affected or could have affected a leader",
     "failovers_by_side": "side of a partition during a failover",
     "failovers_steps": "failover step, such as detection, election or the first acknowledged write",

@@ -13,6 +13,7 @@ from replication.plan.guarantees import effective_quorums
 from replication.plan.model import FaultKind, PartitionShape, PlannedFault, Route
 from replication.plan.plan import Plan
 from replication.protocol import Family, split_names
+from replication.wording.notes import Note
 from replication.wording.phrases import join_names, pluralize
 
 _PARTIAL_SHAPES = (PartitionShape.ONE_WAY, PartitionShape.BRIDGE, PartitionShape.MAJORITIES_RING)
@@ -23,6 +24,8 @@ _ROLES = {
 }
 # These follow from the regions.
 _IGNORED_SETTINGS = ("per_region", "region_members")
+MODEL_COVERAGE = "model-coverage"  # a kind of note
+_PREFIX = "Warning: "
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,12 +61,17 @@ def coverage_warning(plan: Plan, family: Family) -> str:
     if model is None or not parts:
         return ""
     listed = join_names([part.text for part in parts], None)
-    text = f"Warning: {plan.backends[family].name} was not compared with the product for {listed}."
+    text = f"{_PREFIX}{plan.backends[family].name} was not compared with the product for {listed}."
     for part in parts:
         for gap in model.lacks:
             if {part.name, part.name.partition(" ")[0]} & {*gap.explains}:
                 return f"{text} It lacks {gap.what}."
     return text
+
+
+def coverage_note(warning: str, side: str) -> Note:
+    """Return the note for a ``coverage_warning``, which a history stores as its ``conditions``."""
+    return Note(MODEL_COVERAGE, warning.removeprefix(_PREFIX), side=str(side))
 
 
 def _settings(plan: Plan, family: Family, entries: list[Coverage]) -> Iterator[Uncovered]:

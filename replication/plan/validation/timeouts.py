@@ -11,6 +11,7 @@ from replication.plan.units import duration_text
 from replication.plan.validation.problems import Problems
 from replication.plan.validation.sections import SelectedBackends
 from replication.protocol import Family
+from replication.wording.notes import Note
 
 ELECTION_ROUND_TRIPS = 5  # etcd's tuning guide asks for ten
 
@@ -33,7 +34,7 @@ def check_leader_can_serve(
         )
 
 
-def timeout_warnings(document: ScenarioDocument, backends: SelectedBackends) -> Iterator[str]:
+def timeout_warnings(document: ScenarioDocument, backends: SelectedBackends) -> Iterator[Note]:
     """Yield a warning for each timeout that is short for the longest round trip between nodes."""
     trip_ns = longest_node_round_trip_ns(document)
     too_short = f"is short for a round trip of {duration_text(trip_ns)}"
@@ -43,28 +44,32 @@ def timeout_warnings(document: ScenarioDocument, backends: SelectedBackends) -> 
         and election is not None
         and election.timeout_min_ns < ELECTION_ROUND_TRIPS * trip_ns
     ):
-        yield (
+        yield Note(
+            "short-election-timeout",
             f"An election timeout of {duration_text(election.timeout_min_ns)} {too_short}: "
             "one crash may cause several elections. "
-            f"Use {duration_text(ELECTION_ROUND_TRIPS * trip_ns)} or more."
+            f"Use {duration_text(ELECTION_ROUND_TRIPS * trip_ns)} or more.",
+            side=Family.LEADER.value,
         )
-    timeouts_ns = {"run.operation_timeout": document.run.operation_timeout}
+    # Each has a name, a duration, and the side that it applies to.
+    timeouts = [("run.operation_timeout", document.run.operation_timeout, "")]
     if document.run.side is not Family.LEADERLESS and election and election.resigns_after_ns:
-        timeouts_ns[f"The lease of {backends[Family.LEADER].choice.name}"] = (
-            election.resigns_after_ns
-        )
+        name = f"The lease of {backends[Family.LEADER].choice.name}"
+        timeouts.append((name, election.resigns_after_ns, Family.LEADER.value))
     if document.run.side is not Family.LEADER:
         leaderless = backends[Family.LEADERLESS]
         name = f"The read or write timeout of {leaderless.choice.name}"
-        timeouts_ns[name] = leaderless.promises.coordinator_timeout_ns
+        timeouts.append((name, leaderless.promises.coordinator_timeout_ns, Family.LEADERLESS.value))
     slowed_ns = trip_ns + 2 * max(map(_delay_on_all_links_ns, document.fault), default=0)
-    for name, timeout_ns in timeouts_ns.items():
+    for name, timeout_ns, side in timeouts:
         if 0 < timeout_ns <= slowed_ns:
             when = "without any fault" if timeout_ns <= trip_ns else "while all links are slow"
-            yield (
+            yield Note(
+                "short-timeout",
                 f"{name} ({duration_text(timeout_ns)}) is short for a round trip of "
                 f"{duration_text(slowed_ns)}: requests may time out {when}. "
-                f"Use {duration_text(2 * slowed_ns)} or more."
+                f"Use {duration_text(2 * slowed_ns)} or more.",
+                side=side,
             )
 
 

@@ -9,7 +9,9 @@ from replication.plan.model_settings import Tables, subtable
 from replication.plan.plan import Plan
 from replication.promises import Promises
 from replication.protocol import Family
+from replication.wording.notes import Note
 
+UNUSED_SETTING = "unused-setting"  # a kind of note
 _READ_LEVEL_SETTINGS = ("default_read", "read")  # behind ``Promises.read_level``
 
 
@@ -50,17 +52,19 @@ def used_settings(plans: Iterable[Plan]) -> set[SettingPath]:
     }
 
 
-def unused_setting_warnings(unused: Mapping[SettingPath, str]) -> list[str]:
+def unused_setting_warnings(unused: Mapping[SettingPath, str]) -> list[Note]:
     """Format warnings about ``unused`` settings, grouping those with the same table and reason."""
     grouped: dict[tuple[str, str], list[str]] = {}
     for path, reason in unused.items():
         grouped.setdefault((_format_table_header(path.family, path.system), reason), []).append(
             path.name
         )
-    return [
-        f"{', '.join(names)} in {table} {'has' if len(names) == 1 else 'have'} no effect: {reason}"
-        for (table, reason), names in grouped.items()
-    ]
+    notes = []
+    for (table, reason), names in grouped.items():
+        verb = "has" if len(names) == 1 else "have"
+        text = f"{', '.join(names)} in {table} {verb} no effect: {reason}."
+        notes.append(Note(UNUSED_SETTING, text))
+    return notes
 
 
 def _format_table_header(family: str, system: str) -> str:

@@ -5,19 +5,23 @@ from collections.abc import Iterator
 from replication.plan.model import DiskEffect, FaultKind
 from replication.plan.schema.simulation import ScenarioDocument
 from replication.plan.validation.sections import SelectedBackends
+from replication.wording.notes import Note
 
 
-def weak_fault_warnings(document: ScenarioDocument, backends: SelectedBackends) -> Iterator[str]:
-    """Yield the warnings for a scenario with faults. An answer template words its own caveats."""
-    if document.answer or not document.fault:
+def weak_fault_warnings(document: ScenarioDocument, backends: SelectedBackends) -> Iterator[Note]:
+    """Yield a warning for each setting under which the scenario's faults do less."""
+    if not document.fault:
         return
     for family, chosen in backends.items():
-        if document.run.side in (None, family):
-            yield from chosen.backend.cautions(chosen.choice.settings, document.cluster.nodes)
+        # A scenario with an answer template chose its backend's settings to show their effect.
+        if document.run.side in (None, family) and not document.answer:
+            for text in chosen.backend.cautions(chosen.choice.settings, document.cluster.nodes):
+                yield Note("weak-fault", text, side=family.value)
     has_kill = any(fault.kind == FaultKind.KILL for fault in document.fault)
     has_power_loss = any(fault.effect == DiskEffect.LOSE_UNSYNCED for fault in document.fault)
     if document.cluster.sync == "off" and has_kill and not has_power_loss:
-        yield (
+        yield Note(
+            "weak-fault",
             "A killed process keeps its unsynced writes in the page cache. For a power loss, use "
-            'a fault with kind = "disk" and effect = "lose-unsynced".'
+            'a fault with kind = "disk" and effect = "lose-unsynced".',
         )

@@ -1,9 +1,9 @@
-"""Caveats on how far the results of a run can be trusted."""
+"""Notes on how far the results can be trusted: the machine, the load driver and the faults."""
 
-from collections.abc import Iterable
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Sequence
 
 from replication.analysis.findings import RunFindings, SideFindings
+from replication.analysis.headline.template import timing_warnings
 from replication.history import CPU_SHARE_MAX, SEND_LAG_NS_P99_MAX, WAITED_SHARE_MAX, MachineReport
 from replication.wording.amounts import (
     format_count,
@@ -12,8 +12,10 @@ from replication.wording.amounts import (
     format_percentage,
     format_rate,
 )
+from replication.wording.notes import Note, Priority
 from replication.wording.phrases import join_names, pluralize
 
+LOAD = "load"  # the kind of note on a machine or a load driver that could not keep up
 LAG_SHARE_MAX = 0.1  # fraction of a latency below which the driver's lag changes no conclusion
 UNSENT_SHARE_MAX = 0.01
 QUEUED_SHARE_MAX = 0.01  # fewer waiting requests do not reach the 99th percentile
@@ -35,38 +37,50 @@ SINGLE_RUN_NOTE = (
 )
 
 
-@dataclass(frozen=True, slots=True)
-class Caveat:
-    """A caveat about the results. ``serious`` ones appear next to the verdict."""
+def machine_notes(runs: Sequence[RunFindings]) -> Iterator[Note]:
+    """Yield the notes on how the runs were executed. Those of several runs are summarised."""
+    sides = [side for run in runs for side in run.sides.values()]
+    if warning := self_reported_power_loss_warning(sides):
+        yield Note("self-reported-power-loss", warning)
+    if len(runs) > 1:
+        yield from (Note(LOAD, warning) for warning in timing_warnings(sides))
+        if warning := queueing_warning((side.title, side) for side in sides):
+            yield Note("busy-clients", warning)
+        return
+    for side in sides:
+        if side.machine.too_busy:
+            yield _side_note(LOAD, side, _describe_cpu_contention(side.machine))
+        if side.interrupted:
+            message = "Interrupted run: only the operations recorded so far were checked."
+            yield _side_note("interrupted", side, message)
+        for index, problem in enumerate(side.problems):
+            # A headline begins with the first problem of each side.
+            is_in_headline = index == 0 and bool(runs[0].answer)
+            yield _side_note("problem", side, f"Problem: {problem}", is_warning=not is_in_headline)
+        yield from _driver_notes(side)
 
-    side: str | None  # None: the whole run
-    words: str
-    serious: bool
-    about_load: bool = False  # the machine or the load driver could not keep up
 
-    def __str__(self) -> str:
-        return f"{self.side}: {self.words}" if self.side else self.words
-
-
-def run_caveats(run: RunFindings) -> list[Caveat]:
-    """Return the warnings on how far a run's results can be trusted, with serious ones first."""
-    marks = [
-        mark for name, side in run.sides.items() for mark in _side_caveats(name, side, run.answer)
-    ]
-    if warning := self_reported_power_loss_warning(run.sides.values()):
-        marks.insert(0, Caveat(None, warning, serious=True))
+def method_notes(run: RunFindings) -> Iterator[Note]:
+    """Yield the details of how one run was observed and checked."""
+    for side in run.sides.values():
+        for text in _describe_method(side):
+            yield _side_note("method", side, text, is_warning=False)
     simulated = [side.simulated for side in run.sides.values()]
-    if any(simulated):
-        marks.append(Caveat(None, SIMULATED_SEED_NOTE, serious=False))
+    texts = [SIMULATED_SEED_NOTE] if any(simulated) else []
     if not all(simulated):
-        marks.append(Caveat(None, SEED_NOTE, serious=False))
+        texts.append(SEED_NOTE)
         loaded = [side for side in run.sides.values() if any(side.operations.values())]
         known = [side.simulated or side.machine.driver_waited_share is not None for side in loaded]
         if not all(known):
-            marks.append(Caveat(None, NO_SCHEDSTAT_NOTE, serious=False))
+            texts.append(NO_SCHEDSTAT_NOTE)
     if len(run.sides) > 1:
-        marks.append(Caveat(None, SINGLE_RUN_NOTE, serious=False))
-    return sorted(marks, key=lambda mark: not mark.serious)
+        texts.append(SINGLE_RUN_NOTE)
+    yield from (Note("method", text, Priority.DETAIL) for text in texts)
+
+
+def _side_note(kind: str, side: SideFindings, text: str, *, is_warning: bool = True) -> Note:
+    priority = Priority.WARNING if is_warning else Priority.DETAIL
+    return Note(kind, f"{side.family}: {text}", priority, side.family)
 
 
 def self_reported_power_loss_warning(sides: Iterable[SideFindings]) -> str:
@@ -110,34 +124,26 @@ def _describe_cpu_contention(machine: MachineReport) -> str:
     return " ".join(sentences)
 
 
-def _side_caveats(name: str, side: SideFindings, answer: str) -> Iterable[Caveat]:
-    if side.machine.too_busy:
-        yield Caveat(name, _describe_cpu_contention(side.machine), True, about_load=True)
-    if side.interrupted:
-        message = "Interrupted run: only the operations recorded so far were checked."
-        yield Caveat(name, message, True)
-    for problem in (problem for problem in side.problems if problem not in answer):
-        yield Caveat(name, f"Problem: {problem}", True)
-    yield from _driver_caveats(name, side)
-    yield from _fault_caveats(name, side)
+def _describe_method(side: SideFindings) -> Iterator[str]:
+    for fault in side.faults:
+        if fault.effective and fault.evidence and not fault.problem:
+            yield f"Fault {fault.number} ({fault.words}) took effect: {'; '.join(fault.evidence)}."
     if side.polled_every_ns:
         interval = format_duration_ns(side.polled_every_ns)
-        message = (
+        yield (
             f"Observed from outside: the nodes were polled for their leader every {interval}, "
             "which limits the precision of election times. Internal events and messages are not "
             "visible."
         )
-        yield Caveat(name, message, False)
     for finding in side.findings.values():
         for note in finding.coverage.notes:
-            yield Caveat(name, f"{finding.title}: {note}", False)
+            yield f"{finding.title}: {note}"
     warmup_ns = side.measure_start_ns - side.load_start_ns
     if warmup_ns > 0:
         warmup = format_exact_duration(warmup_ns)
-        message = f"The {warmup} warm-up is checked for correctness, but excluded from metrics."
-        yield Caveat(name, message, False)
+        yield f"The {warmup} warm-up is checked for correctness, but excluded from metrics."
     if side.thinned:
-        yield Caveat(name, f"Latency plot: {side.thinned}", False)
+        yield f"Latency plot: {side.thinned}"
 
 
 def is_driver_bottleneck(side: SideFindings) -> bool:
@@ -146,7 +152,7 @@ def is_driver_bottleneck(side: SideFindings) -> bool:
     return side.generator_bound and (side.driver.cpu_share > CPU_SHARE_MAX or is_late)
 
 
-def _driver_caveats(name: str, side: SideFindings) -> Iterable[Caveat]:
+def _driver_notes(side: SideFindings) -> Iterator[Note]:
     driver = side.driver
     if driver.limit_per_s is not None:
         message = (
@@ -155,7 +161,7 @@ def _driver_caveats(name: str, side: SideFindings) -> Iterable[Caveat]:
             f"{pluralize(driver.planned, 'planned operation')}. Lower the rate, or saturate the "
             "nodes sooner with cluster.cpu_share."
         )
-        yield Caveat(name, message, True, about_load=True)
+        yield _side_note(LOAD, side, message)
         return
     if side.generator_bound:
         significant = is_driver_bottleneck(side)
@@ -173,16 +179,17 @@ def _driver_caveats(name: str, side: SideFindings) -> Iterable[Caveat]:
             f"{format_percentage(driver.cpu_share)} of a core (limit "
             f"{CPU_SHARE_MAX:.0%}): {verdict}."
         )
-        yield Caveat(name, message, significant, about_load=True)
+        yield _side_note(LOAD, side, message, is_warning=significant)
     if not side.machine.too_busy:  # otherwise more clients would not help
-        yield from _client_caveats(name, side)
+        yield from _client_notes(side)
     unsent = driver.planned - driver.sent
     if unsent > 0:
         message = (
             f"{format_count(unsent)} of {pluralize(driver.planned, 'planned operation')} "
             "were never started: their clients were still blocked when the workload ended."
         )
-        yield Caveat(name, message, unsent > UNSENT_SHARE_MAX * driver.planned, about_load=True)
+        are_many = unsent > UNSENT_SHARE_MAX * driver.planned
+        yield _side_note(LOAD, side, message, is_warning=are_many)
 
 
 def is_client_bound(side: SideFindings) -> bool:
@@ -200,8 +207,8 @@ def queueing_warning(sides: Iterable[tuple[str, SideFindings]]) -> str:
     return f"Up to {share} of the requests waited for a busy client ({names}). {_QUEUE_EFFECT}"
 
 
-def _client_caveats(name: str, side: SideFindings) -> Iterable[Caveat]:
-    """Yield a caveat if requests waited in the load driver because their client was busy."""
+def _client_notes(side: SideFindings) -> Iterator[Note]:
+    """Yield a note if requests waited in the load driver because their client was busy."""
     driver = side.driver
     if driver.queued:
         advice = "Set workload.initial_clients instead of workload.clients."
@@ -212,18 +219,17 @@ def _client_caveats(name: str, side: SideFindings) -> Iterable[Caveat]:
             f"{format_duration_ns(driver.queued_ns_max)} for a busy client. "
             f"{_QUEUE_EFFECT} {advice}"
         )
-        yield Caveat(name, message, is_client_bound(side))
+        yield _side_note("busy-clients", side, message, is_warning=is_client_bound(side))
 
 
-def _fault_caveats(name: str, side: SideFindings) -> Iterable[Caveat]:
+def fault_notes(side: SideFindings) -> Iterator[Note]:
+    """Yield a warning for each fault that may have had no effect."""
     for fault in side.faults:
         label = f"Fault {fault.number} ({fault.words})"
         if fault.problem:
-            yield Caveat(name, f"{label}: {fault.problem}", True)
+            yield _side_note("ineffective-fault", side, f"{label}: {fault.problem}")
         elif fault.injected_ns is None:
-            yield Caveat(name, f"{label} was not injected.", True)
+            yield _side_note("ineffective-fault", side, f"{label} was not injected.")
         elif not fault.effective:
-            yield Caveat(name, f"{label} left no evidence that it took effect.", True)
-        else:
-            shown = "; ".join(fault.evidence) or "evidence recorded"
-            yield Caveat(name, f"{label} took effect: {shown}.", False)
+            message = f"{label} left no evidence that it took effect."
+            yield _side_note("ineffective-fault", side, message)

@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.plan import client_policy
+from replication.wording.notes import Note, Priority
 
 _HINTS_BY_POLICY = {
     client_policy.READ_MODIFY_WRITE: "Set workload.update to choose each side's method.",
@@ -12,10 +13,15 @@ _HINTS_BY_POLICY = {
 }
 
 
-def client_remarks(runs: Sequence[RunFindings]) -> list[str]:
+def client_notes(runs: Sequence[RunFindings]) -> list[Note]:
     """Return report notes on how the systems' clients differed and on why requests were slow."""
     sides = [side for run in runs for side in run.sides.values()]
-    return [*_transfer_clients(sides), *_policy_differences(sides), *_latency_causes(runs)]
+    texts = {
+        "transfer-client": _transfer_clients(sides),
+        "client-policy": _policy_differences(sides),
+        "cause": _latency_causes(runs),
+    }
+    return [Note(kind, text, Priority.EXPLANATION) for kind in texts for text in texts[kind]]
 
 
 def _transfer_clients(sides: Sequence[SideFindings]) -> Iterable[str]:

@@ -9,6 +9,7 @@ from replication.plan.fault_kinds import fault_spec
 from replication.protocol import Family
 from replication.report.documents.formats import format_time
 from replication.wording.amounts import format_duration_ns
+from replication.wording.notes import Note, Priority, distinct_notes
 from replication.wording.phrases import pluralize
 
 _NUMBERED_FAULT = re.compile(r"\bfault(\d+)-")
@@ -27,29 +28,29 @@ _DISCARDED_PUTS = (
 )
 
 
-def explain_figures(runs: Sequence[RunFindings]) -> list[str]:
+def explain_figures(runs: Sequence[RunFindings]) -> list[Note]:
     """Return the notes on all runs. Of several seeds, the first that has a note gives it."""
-    notes: dict[tuple[str, str], str] = {}
+    notes: dict[tuple[str, str], Note] = {}
     for run in runs:
         for side in (side for side in run.sides.values() if not side.problems):
-            for topic, note in chain(
+            for kind, text in chain(
                 _explain_losses(run, side),
                 _explain_durations(run, side),
                 _explain_repair(run, side),
             ):
-                notes.setdefault((topic, side.title), note)
-    return [*dict.fromkeys(notes.values())]
+                notes.setdefault((kind, side.title), Note(kind, text, Priority.EXPLANATION))
+    return distinct_notes(notes.values())
 
 
 def _explain_losses(run: RunFindings, side: SideFindings) -> Iterator[tuple[str, str]]:
     conflicts = side.conflicts
     if conflicts.lost_count and any(fault_spec(fault.kind).loses_data for fault in side.faults):
-        yield "wipe", _LOSSES_ARE_LOWER_BOUNDS
+        yield "losses-lower-bound", _LOSSES_ARE_LOWER_BOUNDS
     for event in side.standbys if conflicts.lost_count else ():
         if event.asynchronous:
             at = format_time(event.at_ns, side.load_start_ns)
             yield (
-                "fallback",
+                "no-standby",
                 f"At {at}, the primary {event.node} of {side.title} went on without a standby.",
             )
     counted = (conflicts.lww_discarded_count or 0) + (conflicts.lost_update_count or 0)
@@ -61,20 +62,23 @@ def _explain_losses(run: RunFindings, side: SideFindings) -> Iterator[tuple[str,
         dropped = pluralize(conflicts.dropped_by_timestamp, "conflicting version")
         # Only read-modify-write workloads have a count of lost updates.
         rule = _DISCARDED_PUTS if conflicts.lost_update_count is None else _DISCARDED_UPDATES
-        yield "lww", f"The nodes of {side.title} dropped {dropped} by last-write-wins. {rule}"
+        yield (
+            "dropped-versions",
+            f"The nodes of {side.title} dropped {dropped} by last-write-wins. {rule}",
+        )
 
 
 def _explain_durations(run: RunFindings, side: SideFindings) -> Iterator[tuple[str, str]]:
     if any(group.lower_bounds for group in side.availability.values()):
         has_end = all((f.healed_ns or side.load_end_ns) < side.load_end_ns for f in side.faults)
         advice = "raise run.duration" + ("" if has_end else ", or give the fault an end")
-        yield "open", f"The run ended during an outage. To see the recovery, {advice}."
+        yield "unfinished-outage", f"The run ended during an outage. To see the recovery, {advice}."
     quoted = {*map(int, _NUMBERED_FAULT.findall(_quoted_metrics(run)))}
     for fault, other in permutations(side.faults if quoted else (), 2):
         start_ns, end_ns = fault.injected_ns or 0, fault.healed_ns or side.load_end_ns
         if fault.number in quoted and start_ns < (other.injected_ns or 0) < end_ns:
             yield (
-                "overlap",
+                "overlapping-faults",
                 (
                     f"Fault {other.number} began during fault {fault.number}, whose figures "
                     "therefore include its effect."
@@ -93,7 +97,7 @@ def _explain_repair(run: RunFindings, side: SideFindings) -> Iterator[tuple[str,
             f"{pluralize(settling[-1], 'key')} of {side.title} still differed {waited} after the "
             "load. The figures at the end include the repairs during our final read of every key."
         )
-        yield "repair", note
+        yield "final-read-repair", note
 
 
 def _quoted_metrics(run: RunFindings) -> str:

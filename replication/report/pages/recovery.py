@@ -6,22 +6,26 @@ from replication.analysis.findings import RunFindings
 from replication.analysis.records.service import Consensus
 from replication.plan.model import FaultKind
 from replication.wording.amounts import format_duration_ns
+from replication.wording.notes import Note, Priority
 from replication.wording.phrases import join_names, pluralize
 
 
-def exclusion_remarks(runs: Sequence[RunFindings]) -> Iterator[str]:
+def exclusion_notes(runs: Sequence[RunFindings]) -> Iterator[Note]:
     """Yield a note for each side of a run that ended with permanently excluded nodes."""
     for side in (side for run in runs for side in run.sides.values()):
         if excluded := sorted({period.node for period in side.roles if period.role == "excluded"}):
             left, total = len(side.nodes) - len(excluded), len(side.nodes)
             result = "a majority" if 2 * left > total else "too few to serve any request"
-            yield (
+            yield Note(
+                "excluded-nodes",
                 f"{side.title} has permanently excluded {join_names(excluded)}. That leaves "
-                f"{left} of {total} nodes, {result}."
+                f"{left} of {total} nodes, {result}.",
+                Priority.EXPLANATION,
+                side.family,
             )
 
 
-def recovery_remarks(runs: Sequence[RunFindings]) -> Iterator[str]:
+def recovery_notes(runs: Sequence[RunFindings]) -> Iterator[Note]:
     """Yield a note for each system that recovered an instance or had a crash, over all ``runs``."""
     by_title: dict[str, list[Consensus]] = {}
     for side in (side for run in runs for side in run.sides.values() if not side.control):
@@ -30,7 +34,9 @@ def recovery_remarks(runs: Sequence[RunFindings]) -> Iterator[str]:
             by_title.setdefault(side.title, []).append(side.consensus)
     for title, results in by_title.items():
         name = f"{title}, in {len(results)} runs" if len(results) > 1 else title
-        yield f"{name}: {_describe_recoveries(results)}"
+        has_waited = any(result.recovery_dependents for result in results)
+        priority = Priority.EXPLANATION if has_waited else Priority.DETAIL
+        yield Note("recovery", f"{name}: {_describe_recoveries(results)}", priority)
 
 
 def _describe_recoveries(results: Sequence[Consensus]) -> str:

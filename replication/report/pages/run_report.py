@@ -1,7 +1,7 @@
 """The report of one run: its answer, chart and main table, then the details by topic."""
 
 import tomllib
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from importlib.resources import files
 from typing import Any
@@ -33,13 +33,14 @@ from replication.report.documents.model import (
     join_lines,
 )
 from replication.report.pages import checks, details, rows, summary, visibility
-from replication.report.pages.caveats import run_caveats
 from replication.report.pages.hosts import hosts_table
+from replication.report.pages.notes import collapsed_notes, collect_notes, note_paragraphs
 from replication.report.pages.topic_reports import had_conflict, had_failover
 from replication.report.pages.variants import series_of
 from replication.report.pages.verdicts import describe_verdict
 from replication.report.pages.windows import fault_window_tables
 from replication.wording.amounts import DASH, format_exact_duration
+from replication.wording.notes import Note, Priority
 
 _THINNED = (
     " The curves come from a sample that keeps the slowest operations, so they overstate the tail."
@@ -63,10 +64,11 @@ def run_report(run: RunFindings, trace: Trace | None = None) -> Document:
     traced = [trace_chart(trace, "h2")] if trace else []
     is_answer = run.verdict is Verdict.VIOLATED
     link = checks.first_violation_link(run)
+    notes = collect_notes([run])
     blocks: list[Block | None] = [
         _source(run),
         *summary.advice_blocks([run]),
-        *summary.warning_blocks(run),
+        *note_paragraphs(notes, Priority.WARNING),
         *(traced if is_answer else []),
         Paragraph(Span("Step by step: the anomaly", href="#trace"))
         if traced and not is_answer
@@ -74,25 +76,27 @@ def run_report(run: RunFindings, trace: Trace | None = None) -> Document:
         *_latency_charts(run),
         run_timelines.outcomes_chart(run),
         summary.main_table([run]),
-        *summary.note_blocks([run]),
+        *summary.note_blocks([run], notes),
         *summary.command_blocks([run]),
         Paragraph(link, "small") if link else None,
         *([] if is_answer else traced),
-        *_details(run),
+        *_details(run, notes),
     ]
     return Document(summary.headline(run), [*filter(None, blocks)], run.question)
 
 
 def all_results(run: RunFindings) -> Iterator[Block]:
     """Yield every metric and the reason for every verdict, without the details by topic."""
+    notes = collect_notes([run])
     yield from summary.headline_blocks([run])
-    yield from summary.warning_blocks(run)
+    yield from note_paragraphs(notes, Priority.WARNING)
     yield from _guarantees(run)
     yield from _metric_tables(run)
     yield from fault_window_tables(run)
     yield from checks.violation_blocks(run)
+    yield collapsed_notes(note for note in notes if note.is_detail)
     yield Heading("Result")
-    yield from summary.note_blocks([run])
+    yield from summary.note_blocks([run], notes)
 
 
 def _source(run: RunFindings) -> Paragraph:
@@ -116,7 +120,7 @@ def _latency_charts(run: RunFindings) -> Iterator[Block]:
             yield replace(chart, caption=chart.caption + note, data=None)
 
 
-def _details(run: RunFindings) -> Iterator[Details]:
+def _details(run: RunFindings, notes: Sequence[Note]) -> Iterator[Details]:
     def each_side(blocks_of: Callable[[SideFindings], Iterable[Block]]) -> Iterator[Block]:
         for side in run.sides.values():
             if blocks := [*blocks_of(side)]:
@@ -154,7 +158,7 @@ def _details(run: RunFindings) -> Iterator[Details]:
     expectations = [_expectations_table(run)] if run.expectations else []
     yield section("expectations", "Expectations of the scenario", *expectations)
     yield section("measures", "All metrics", *_metric_tables(run))
-    yield section("trust", "Caveats", Bullets([*map(str, run_caveats(run))]))
+    yield collapsed_notes(note for note in notes if note.is_detail)
     yield section("settings", "Scenario, seed and settings", *_settings_blocks(run))
     glossary = files("replication.report").joinpath("templates", "glossary.toml")
     terms = tomllib.loads(glossary.read_text(encoding="utf-8")).items()

@@ -10,6 +10,7 @@ from replication.checker.linearizability import keys as linearizability
 from replication.plan.metrics import Cause, Metric, find_metric
 from replication.plan.model import FaultKind
 from replication.report.pages.variants import group_by_variant, split_controls
+from replication.wording.notes import Note, Priority, distinct_notes
 from replication.wording.phrases import join_names
 
 _PRODUCT = re.compile(
@@ -29,7 +30,7 @@ _LEASES = (
 )
 
 
-def scope_warnings(runs: Sequence[RunFindings]) -> list[str]:
+def scope_warnings(runs: Sequence[RunFindings]) -> list[Note]:
     """Return the warnings for a scenario without an answer template."""
     sides = [side for run in runs for side in run.sides.values() if not side.problems]
     if not sides or runs[0].answer_form:
@@ -37,20 +38,21 @@ def scope_warnings(runs: Sequence[RunFindings]) -> list[str]:
     warnings = [*_unmodelled_products(runs[0], sides)]
     if runs[0].measures and (metric := find_metric(runs[0].measures[0])):
         warnings += _anomaly_not_excluded(metric, runs)
-    return [*dict.fromkeys(warnings)]
+    return distinct_notes(warnings)
 
 
-def _unmodelled_products(run: RunFindings, sides: Sequence[SideFindings]) -> Iterator[str]:
+def _unmodelled_products(run: RunFindings, sides: Sequence[SideFindings]) -> Iterator[Note]:
     products = [*dict.fromkeys(_PRODUCT.findall(f"{run.title} {run.question}"))]
     if products and not any(side.is_external or side.backend.startswith(LIKE) for side in sides):
         protocols = join_names([*dict.fromkeys(side.title for side in sides)], None)
-        yield (
-            f"Warning: this is the textbook behaviour of {protocols}, which was not compared with "
-            f"{join_names(products, None)}. `replication systems` lists the models of products."
+        yield Note(
+            "textbook-protocol",
+            f"This is the textbook behaviour of {protocols}, which was not compared with "
+            f"{join_names(products, None)}. `replication systems` lists the models of products.",
         )
 
 
-def _anomaly_not_excluded(metric: Metric, runs: Sequence[RunFindings]) -> Iterator[str]:
+def _anomaly_not_excluded(metric: Metric, runs: Sequence[RunFindings]) -> Iterator[Note]:
     """Say where a count of zero is only what the runs happened to see."""
     if metric.absence is None:
         return
@@ -68,10 +70,10 @@ def _anomaly_not_excluded(metric: Metric, runs: Sequence[RunFindings]) -> Iterat
         if not any(finding.promised for finding in findings):
             possible.append(name)
         elif side.lease_reads and check == "freshness":
-            yield _LEASES
+            yield Note("lease-reads", _LEASES, Priority.EXPLANATION)
     if possible:
         who = join_names(possible, 2)
         kinds = {fault.kind for sides in by_name.values() for fault in sides[0].faults}
         advice = "" if cause is Cause.LAG and FaultKind.DELAY in kinds else _ADVICE[cause]
         warning = f"There were no {anomalies}, but no guarantee of {who} rules them out. {advice}"
-        yield warning.strip()
+        yield Note("not-ruled-out", warning.strip())

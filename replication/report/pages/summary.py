@@ -7,9 +7,6 @@ those that fit a terminal.
 from collections.abc import Iterator, Sequence
 
 from replication.analysis.findings import RunFindings
-from replication.analysis.headline.template import timing_warnings
-from replication.backends.models import load_models
-from replication.backends.registry import LIKE
 from replication.checker.findings import Verdict
 from replication.plan.stretch import stretch_notice
 from replication.report.documents.formats import join_units, sanitize_prose
@@ -25,20 +22,10 @@ from replication.report.documents.model import (
 )
 from replication.report.documents.series import Series
 from replication.report.pages import rows
-from replication.report.pages.caveats import (
-    queueing_warning,
-    run_caveats,
-    self_reported_power_loss_warning,
-)
-from replication.report.pages.clients import client_remarks
 from replication.report.pages.commands import reproduce_commands, simulate_command
 from replication.report.pages.database_check import database_commands
 from replication.report.pages.differences import difference_blocks
-from replication.report.pages.explanations import explain_figures
-from replication.report.pages.hosts import describe_hosts
-from replication.report.pages.recovery import exclusion_remarks, recovery_remarks
-from replication.report.pages.scope import scope_warnings
-from replication.report.pages.sharing import describe_sharing
+from replication.report.pages.notes import collect_notes, note_paragraphs
 from replication.report.pages.variants import (
     ANSWERS_MAX,
     columns_of,
@@ -52,6 +39,7 @@ from replication.report.pages.verdicts import (
     name_expectations,
     variant_name,
 )
+from replication.wording.notes import Note, Priority
 
 COLUMNS_MAX = 5  # of variants on a page
 
@@ -61,8 +49,9 @@ def shared_summary(runs: Sequence[RunFindings]) -> Iterator[Block]:
     yield Heading(sanitize_prose(runs[0].question or runs[0].title))
     yield from headline_blocks(runs)
     yield main_table(runs)
-    yield from warning_blocks(runs[0]) if len(runs) == 1 else ()
-    yield from note_blocks(runs)
+    notes = collect_notes(runs)
+    yield from note_paragraphs(notes, Priority.WARNING)
+    yield from note_blocks(runs, notes)
     yield Paragraph(describe_source(runs))
     yield from command_blocks(runs)
 
@@ -75,9 +64,6 @@ def headline_blocks(runs: Sequence[RunFindings], answers_max: int = ANSWERS_MAX)
     """Yield the headlines; more than ``answers_max`` variants share one. 1 is the shortest form."""
     if len(runs) == 1:
         yield Paragraph(Span(headline(runs[0]), "strong"))
-        for warning in timing_warnings(runs[0].sides.values()):
-            if warning not in runs[0].answer:
-                yield Paragraph(warning, "warning")
         return
     if notice := stretch_notice(run.stretch for run in runs):
         factors = {variant_name(run): run.stretch for run in split_controls(runs)[0]}
@@ -88,15 +74,6 @@ def headline_blocks(runs: Sequence[RunFindings], answers_max: int = ANSWERS_MAX)
         label = [Span(f"{name}:", "strong"), Span(" ")] if name else []
         if text:
             yield Paragraph([*label, Span(join_units(text))])
-    # A single run has these among its caveats.
-    if warning := self_reported_power_loss_warning(s for run in runs for s in run.sides.values()):
-        yield Paragraph(sanitize_prose(warning), "warning")
-    if warning := queueing_warning((s.title, s) for run in runs for s in run.sides.values()):
-        yield Paragraph(sanitize_prose(warning), "warning")
-
-
-def warning_blocks(run: RunFindings) -> Iterator[Block]:
-    return (Paragraph(str(caveat), "warning") for caveat in run_caveats(run) if caveat.serious)
 
 
 def first_metrics(run: RunFindings, columns: Sequence[Series]) -> list[str]:
@@ -136,12 +113,11 @@ def main_table(runs: Sequence[RunFindings]) -> Table:
     return Table(["", *(row.label for row in metrics)], lines, "", note, "numbers")
 
 
-def note_blocks(runs: Sequence[RunFindings]) -> Iterator[Block]:
-    """Yield what follows the table: differences, remarks, the conclusion and the expectations."""
+def note_blocks(runs: Sequence[RunFindings], notes: Sequence[Note]) -> Iterator[Block]:
+    """Yield what follows the table: differences, explanations, conclusion and expectations."""
     if len(runs) > 1:
         yield from difference_blocks(runs, [group[0] for group in main_metrics(runs)[1]])
-    remarks = *setup_remarks(runs), *result_remarks(runs)
-    yield from (Paragraph(sanitize_prose(note)) for note in remarks if note)
+    yield from note_paragraphs(notes, Priority.EXPLANATION)
     judged, _ = split_controls(runs)
     if text := conclusion(judged):
         yield Paragraph(text)
@@ -151,30 +127,6 @@ def note_blocks(runs: Sequence[RunFindings]) -> Iterator[Block]:
             for verdict, text in expectations
         ]
         yield Bullets(lines, marked=False)
-
-
-def setup_remarks(runs: Sequence[RunFindings]) -> Iterator[str]:
-    """Yield notes on modelled databases, the scenario and real databases."""
-    sides = [side for run in runs for side in run.sides.values()]
-    if len(runs) > 1 and any(side.is_external for side in sides):
-        known = {f"{LIKE}{name}": model.original for name, model in load_models().items()}
-        results = (
-            f"{side.title}: {known[side.backend]}" for side in sides if known.get(side.backend)
-        )
-        yield from dict.fromkeys(results)
-    yield from dict.fromkeys(run.remark for run in split_controls(runs)[0])
-    yield from dict.fromkeys(side.conditions for side in sides)
-    yield from scope_warnings(runs)
-    yield describe_hosts(sides)
-    yield describe_sharing(sides)
-
-
-def result_remarks(runs: Sequence[RunFindings]) -> Iterator[str]:
-    """Yield notes that explain the results: excluded nodes, clients and recoveries."""
-    yield from dict.fromkeys(exclusion_remarks(runs))
-    yield from explain_figures(runs)
-    yield from client_remarks(runs)
-    yield from recovery_remarks(runs)
 
 
 def has_unreliable_timing(runs: Sequence[RunFindings]) -> bool:

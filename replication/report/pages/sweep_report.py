@@ -3,7 +3,6 @@
 from collections.abc import Mapping, Sequence
 
 from replication.analysis.findings import RunFindings
-from replication.analysis.headline.template import timing_warnings
 from replication.analysis.metrics.control import headline_metrics
 from replication.analysis.metrics.lookup import have_mixed_disks, metric_value
 from replication.plan.metrics import Metric
@@ -21,7 +20,9 @@ from replication.report.documents.model import (
 )
 from replication.report.pages import summary
 from replication.report.pages.changes import DEFAULT, changed_settings
+from replication.report.pages.notes import collapsed_notes, collect_notes, note_paragraphs
 from replication.report.pages.variants import columns_of, group_by_variant, report_link
+from replication.wording.notes import Priority
 from replication.wording.phrases import pluralize
 
 CHARTS_MAX = 4  # of metrics on a page
@@ -36,19 +37,20 @@ def sweep_report(runs: Sequence[RunFindings]) -> Document:
     columns = columns_of(runs)
     variants = [sweep.Variant(c.series, changes[c.variant], c.is_control) for c in columns]
     blocks: list[Block] = [*summary.headline_blocks(runs)]
-    sides = [side for run in runs for side in run.sides.values()]
-    blocks += [Paragraph(warning, "warning") for warning in timing_warnings(sides)]
+    notes = collect_notes(runs)
+    blocks += note_paragraphs(notes, Priority.WARNING)
     blocks += summary.advice_blocks(runs)
     source = f"{summary.describe_source(runs)} {pluralize(len(runs), 'run')}."
     blocks += [Paragraph(source, "small"), *summary.command_blocks(runs)]
     metrics = _main_metrics(runs)
     blocks += filter(None, (sweep.metric_chart(metric, variants) for metric in metrics))
-    blocks += [Heading("Results"), summary.main_table(runs), *summary.note_blocks(runs)]
+    blocks += [Heading("Results"), summary.main_table(runs), *summary.note_blocks(runs, notes)]
     blocks += [Heading("Variants and runs"), _runs_table(groups, changes)]
     with_writes = [c.series for c in columns if all("writes" in s.availability for s in c.sides)]
     typical_by = metrics[0].path if metrics else "acknowledged-writes"
     if chart := series_timelines.writes_chart("", with_writes, typical_by):
         blocks += [Heading("Writes over time"), chart]
+    blocks.append(collapsed_notes(note for note in notes if note.is_detail))
     return Document(sanitize_prose(runs[0].question or runs[0].title), blocks)
 
 

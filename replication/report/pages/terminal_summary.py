@@ -1,7 +1,7 @@
 """Selects the part of the summary of one scenario that fits a terminal or a notebook cell.
 
-The headline, the verdict with its reasons, the first warnings and the first metrics are always
-shown. Further metrics and notes are added, the most important first, while the summary fits.
+The headline, the verdict with its reasons, the first metrics and the first note of each kind are
+always shown. Further metrics and notes are added, the most important first, while the summary fits.
 With several seeds, the differences in these metrics come on top.
 """
 
@@ -15,6 +15,7 @@ from rich.cells import cell_len
 
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.checker.findings import Verdict
+from replication.plan.validation.model_coverage import MODEL_COVERAGE
 from replication.report.documents.formats import SYMBOLS, sanitize_prose
 from replication.report.documents.model import (
     Block,
@@ -27,16 +28,16 @@ from replication.report.documents.model import (
 )
 from replication.report.documents.terminal import blocks_to_text
 from replication.report.pages import rows, summary, verdicts
-from replication.report.pages.caveats import run_caveats
+from replication.report.pages.caveats import LOAD
 from replication.report.pages.differences import difference_blocks
-from replication.report.pages.explanations import explain_figures
-from replication.report.pages.scope import scope_warnings
+from replication.report.pages.notes import note_paragraphs
 from replication.report.pages.variants import split_controls
+from replication.wording.notes import Note, Priority
 from replication.wording.phrases import join_names, pluralize
 
 LINES_MAX = 22  # at 100 columns; a narrower terminal wraps the same content
 _EXTRA_LINES = 5  # for metrics and notes, if the essential lines alone exceed the limit
-_WARNINGS_MIN = 2
+_MODELS_MAX = 2  # that get a warning of their own
 _MEASURES_MIN = 3
 _HARM_ROWS_MIN = 4
 _LABEL_WIDTH_MIN = 20
@@ -51,27 +52,21 @@ class _Selection:
     each_headline: bool = False  # one headline for each variant, instead of one for all
     settings: int = 0  # the most configurations that are listed for one system
     halved: bool = False  # a table of variants has its two halves side by side
-    notes: frozenset[Paragraph] = frozenset()
+    notes: frozenset[Note] = frozenset()
 
 
 def short_summary(
-    runs: Sequence[RunFindings], ending: Sequence[Block], width: int, *, quiet: bool = False
+    runs: Sequence[RunFindings], notes: Sequence[Note], ending: Sequence[Block], width: int
 ) -> list[Block]:
-    """Return the summary for ``width`` columns, followed by ``ending``; if ``quiet``, no notes.
+    """Return the summary for ``width`` columns, followed by ``ending``. It omits the details.
 
     One run on a busy machine gets only the results that do not depend on timing.
     """
-    is_unreliable = len(runs) == 1 and summary.has_unreliable_timing(runs)
-    caveats = run_caveats(runs[0]) if len(runs) == 1 else []
-    caveats = [c for c in caveats if c.serious and not (is_unreliable and c.about_load)]
-    warnings = [Paragraph(str(caveat), "warning") for caveat in caveats]
-    if is_unreliable:
+    notes = _summary_notes(runs, notes)
+    if len(runs) == 1 and summary.has_unreliable_timing(runs):
         reasons = _verdict_blocks(runs) if runs[0].verdict is Verdict.VIOLATED else ()
+        warnings = note_paragraphs(notes, Priority.WARNING)
         return [*summary.headline_blocks(runs), *warnings, *reasons, *ending]
-    setup, results = (
-        [Paragraph(sanitize_prose(note)) for note in remarks if note and not quiet]
-        for remarks in (summary.setup_remarks(runs), summary.result_remarks(runs))
-    )
     headlines = [*summary.headline_blocks(runs, answers_max=1)], [*summary.headline_blocks(runs)]
     columns, groups = summary.main_metrics(runs)
     essential_metrics = _count_essential_metrics(runs[0], groups)
@@ -80,15 +75,15 @@ def short_summary(
         metrics = [row for group in groups[: chosen.metrics] for row in group]
         needed = sum(map(len, groups[:essential_metrics]))
         *tables, table = _tables(columns, metrics, needed, width, halved=chosen.halved)
-        omitted = len({*warnings, *setup, *results} - chosen.notes)
+        shown = [note for note in notes if note in chosen.notes]
         return [
             *headlines[chosen.each_headline],
-            *(warning for warning in warnings if warning in chosen.notes),
+            *note_paragraphs(shown, Priority.WARNING),
             *tables,
             replace(table, note=_describe_settings(columns, chosen.settings)),
             *differences,
-            *(note for note in (*setup, *results) if note in chosen.notes),
-            *_verdict_blocks(runs, omitted),
+            *note_paragraphs(shown, Priority.EXPLANATION),
+            *_verdict_blocks(runs, len(notes) - len(shown)),
             *ending,
         ]
 
@@ -96,34 +91,19 @@ def short_summary(
     def line_count(chosen: _Selection) -> int:
         return blocks_to_text(blocks(chosen)).count("\n")
 
-    models = (side for run in runs for side in run.sides.values() if not side.is_external)
-    gaps = {Paragraph(sanitize_prose(side.conditions)) for side in models if side.conditions}
-    if len(gaps) > _WARNINGS_MIN:
-        # Each is in the report. One line stands for them here, so that none goes unnoticed.
-        setup = [note for note in setup if note not in gaps]
-        gaps = {Paragraph(_describe_uncovered_models(runs))}
-    setup += (gap for gap in gaps if gap not in setup)
-    scope = (Paragraph(sanitize_prose(text)) for text in scope_warnings(runs))
-    shown = [*warnings[:_WARNINGS_MIN], *gaps, *scope]
-    chosen = _Selection(essential_metrics, notes=frozenset(shown))
+    chosen = _Selection(essential_metrics, notes=_essential_notes(notes))
     halved = replace(chosen, halved=essential_metrics == 1)
     if line_count(chosen) > LINES_MAX >= line_count(halved):
         chosen = halved
     essential = line_count(chosen)
     limit = LINES_MAX if essential <= LINES_MAX else essential + _EXTRA_LINES
-    additions: list[Paragraph | dict[str, Any]] = [
-        *warnings[_WARNINGS_MIN:],
+    additions: list[Note | dict[str, Any]] = [
+        *(note for note in notes if note.is_warning),
         {"metrics": 2},
-        *(
-            note
-            for text in explain_figures(runs)
-            if (note := Paragraph(sanitize_prose(text))) in results
-        ),
-        *reversed(setup),  # what this run's systems lack, before the general notes on models
+        *(note for note in notes if not note.is_warning),
         {"each_headline": True},
         *({"metrics": count} for count in (3, 4)),
         {"settings": 1},
-        *results,
         {"settings": len(columns)},
         *({"metrics": count} for count in range(5, len(groups) + 1)),
     ]
@@ -135,14 +115,36 @@ def short_summary(
     return blocks(chosen, difference_blocks(runs, [g[0] for g in groups[: chosen.metrics]]))
 
 
-def _describe_uncovered_models(runs: Sequence[RunFindings]) -> str:
-    sides = (side for run in runs for side in run.sides.values())
+def _summary_notes(runs: Sequence[RunFindings], notes: Sequence[Note]) -> list[Note]:
+    """Return the notes that could change the conclusion, and that the summary says nowhere else."""
+    kept = [note for note in notes if not note.is_detail]
+    sides = [side for run in runs for side in run.sides.values()]
+    # The headline of one run, or a row of the table of several, says if the timing is unreliable.
+    has_headline = len(runs) > 1 or bool(runs[0].answer)
+    if has_headline and any(side.has_unreliable_timing and not side.problems for side in sides):
+        kept = [note for note in kept if note.kind != LOAD]
+    if sum(note.kind == MODEL_COVERAGE for note in kept) > _MODELS_MAX:
+        kept = [note for note in kept if note.kind != MODEL_COVERAGE]
+        kept.append(_describe_uncovered_models(sides))
+    return kept
+
+
+def _essential_notes(notes: Sequence[Note]) -> frozenset[Note]:
+    """Return the first note of each kind for each side, and the warning of every model."""
+    first: dict[tuple[str, str], Note] = {}
+    for note in notes:
+        first.setdefault((note.kind, note.side), note)
+    return frozenset([*first.values(), *(note for note in notes if note.kind == MODEL_COVERAGE)])
+
+
+def _describe_uncovered_models(sides: Sequence[SideFindings]) -> Note:
     names = dict.fromkeys(
         side.backend for side in sides if side.conditions and not side.is_external
     )
-    return (
-        f"Warning: this scenario goes beyond what {join_names([*names], None)} "
-        f"{'was' if len(names) == 1 else 'were'} compared with the product for; see the report."
+    return Note(
+        MODEL_COVERAGE,
+        f"This scenario goes beyond what {join_names([*names], None)} "
+        f"{'was' if len(names) == 1 else 'were'} compared with the product for; see the report.",
     )
 
 

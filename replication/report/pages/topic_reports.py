@@ -5,11 +5,11 @@ from collections.abc import Iterator
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.plan.stretch import stretch_notice
 from replication.report.documents.model import Block, Command, Document, Paragraph, Span
-from replication.report.pages.caveats import queueing_warning
 from replication.report.pages.conflict_report import conflict_blocks, key_history_blocks
 from replication.report.pages.failover_report import failover_blocks, timeout_note
+from replication.report.pages.notes import collect_notes, note_paragraphs
 from replication.report.pages.variants import series_of
-from replication.wording.phrases import upper_first
+from replication.wording.notes import Priority
 
 
 def reports_of_run(run: RunFindings, run_page: str) -> Iterator[tuple[str, Document]]:
@@ -48,13 +48,8 @@ def _introduction(run: RunFindings) -> Iterator[Block]:
     first = next(iter(run.sides.values()))
     source = "Simulated" if first.simulated else "Measured on real processes"
     yield Command(run.again, f"{source}, one run. Reproduce")
-    doubts = (side.timing_doubt for side in run.sides.values())
-    for doubt in dict.fromkeys(filter(None, doubts)):
-        text = f"{upper_first(doubt)}, so the timings are not valid."
-        yield Paragraph([Span(text)], "warning")
     yield Paragraph([Span(run.answer)])
-    if warning := queueing_warning((side.title, side) for side in run.sides.values()):
-        yield Paragraph([Span(warning)], "warning")
+    yield from note_paragraphs(collect_notes([run]), Priority.WARNING)
     if first.faults:
         yield Paragraph(
             [Span(f"Faults: {'; '.join(fault.words for fault in first.faults)}.")], "small"

@@ -37,9 +37,10 @@ def make_header(
         again=again or shell_join(["replication", command, plan.name, "--seed", str(plan.seed)]),
         expectations=plan.expectations,
         answer=plan.answer,
-        remark=plan.remark,
+        remark=" ".join(note.text for note in plan.notes),
         measures=plan.measures,
         stretch=plan.stretch,
+        scenario_notes=plan.notes,
     )
 
 

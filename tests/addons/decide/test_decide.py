@@ -198,7 +198,7 @@ def test_no_operation_waits_for_its_client(rate: int, regions: tuple[str, ...]) 
     """There are more clients than concurrent operations (Little's law)."""
     needs = Needs(regions=regions, reads_per_s=rate // 2, writes_per_s=rate // 2, keys=10_000)
     plan = read_scenario(scenario_tables(needs, candidates(needs)[0], FAULT_FREE), "x", "x").plan
-    assert plan.cautions == ()
+    assert not any(note.is_warning for note in plan.notes)
     assert len(plan.workload.key_names()) == 10_000
     assert plan.scenario["workload"]["arrival"]["rate"] == f"{min(rate, RATE_MAX)}/s"
 
@@ -348,7 +348,7 @@ def test_every_number_on_the_page_matches_the_run_it_links_to(
     assert (advice.traffic.value or 0) > 0
     assert [entry.verdict for entry in run_directory.list_runs(tmp_path)] == ["valid"]
     for scenario_path in re.findall(r"replication simulate (\S+) --seed 3", text):
-        assert api.load_scenario(scenario_path).plan.cautions == ()
+        assert not any(note.is_warning for note in api.load_scenario(scenario_path).plan.notes)
 
 
 def test_typed_answers_are_parsed_leniently() -> None:

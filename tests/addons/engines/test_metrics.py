@@ -13,6 +13,7 @@ from replication.backends.registry import load_backend
 from replication.plan.faults import minority_containing
 from replication.plan.plan import Plan
 from replication.protocol import Family
+from tests.support.notes import note_texts
 
 SECOND_NS = 1_000_000_000
 
@@ -51,8 +52,9 @@ def test_patroni_crash_lasts_long_enough_for_a_failover() -> None:
     sides = {expectation.side for expectation in slow.expectations}
     assert sides == {Family.LEADERLESS}, "the expectations assume a fault of 10 s"
     assert (usual.stretch, slow.stretch) == (1, 4)
-    assert "Not evaluated for patroni: 1 expectation " in slow.remark
-    assert not usual.remark
+    [omitted] = note_texts(slow.notes, "not-applicable")
+    assert "Not evaluated for patroni: 1 expectation " in omitted
+    assert not usual.notes
     assert plan_with_leader("steady", "patroni").timing == plan_with_leader("steady", "etcd").timing
 
 

@@ -268,7 +268,7 @@ def test_a_firewall_is_reported_before_anything_runs(blocked, tmp_path):
 def verdicts(folder):
     """Return a suite's verdict, its sections' findings, and the guarantees of each measured run."""
     results = read_results(folder)
-    assert results.warnings == []
+    assert results.notes == []
     report = (folder / "report.md").read_text().splitlines()
     headings = [line for line in report if line.startswith("## ")]
     runs = {

@@ -19,6 +19,7 @@ from leader.v1 import raft_pb2, sharded_pb2
 from replication.errors import Indefinite, NotLeader, Overloaded
 from replication.fuzz.seeds import run_seed, run_seeds
 from replication.plan.load import load_scenario
+from replication.plan.plan import SHARED_CORES
 from replication.protocol import (
     Erase,
     Family,
@@ -99,7 +100,7 @@ def test_real_runs_skip_expectations_about_simulated_speed() -> None:
     real = simulated.for_real_processes()
     assert {expectation.check for expectation in real.expectations} == {"linearizability"}
     assert len(real.expectations) < len(simulated.expectations)
-    assert "don't use these rates to compare designs" in real.remark
+    assert SHARED_CORES in real.notes
     other = load_scenario("steady", []).plan
     assert other.for_real_processes() is other
 

@@ -13,6 +13,7 @@ from replication.history import OperationKind
 from replication.plan.load import load_scenario
 from replication.protocol import Family
 from replication.simulation.execute import simulate
+from tests.support.notes import note_texts
 from tests.support.own_scenarios import HEAD, simulate_text
 
 SHORT = ["expect=[]", "run.duration=600ms", "run.warmup=0s", "rate=50/s", "cluster.nodes=3"]
@@ -118,7 +119,7 @@ def test_one_error_gives_the_number_of_keys_that_can_be_preloaded(count, value_b
     ],
 )
 def test_a_timeout_below_a_round_trip_gets_a_warning(settings, count):
-    assert len(load("leaderless", settings).run_warnings) == count
+    assert len(note_texts(load("leaderless", settings).notes, "short-timeout")) == count
 
 
 def test_the_mean_latency_grows_with_the_write_quorum_as_order_statistics_do(tmp_path):
@@ -172,8 +173,8 @@ def test_a_fault_on_the_failover_service_is_refused_with_the_reason():
 
 @pytest.mark.parametrize(("side", "is_unused"), [("leaderless", True), ("leader", False)])
 def test_retries_that_no_client_uses_get_a_warning(side, is_unused):
-    cautions = load(side, ["workload.retries=2"]).plan.cautions
-    assert any("workload.retries has no effect" in text for text in cautions) is is_unused
+    notes = load(side, ["workload.retries=2"]).notes
+    assert bool(note_texts(notes, "unused-retries")) is is_unused
 
 
 KILL = 'fault=[{kind="kill",target="n1",at="100ms",for="400ms"}]'
@@ -193,5 +194,5 @@ SHARDED = "cluster.leader=sharded", "leader.sharded.replicas=2"
     ],
 )
 def test_a_fault_that_does_less_than_expected_gets_a_warning(settings, advice):
-    warnings = load("leader", ["answer=''", *settings]).run_warnings
+    warnings = note_texts(load("leader", settings).notes, "weak-fault")
     assert [advice in warning for warning in warnings] == ([True] if advice else [])

@@ -8,7 +8,9 @@ from click.testing import CliRunner
 
 from replication.cli import main
 from replication.plan.load import list_scenarios, load_scenario
+from replication.plan.scenario import Scenario
 from replication.protocol import Family
+from tests.support.notes import note_texts
 
 BASE = """
 title = "Every replica acknowledges"
@@ -36,6 +38,10 @@ set = ["cluster.leaderless=like:scylladb"]
 """
 
 
+def unused(scenario: Scenario) -> list[str]:
+    return note_texts(scenario.notes, "unused-setting")
+
+
 def write_scenario(folder: Path, text: str) -> str:
     path = folder / "mine.toml"
     path.write_text(BASE + text)
@@ -49,7 +55,7 @@ def settings(source: str, *overrides: str, family: Family = Family.LEADERLESS) -
 def test_a_model_takes_the_table_of_its_backend(tmp_path: Path) -> None:
     path = write_scenario(tmp_path, SCYLLA + W3)
     assert (settings(path).r, settings(path).w, settings(path).versions) == (1, 3, "lww")
-    assert load_scenario(path).warnings == []
+    assert unused(load_scenario(path)) == []
     assert settings(path, "cluster.leaderless=dynamo").w == 3
     path = write_scenario(
         tmp_path, 'leader = "like:etcd"\n[leader.raft]\nelection_timeout_max = "5s"\n'
@@ -74,15 +80,15 @@ def test_a_table_for_another_variant_leaves_the_model_alone(tmp_path: Path) -> N
     path = write_scenario(tmp_path, W3 + WHEN + VARIANTS)
     assert (settings(f"{path}:ours").w, settings(f"{path}:model").w) == (3, 1)
     assert load_scenario(f"{path}:model", ["w=3"]).plan.expectations == ()
-    assert load_scenario(path).warnings == load_scenario(f"{path}:model").warnings == []
+    assert unused(load_scenario(path)) == unused(load_scenario(f"{path}:model")) == []
 
 
 def test_a_model_on_the_command_line_keeps_its_values_and_names_its_table(tmp_path: Path) -> None:
     scenario = load_scenario(write_scenario(tmp_path, W3), ["cluster.leaderless=like:scylladb"])
     assert scenario.plan.backends[Family.LEADERLESS].settings.w == 1
-    assert scenario.warnings == [
+    assert unused(scenario) == [
         "w in [leaderless.dynamo] has no effect: this run uses like:scylladb, which takes its "
-        'settings from [leaderless."like:scylladb"]'
+        'settings from [leaderless."like:scylladb"].'
     ]
 
 
@@ -101,19 +107,19 @@ def test_a_model_on_the_command_line_keeps_its_values_and_names_its_table(tmp_pa
 def test_a_setting_without_effect_causes_a_warning(
     tmp_path: Path, overrides: list[str], reason: str
 ) -> None:
-    (warning,) = load_scenario(write_scenario(tmp_path, ""), overrides).warnings
-    assert warning.endswith(reason)
+    (warning,) = unused(load_scenario(write_scenario(tmp_path, ""), overrides))
+    assert warning.endswith(f"{reason}.")
 
 
 def test_a_default_that_some_requests_use_causes_no_warning(tmp_path: Path) -> None:
     overrides = ['consistency.leaderless={put="one"}', "workload.mix={put=0.5, delete=0.5}"]
-    assert load_scenario(write_scenario(tmp_path, W3), overrides).warnings == []
+    assert unused(load_scenario(write_scenario(tmp_path, W3), overrides)) == []
 
 
 def test_a_side_that_is_left_out_warns_only_of_overrides(tmp_path: Path) -> None:
     path = write_scenario(tmp_path, W3)
-    assert load_scenario(path, [], ["leader"]).warnings == []
-    (warning,) = load_scenario(path, ["r=1"], ["leader"]).warnings
+    assert unused(load_scenario(path, [], ["leader"])) == []
+    (warning,) = unused(load_scenario(path, ["r=1"], ["leader"]))
     assert warning.startswith("r in [leaderless.dynamo] has no effect")
 
 
@@ -138,6 +144,6 @@ def test_a_setting_that_one_run_of_a_sweep_uses_causes_no_warning(tmp_path: Path
 def test_shipped_scenarios_and_their_variants_have_no_warning() -> None:
     for listed in list_scenarios():
         scenario = load_scenario(listed.name)
-        assert scenario.warnings == [], listed.name
+        assert unused(scenario) == [], listed.name
         for variant in (*scenario.variants, *scenario.apart):
-            assert load_scenario(f"{listed.name}:{variant}").warnings == [], (listed.name, variant)
+            assert unused(load_scenario(f"{listed.name}:{variant}")) == [], (listed.name, variant)

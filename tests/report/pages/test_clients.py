@@ -8,9 +8,10 @@ from replication.analysis.analyse import RunHeader, analyse_run
 from replication.analysis.findings import RunFindings
 from replication.plan.load import load_scenario
 from replication.report import outputs
-from replication.report.pages.clients import client_remarks
+from replication.report.pages.clients import client_notes
 from replication.simulation.execute import simulate
 from tests.support import reports
+from tests.support.notes import note_texts
 
 SCENARIO = """
 title = "Clients"
@@ -42,7 +43,7 @@ def run(folder: Path, *overrides: str) -> RunFindings:
     ],
 )
 def test_equal_clients_get_no_remark(tmp_path: Path, overrides: list[str]) -> None:
-    assert client_remarks([run(tmp_path, *overrides)]) == []
+    assert note_texts(client_notes([run(tmp_path, *overrides)])) == []
 
 
 @pytest.mark.long
@@ -58,7 +59,7 @@ def test_equal_clients_get_no_remark(tmp_path: Path, overrides: list[str]) -> No
     ],
 )
 def test_difference_is_named(tmp_path: Path, override: str, expected: str) -> None:
-    remark, *causes = client_remarks([run(tmp_path, override)])
+    remark, *causes = note_texts(client_notes([run(tmp_path, override)]))
     assert expected in remark
     assert len(causes) == (override == NO_QUORUM)
 
@@ -66,7 +67,7 @@ def test_difference_is_named(tmp_path: Path, override: str, expected: str) -> No
 @pytest.mark.parametrize("nodes", [3, 4])
 def test_a_strict_quorum_is_blamed_only_if_a_fallback_exists(tmp_path: Path, nodes: int) -> None:
     findings = run(tmp_path, NO_QUORUM, "workload.route=pinned", f"cluster.nodes={nodes}")
-    (remark,) = client_remarks([findings])
+    (remark,) = note_texts(client_notes([findings]))
     assert remark.startswith("Dynamo: ")
     assert "found no quorum" in remark
     assert ("a strict quorum" in remark) == (nodes > 3)
@@ -88,7 +89,7 @@ def test_read_modify_write_method_appears_in_every_output(tmp_path: Path) -> Non
 
 def test_each_transfer_client_is_named_once(tmp_path: Path) -> None:
     findings = run(tmp_path, "workload.kind=transfers", "run.duration=0.3s")
-    raft, dynamo, *others = client_remarks([findings, findings])
+    raft, dynamo, *others = note_texts(client_notes([findings, findings]))
     assert raft.startswith("Transfers with Raft use one atomic write on condition")
     assert dynamo.startswith("Transfers with Dynamo use the naive client, the only one")
     assert not any(remark.startswith(("Transfer", "Read-modify-write")) for remark in others)
@@ -96,21 +97,24 @@ def test_each_transfer_client_is_named_once(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(("w", "needs_slow_replica"), [(2, False), (3, True)])
 def test_slow_disk_remark_names_the_cause(tmp_path: Path, w: int, needs_slow_replica: bool) -> None:
-    (remark,) = client_remarks([run(tmp_path, SLOW_DISK, f"leaderless.dynamo.w={w}")])
+    (remark,) = note_texts(client_notes([run(tmp_path, SLOW_DISK, f"leaderless.dynamo.w={w}")]))
     assert remark.startswith("Dynamo: ")
     assert "went through n2" in remark
     assert ("needed n2 for their quorum" in remark) == needs_slow_replica
 
 
 def test_slow_disk_that_the_quorum_masks_gets_no_remark(tmp_path: Path) -> None:
-    assert client_remarks([run(tmp_path, SLOW_DISK, 'workload.placement=["n1", "n3"]')]) == []
+    assert (
+        note_texts(client_notes([run(tmp_path, SLOW_DISK, 'workload.placement=["n1", "n3"]')]))
+        == []
+    )
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("nodes", [3, 5])
 def test_forwarding_is_named_only_where_requests_are_forwarded(tmp_path: Path, nodes: int) -> None:
     delay = 'fault=[{kind="delay", delay="20ms", target="all", at="0.2s", for="1.7s"}]'
-    remarks = client_remarks([run(tmp_path, delay, f"cluster.nodes={nodes}")])
+    remarks = note_texts(client_notes([run(tmp_path, delay, f"cluster.nodes={nodes}")]))
     assert ["forwarding adds a round trip" in remark for remark in remarks] == [True] * (nodes > 3)
 
 

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from replication import api
-from replication.report.pages.recovery import recovery_remarks
+from replication.report.pages.recovery import recovery_notes
 from replication.wording.amounts import format_duration_ns
 
 SHORT = [
@@ -18,11 +18,13 @@ def test_the_wait_for_a_recovery_is_reported_and_so_is_its_absence():
     [run] = api.simulate_each([api.SimulationRequest(scenario, 1)], runs=None)
     side = run.sides["leaderless"]
     assert side.consensus.recovery_wait_ns > 200_000_000
-    [remark] = [*recovery_remarks([run])]
-    assert remark.endswith(f"waited up to {format_duration_ns(side.consensus.recovery_wait_ns)}.")
-    assert next(recovery_remarks([run, run])).startswith("EPaxos, in 2 runs: recovered ")
+    [remark] = [*recovery_notes([run])]
+    assert remark.text.endswith(
+        f"waited up to {format_duration_ns(side.consensus.recovery_wait_ns)}."
+    )
+    assert next(recovery_notes([run, run])).text.startswith("EPaxos, in 2 runs: recovered ")
 
     side.consensus = replace(side.consensus, recoveries=0, recovery_dependents=0)
-    assert "no command waited for a recovery" in next(recovery_remarks([run]))
+    assert next(recovery_notes([run])).is_detail
     side.faults = []
-    assert [*recovery_remarks([run])] == []
+    assert [*recovery_notes([run])] == []

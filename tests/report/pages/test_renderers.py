@@ -14,10 +14,9 @@ from replication.analysis.findings import RunFindings, Verdict, findings_to_json
 from replication.history import DriverReport, MachineReport
 from replication.report import outputs
 from replication.report.pages import checks, summary
-from replication.report.pages.caveats import run_caveats
+from replication.report.pages.notes import collect_notes
 from replication.report.pages.rows import SIMULATED_DISK
 from replication.report.pages.run_report import for_display, run_report
-from replication.report.pages.summary import headline_blocks
 from replication.report.pages.verdicts import describe_verdict
 from replication.wording.amounts import DASH
 from tests.support import findings_sample as sample
@@ -205,11 +204,11 @@ def test_caveats_name_each_reason_to_distrust_the_results() -> None:
     side.problems = ["n4 stopped: the store is corrupt (DATA_LOSS)"]
     side.faults[0].effective = False
     side.findings["linearizability"].coverage.notes = ["fault 1 left no evidence"]
-    serious = " ".join(mark.words for mark in run_caveats(run) if mark.serious)
+    serious = " ".join(mark.text for mark in collect_notes([run]) if mark.is_warning)
     for phrase in ("Interrupted", "DATA_LOSS", "Generator-bound", "no evidence"):
         assert phrase in serious
         assert phrase in terminal(run)
-    assert any("fault 1 left no evidence" in mark.words for mark in run_caveats(run))
+    assert any("fault 1 left no evidence" in mark.text for mark in collect_notes([run]))
 
 
 def test_driver_lag_that_barely_affects_latency_is_not_a_warning() -> None:
@@ -219,14 +218,14 @@ def test_driver_lag_that_barely_affects_latency_is_not_a_warning() -> None:
     side.driver = DriverReport(1000, 995, 87_000, 7_060_000, 0.107, True)
     for share, felt in ((0.03, False), (0.4, True)):
         side.lag_share = share
-        marks = [item for item in run_caveats(run) if "Generator-bound" in item.words]
-        assert [mark.serious for mark in marks] == [felt]
-        assert "1 % of operations more than 7.06 ms late (limit 2 ms" in marks[0].words
+        marks = [item for item in collect_notes([run]) if "Generator-bound" in item.text]
+        assert [mark.is_warning for mark in marks] == [felt]
+        assert "1 % of operations more than 7.06 ms late (limit 2 ms" in marks[0].text
     side.lag_share, side.driver.cpu_share = 0.03, 0.7
-    (mark,) = [item for item in run_caveats(run) if "Generator-bound" in item.words]
-    assert mark.serious
-    unsent = [item for item in run_caveats(run) if "never started" in item.words]
-    assert [(mark.words[:4], mark.serious) for mark in unsent] == [("5 of", False)]
+    (mark,) = [item for item in collect_notes([run]) if "Generator-bound" in item.text]
+    assert mark.is_warning
+    unsent = [item for item in collect_notes([run]) if "never started" in item.text]
+    assert [(mark.text[:12], mark.is_warning) for mark in unsent] == [("leader: 5 of", False)]
 
 
 def test_requests_that_waited_for_a_client_cause_a_warning() -> None:
@@ -235,10 +234,10 @@ def test_requests_that_waited_for_a_client_cause_a_warning() -> None:
     side.writes.p50_ms = 1000.0  # an outage alone says nothing about the clients
     for queued, serious in ((0, []), (5, [False]), (50, [True])):
         side.driver = DriverReport(1000, 1000, clients=10, queued=queued, queued_ns_max=153_000_000)
-        marks = [item for item in run_caveats(run) if "workload.clients" in item.words]
-        assert [mark.serious for mark in marks] == serious
-        assert ("busy client" in str([*headline_blocks([run, run])])) == any(serious)
-    assert marks[0].words.startswith("50 of 1,000 requests waited up to 153 ms")
+        marks = [item for item in collect_notes([run]) if "workload.clients" in item.text]
+        assert [mark.is_warning for mark in marks] == serious
+        assert ("busy client" in reports.terminal(run, run)) == any(serious)
+    assert marks[0].text.startswith("leader: 50 of 1,000 requests waited up to 153 ms")
 
 
 def test_a_busy_machine_causes_a_warning_and_disables_comparisons() -> None:
@@ -247,26 +246,28 @@ def test_a_busy_machine_causes_a_warning_and_disables_comparisons() -> None:
     run.sides["leaderless"].machine = MachineReport(0.85, 0.385)
     assert "the machine was too busy" in reports.junit(run)
     assert not any(row[2] for row in reports.all_metrics(run).values())
-    (mark,) = [item for item in run_caveats(run) if item.side == "leaderless" and item.serious]
-    assert "The nodes waited for a CPU core for 85.0 % of the workload" in mark.words
-    assert "Other programs" not in mark.words, "their CPU use was not measured"
+    (mark,) = [
+        item for item in collect_notes([run]) if item.side == "leaderless" and item.is_warning
+    ]
+    assert "The nodes waited for a CPU core for 85.0 % of the workload" in mark.text
+    assert "Other programs" not in mark.text, "their CPU use was not measured"
 
 
 def test_a_real_database_reports_only_driver_wait_and_other_programs() -> None:
     run = sample.leader_crash()
     for side in run.sides.values():
         side.machine = MachineReport(None, 0.385, 0.71)
-    marks = run_caveats(run)
-    assert not any("schedstat" in mark.words for mark in marks)
-    phrase = next(mark.words for mark in marks if "too busy" in mark.words)
+    marks = collect_notes([run])
+    assert not any("schedstat" in mark.text for mark in marks)
+    phrase = next(mark.text for mark in marks if "too busy" in mark.text)
     assert "The load driver waited for a CPU core for 38.5 % of the workload" in phrase
     assert "Other programs used 71.0 % of the CPU." in phrase
     assert "nodes" not in phrase
 
 
 def test_a_kernel_without_schedstat_causes_one_caveat() -> None:
-    marks = run_caveats(sample.leader_crash())
-    assert [mark.serious for mark in marks if "schedstat" in mark.words] == [False]
+    marks = collect_notes([sample.leader_crash()])
+    assert [mark.is_warning for mark in marks if "schedstat" in mark.text] == [False]
 
 
 def test_differing_settings_are_separate_from_common_ones() -> None:

@@ -59,7 +59,7 @@ def test_a_self_reported_power_loss_is_flagged_next_to_the_result(count: int, di
     side.simulated, side.simulated_disks = disks == "simulator", disks == "fuse"
     assert "self-reported" not in reports.terminal(*runs)
     power_loss = describe_disk_fault(DiskFault(DiskEffect.LOSE_UNSYNCED), "n1")
-    side.faults = [replace(side.faults[0], kind="disk", words=power_loss)]
+    side.faults = [replace(side.faults[0], kind="disk", words=power_loss, power_loss=True)]
     for text in (reports.terminal(*runs), reports.html(*runs)):
         assert ("power loss of Raft is self-reported" in words(text)) == (disks == "own")
 

@@ -29,6 +29,7 @@ from replication.history import HostReport
 from replication.plan.metrics import METRICS
 from replication.report.storage import results_db
 from replication.report.storage.results_db import SCHEMA_VERSION
+from replication.wording.notes import Note
 from tests.support import diagrams_sample
 from tests.support import findings_sample as sample
 from tests.support.histories import Script
@@ -68,6 +69,7 @@ def run_with_all_records() -> RunFindings:
     leader.split_brains.append(
         SplitBrain("n1", 1, "n2", 2, origin_ns, origin_ns + 2_000_000, 7, 9, 1, ["c1:4"])
     )
+    run.scenario_notes.append(Note("short-timeout", "A timeout is short.", side="leader"))
     leader.machine.hosts.append(HostReport("vm1", "192.0.2.1", 4, ["n1"]))
     leader.standbys.append(StandbyEvent("n1", 5, "n2 lags behind"))
     leader.leases.append(LeasePeriod("n2", 2, origin_ns + 5_000_000))

@@ -3,6 +3,7 @@
 import pytest
 
 from replication.plan.load import list_scenarios, load_scenario
+from tests.support.notes import note_texts
 
 WAN = ('cluster.regions=["eu-west", "us-east", "ap-southeast"]', "cluster.nodes=3")
 
@@ -22,25 +23,25 @@ def test_there_are_as_many_clients_as_the_rate_needs(
 ) -> None:
     plan = load_scenario("steady", changes).plan
     assert len(plan.clients) == clients
-    assert not any("clients can sustain" in caution for caution in plan.cautions)
+    assert not note_texts(plan.notes, "few-clients")
 
 
 def test_too_few_clients_cause_a_warning() -> None:
-    (caution,) = load_scenario("steady", ["workload.clients=10"]).plan.cautions
-    assert caution.startswith("10 clients can sustain 150/s only while latency is below 67ms.")
+    [warning] = note_texts(load_scenario("steady", ["workload.clients=10"]).plan.notes)
+    assert warning.startswith("10 clients can sustain 150/s only while latency is below 67ms.")
 
 
 def test_an_election_timeout_of_a_few_round_trips_causes_a_warning() -> None:
-    (caution,) = load_scenario("steady", WAN).plan.cautions
-    assert caution.startswith("An election timeout of 300ms is short for a round trip of 236ms")
+    [warning] = note_texts(load_scenario("steady", WAN).plan.notes)
+    assert warning.startswith("An election timeout of 300ms is short for a round trip of 236ms")
     enough = ('leader.raft.election_timeout_min="1.2s"', 'leader.raft.election_timeout_max="2s"')
-    assert load_scenario("steady", [*WAN, *enough]).plan.cautions == ()
+    assert load_scenario("steady", [*WAN, *enough]).plan.notes == ()
 
 
 @pytest.mark.long
 def test_no_shipped_scenario_has_too_short_an_election_timeout() -> None:
     for summary in list_scenarios():
-        cautions = load_scenario(summary.name).plan.cautions
+        notes = load_scenario(summary.name).plan.notes
         # Competing elections on slow links are part of that scenario's subject.
         is_intended = summary.name == "crash-loop"
-        assert any("election" in caution for caution in cautions) == is_intended, summary.name
+        assert bool(note_texts(notes, "short-election-timeout")) == is_intended, summary.name

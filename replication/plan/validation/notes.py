@@ -1,0 +1,189 @@
+"""Finds the notes on a scenario that are known before it runs."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from replication.backends.registry import load_backend
+from replication.compat import engine_interface
+from replication.plan.faults import TargetRole, parse_target
+from replication.plan.metrics import unit_ns
+from replication.plan.model import FaultKind
+from replication.plan.partitions import format_name_list
+from replication.plan.parts import (
+    adds_clients,
+    affected_families,
+    client_names,
+    missing_preload_warnings,
+    required_client_count,
+)
+from replication.plan.plan import ASSUMED_COSTS, NOT_APPLICABLE, Plan
+from replication.plan.regions import expand_regions
+from replication.plan.schema.simulation import ScenarioDocument
+from replication.plan.schema.tables import Document
+from replication.plan.settings import SelectedBackend
+from replication.plan.units import duration_text
+from replication.plan.validation.model_coverage import coverage_note, coverage_warning
+from replication.plan.validation.sections import SelectedBackends
+from replication.plan.validation.timeouts import timeout_warnings
+from replication.plan.validation.weak_faults import weak_fault_warnings
+from replication.protocol import MILLISECOND_NS, Family
+from replication.wording.notes import Note, Priority, distinct_notes
+from replication.wording.phrases import pluralize
+
+_LEADER_ROLES = (TargetRole.LEADER, TargetRole.MINORITY)
+_UNUSED_RETRIES = (
+    "workload.retries has no effect: leaderless clients never resend a write of unknown outcome."
+)
+_MANUAL_FAILOVER = (
+    "There is no automatic failover: an outage lasts until an operator promotes a standby "
+    "or the leader returns."
+)
+
+
+def plan_notes(plan: Plan) -> list[Note]:
+    """Return a plan's own notes, and those on its models, which a run stores in its histories."""
+    notes = list(plan.notes)
+    for family in plan.families:
+        if warning := coverage_warning(plan, family):
+            notes.append(coverage_note(warning, family))
+    return distinct_notes(notes)
+
+
+def setup_notes(
+    plan: Plan, document: ScenarioDocument, backends: SelectedBackends
+) -> Iterator[Note]:
+    """Yield the notes on settings that may affect the result more than the systems do."""
+    yield from _client_count_warnings(document)
+    yield from (Note("no-preload", text) for text in missing_preload_warnings(document))
+    yield from timeout_warnings(document, backends)
+    yield from weak_fault_warnings(document, backends)
+    yield from _wipe_warnings(plan)
+    yield from _failover_notes(plan, backends[Family.LEADER])
+    can_retry = Family.LEADER in plan.families or backends[Family.LEADERLESS].promises.one_order
+    if document.workload.retries and not can_retry:
+        yield Note("unused-retries", _UNUSED_RETRIES)
+    if plan.assumes_request_cost and plan.room.processor.entry_ns == 0:
+        yield ASSUMED_COSTS
+
+
+def _client_count_warnings(document: Document) -> Iterator[Note]:
+    """Yield a warning if the scenario fixes a number of clients that is small for its rate."""
+    needed, clients = required_client_count(document), len(client_names(document))
+    if needed is not None and clients < needed and not adds_clients(document):
+        assert document.workload.arrival is not None
+        rate = document.workload.arrival.rate or 0
+        answer = duration_text(round(clients / rate * 1000) * MILLISECOND_NS)
+        yield Note(
+            "few-clients",
+            f"{pluralize(clients, 'client')} can sustain {rate:g}/s only while latency is "
+            f"below {answer}. Omit workload.clients to get as many as are needed.",
+        )
+
+
+def _wipe_warnings(plan: Plan) -> Iterator[Note]:
+    sizes = {TargetRole.ALL: len(plan.nodes), TargetRole.MINORITY: (len(plan.nodes) - 1) // 2}
+    for fault in plan.faults:
+        if fault.kind is not FaultKind.WIPE or Family.LEADER not in fault.targets:
+            continue
+        target = parse_target(fault.targets[Family.LEADER])
+        count = len(expand_regions(target.arguments, plan.placement, plan.nodes))
+        count = count or sizes.get(target.role, 1)
+        if 2 * count > len(plan.nodes):
+            yield Note(
+                "wiped-majority",
+                f"Fault {fault.number} wipes {count} of {len(plan.nodes)} nodes. No system "
+                "guarantees to survive the loss of a majority.",
+            )
+
+
+def _failover_notes(plan: Plan, leader: SelectedBackend) -> Iterator[Note]:
+    """Yield a note if the failover is manual, or if a fault on the leader may go undetected."""
+    if Family.LEADER not in plan.families:
+        return
+    election = leader.promises.election
+    if election is not None and election.manual:
+        yield Note("manual-failover", _MANUAL_FAILOVER, Priority.EXPLANATION, Family.LEADER.value)
+        return
+    timeout_ns = _detection_timeout_ns(leader)
+    durations_ns = (
+        (fault.until_ns or plan.timing.duration_ns) - fault.at_ns
+        for fault in plan.faults
+        if fault.takes_down or fault.kind in (FaultKind.PAUSE, FaultKind.PARTITION)
+        if parse_target(fault.targets.get(Family.LEADER, "")).role in _LEADER_ROLES
+    )
+    short = [duration_ns for duration_ns in durations_ns if duration_ns < timeout_ns]
+    if short and plan.stretch == 1:
+        yield Note(
+            "short-fault",
+            f"A fault of {duration_text(max(short))} is shorter than the failure detection timeout "
+            f"of {leader.choice.name} ({duration_text(timeout_ns)}).",
+            side=Family.LEADER.value,
+        )
+
+
+def _detection_timeout_ns(leader: SelectedBackend) -> int:
+    """Return how long a real or modelled database waits for a silent leader; else 0."""
+    if leader.backend.engine is not None:
+        timeout = engine_interface(leader.backend.engine).detection_timeout(leader.choice.settings)
+        return timeout[1] if timeout else 0
+    election = leader.promises.election
+    return election.timeout_min_ns if leader.backend.model and election else 0
+
+
+def omission_notes(plan: Plan, document: Document) -> Iterator[Note]:
+    """Yield a note on each fault and expectation of a scenario that applies to no side that runs.
+
+    The nodes that a partition's sides omit get a note too. A variant's unmatched ``when``
+    conditions do not, since they serve the other variants.
+    """
+    absent = f"only the {plan.families[0]} side runs"
+    for number, fault in enumerate(document.fault, 1):
+        if set(affected_families(fault)).isdisjoint(plan.families):
+            yield Note(
+                NOT_APPLICABLE, f"fault[{number}] is not injected: {absent}.", Priority.EXPLANATION
+            )
+        elif len(fault.sides or ()) > 1:
+            listed = [name for side in fault.sides or () for name in side]
+            named = expand_regions(listed, plan.placement, plan.nodes)
+            if unlisted := [node for node in plan.nodes if node not in named]:
+                yield Note(
+                    "partition-sides",
+                    f"fault[{number}].sides omits {format_name_list(unlisted)}, which it therefore "
+                    "partitions from all listed nodes; for a partial partition, let sides overlap.",
+                )
+    if document.run.control and document.expect:
+        yield Note(NOT_APPLICABLE, "A control run evaluates no expectation.", Priority.DETAIL)
+    applying = {expectation.place for expectation in plan.expectations}
+    is_variant = ":" in plan.name or bool(document.variant)
+    for number, table in enumerate(document.expect, 1):
+        place = f"expect[{number}]"
+        if table.side not in (*plan.families, "both"):
+            yield Note(NOT_APPLICABLE, f"{place} is not evaluated: {absent}.", Priority.EXPLANATION)
+        elif place not in applying and not is_variant:
+            yield Note(
+                NOT_APPLICABLE,
+                f"{place} is not evaluated: its `when` condition does not match.",
+                Priority.EXPLANATION,
+            )
+
+
+def with_built_in_expectations(plan: Plan, systems: dict[Family, str]) -> Plan:
+    """Return the plan of a built-in scenario without the expectations that do not fit its systems.
+
+    They were written for ``systems``. None applies to a model that replaces one of these, and a
+    bound on a duration does not apply to a real database whose failover needs a stretched scenario.
+    The guarantees of every system are still checked.
+    """
+    # The user did not write the faults and expectations that it has for the other side.
+    kept = tuple(note for note in plan.notes if note.kind != NOT_APPLICABLE)
+    plan = replace(plan, notes=kept, has_built_in_expectations=True)
+    for family in plan.families:
+        choice = plan.backends[family]
+        own = [expectation for expectation in plan.expectations if expectation.side is family]
+        backend = load_backend(choice.path)
+        if backend.model is not None and choice.name != systems[family]:
+            plan = plan.without_expectations(own, f"written for {systems[family]}")
+        elif backend.engine is not None and family is Family.LEADER and plan.stretch > 1:
+            timed = [expectation for expectation in own if unit_ns(expectation.measure or "")]
+            plan = plan.without_expectations(timed, "written for a faster failover")
+    return plan

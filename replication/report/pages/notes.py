@@ -1,0 +1,145 @@
+"""Collects the notes on one or more runs into the list that every output filters."""
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+
+from replication.analysis.findings import RunFindings, SideFindings
+from replication.analysis.metrics.control import headline_metrics
+from replication.backends.models import load_models
+from replication.backends.registry import LIKE
+from replication.plan.validation.model_coverage import coverage_note
+from replication.report.documents.formats import sanitize_prose
+from replication.report.documents.model import Block, Bullets, Details, Paragraph
+from replication.report.pages.caveats import fault_notes, machine_notes, method_notes
+from replication.report.pages.clients import client_notes
+from replication.report.pages.explanations import explain_figures
+from replication.report.pages.hosts import describe_hosts
+from replication.report.pages.recovery import exclusion_notes, recovery_notes
+from replication.report.pages.scope import scope_warnings
+from replication.report.pages.sharing import describe_sharing
+from replication.report.pages.variants import group_by_variant, split_controls
+from replication.wording.notes import Note, Priority, distinct_notes, merge_notes
+
+
+def _had_faults(side: SideFindings) -> bool:
+    return bool(side.faults)
+
+
+def _had_failed_requests(side: SideFindings) -> bool:
+    return any(group.fail or group.unknown for group in side.availability.values())
+
+
+def _lost_its_leader(side: SideFindings) -> bool:
+    return any(failover.old_leader for failover in side.failovers)
+
+
+def _had_extra_elections(side: SideFindings) -> bool:
+    leadership = side.leadership
+    if leadership is None:
+        return _lost_its_leader(side)
+    return bool(leadership.needless or leadership.elections > len(side.failovers))
+
+
+# A scenario's notes are found before the run. One of these kinds is a detail unless the run shows
+# what it predicts. Others state the busy clients and a fault beyond tolerance, with their figures.
+_EVIDENCE: Mapping[str, Callable[[SideFindings], bool]] = {
+    "few-clients": lambda side: False,
+    "wiped-majority": lambda side: False,
+    "short-election-timeout": _had_extra_elections,
+    "short-timeout": _had_failed_requests,
+    "manual-failover": _lost_its_leader,
+    "short-fault": _had_faults,
+    "weak-fault": _had_faults,
+    "partition-sides": _had_faults,
+}
+
+
+def collect_notes(runs: Sequence[RunFindings]) -> list[Note]:
+    """Return all notes on ``runs``, each once, the most important first."""
+    sides = [side for run in runs for side in run.sides.values()]
+    by_variant = {}
+    for name, own in group_by_variant(split_controls(runs)[0]).items():
+        by_variant[name] = variant_notes(own)
+    notes = [
+        *machine_notes(runs),
+        *merge_notes(by_variant),
+        *system_notes(sides),
+        *scope_warnings(runs),
+        *explain_figures(runs),
+        *client_notes(runs),
+        *recovery_notes(runs),
+        *_environment_notes(runs[0], sides),
+    ]
+    if len(runs) == 1:
+        notes += method_notes(runs[0])
+    else:
+        notes += _database_measurements(sides)
+    return distinct_notes(notes)
+
+
+def variant_notes(runs: Sequence[RunFindings]) -> list[Note]:
+    """Return the notes on the scenario and the faults of runs that differ only in their seed."""
+    notes: list[Note] = []
+    for run in runs:
+        notes += _scenario_notes(run)
+        for side in run.sides.values():
+            notes += fault_notes(side)
+    return [*notes, *exclusion_notes(runs)]
+
+
+def _scenario_notes(run: RunFindings) -> Iterator[Note]:
+    """Yield the notes that were found before the run, as details if it did not bear them out."""
+    if run.remark and not run.scenario_notes:
+        # Earlier releases stored only the joined text.
+        yield Note("remark", run.remark, Priority.EXPLANATION)
+    for note in run.scenario_notes:
+        sides = [side for family, side in run.sides.items() if note.side in ("", family)]
+        has_evidence = _EVIDENCE.get(note.kind, lambda side: True)
+        if any(map(has_evidence, sides)):
+            yield note
+        elif sides:
+            yield note.as_detail()
+
+
+def system_notes(sides: Iterable[SideFindings]) -> Iterator[Note]:
+    """Yield the configuration of each real database, and what each model does not cover."""
+    for side in sides:
+        if side.is_external:
+            yield Note("database", side.conditions, Priority.EXPLANATION, side.family)
+        elif side.conditions:
+            yield coverage_note(side.conditions, side.family)
+
+
+def _environment_notes(run: RunFindings, sides: Sequence[SideFindings]) -> Iterator[Note]:
+    if hosts := describe_hosts(sides):
+        yield Note("hosts", hosts, Priority.EXPLANATION)
+    if sharing := describe_sharing(sides):
+        metrics = headline_metrics(run.answer_form, run.measures)
+        is_about_speed = not metrics or any(
+            metric.is_latency or metric.name == "throughput" for metric in metrics
+        )
+        priority = Priority.EXPLANATION if is_about_speed else Priority.DETAIL
+        yield Note("shared-machine", sharing, priority)
+
+
+def _database_measurements(sides: Sequence[SideFindings]) -> Iterator[Note]:
+    """Yield what was once measured on a model's product, if the runs include a real database."""
+    if not any(side.is_external for side in sides):
+        return
+    known = {f"{LIKE}{name}": model.original for name, model in load_models().items()}
+    for side in sides:
+        if original := known.get(side.backend):
+            yield Note("model-original", f"{side.title}: {original}", Priority.DETAIL, side.family)
+
+
+def note_paragraphs(notes: Iterable[Note], priority: Priority) -> Iterator[Paragraph]:
+    """Yield a paragraph for each of the ``notes`` with this priority."""
+    for note in notes:
+        if note.priority is priority:
+            yield Paragraph(sanitize_prose(note.text), "warning" if note.is_warning else "")
+
+
+def collapsed_notes(notes: Iterable[Note]) -> Details:
+    """Return the section of a report for the notes that it shows nowhere else."""
+    lines = [sanitize_prose(note.text) for note in notes]
+    blocks: list[Block] = [Bullets(lines)] if lines else []
+    return Details("Notes", blocks, "trust")

@@ -1,0 +1,68 @@
+"""A scenario's warning reaches every command and report, also through a suite."""
+
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from replication.cli import main
+from replication.plan.load import load_scenario
+from tests.support.notes import note_texts
+
+SCENARIO = """
+title = "A restart without fsync"
+question = "Does a replica forget writes?"
+answer = "[{system} lost {lost-writes} writes]."
+run = { duration = "600ms", warmup = "0s" }
+cluster = { nodes = 3, sync = "off" }
+workload = { arrival = { kind = "open", rate = "20/s" }, keys = { count = 3 } }
+fault = [{ kind = "kill", target = "n3", at = "200ms", for = "100ms" }]
+"""
+SUITE = """
+suite = 1
+seeds = 2
+
+[[experiment]]
+name = "restart"
+scenario = "restart.toml"
+variant = [
+  { name = "unsynced", side = "leaderless" },
+  { name = "synced", side = "leaderless", set = ["cluster.sync=always"] },
+]
+"""
+
+
+def invoke(*arguments: str) -> str:
+    """Return what a command prints to both streams, without line breaks."""
+    result = CliRunner().invoke(main, arguments)
+    assert result.exit_code == 0, result.output
+    return " ".join(result.output.split())
+
+
+@pytest.fixture
+def warning(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
+    monkeypatch.chdir(tmp_path)
+    Path("restart.toml").write_text(SCENARIO)
+    Path("suite.toml").write_text(SUITE)
+    [text] = note_texts(load_scenario("restart.toml").notes, "weak-fault")
+    return text
+
+
+def test_validate_of_a_suite_names_the_variant_with_the_warning(warning: str) -> None:
+    assert invoke("validate", "restart.toml").count(warning) == 1
+    output = invoke("validate", "suite.toml")
+    assert output.count(warning) == output.count(f"restart.unsynced: {warning}") == 1
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("file", ["restart.toml", "suite.toml"])
+def test_a_warning_is_printed_once_and_survives_in_the_stored_run(file: str, warning: str) -> None:
+    unused = "has no effect"
+    options = "--side", "leaderless", "--workers", "1", "--set", "phi_threshold=9"
+    output = invoke("simulate", file, *options)
+    assert (output.count(warning), output.count(unused)) == (1, 1)
+    for options in ((), ("--fresh",), ("--full",), ("--format", "md"), ("--format", "csv")):
+        output = invoke("report", "runs/latest", *options)
+        assert (output.count(warning), output.count(unused)) == (1, 1), options
+    report = Path("runs/latest/report.md").read_text(encoding="utf-8")
+    assert report.count(warning.partition(".")[0]) == report.count(unused) == 1

@@ -184,6 +184,7 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         updates=measure_updates(view, findings),
         beyond_tolerance=fault_beyond_tolerance(view, findings.values()),
         lease_reads=_has_lease_reads(history),
+        first_leader=history.promises.election.first_leader if history.promises.election else "",
     )
 
 

@@ -137,6 +137,7 @@ class SideFindings:
     updates: Updates | None = None  # None: the workload has no read-modify-writes or CRDT updates
     beyond_tolerance: str = ""  # a fault that its guarantees exclude, if it led to an anomaly
     lease_reads: bool = False  # whether the workload's reads rely on a leader lease
+    first_leader: str = ""  # the node that the settings choose as first leader; empty: any
 
     def __repr__(self) -> str:
         return f"<SideFindings of {self.title}, seed {self.seed}: {self.verdict}>"

@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 
 from replication.addons.service.settings import split_settings
+from replication.analysis.analyse import RunHeader, analyse_run
 from replication.analysis.metrics.leadership import role_periods
 from replication.backends.registry import load_backend
 from replication.checker.view import View
@@ -16,6 +17,7 @@ from replication.plan.scenario import read_scenario
 from replication.plan.validation.model_coverage import uncovered_parts
 from replication.plan.validation.support import check_support
 from replication.protocol import MILLISECOND_NS, Family
+from replication.report.pages.notes import collect_notes
 from replication.simulation import simulate
 
 REGIONS = ["Stockholm", "London", "Mumbai"]
@@ -142,3 +144,21 @@ def test_a_placed_leader_is_replaced_within_the_usual_timeout(
         first, second = sorted(elected, key=lambda period: period.start_ns)
         assert first.node == "n2"
         assert second.start_ns - first.end_ns < (timeout_max_ms + 10) * MILLISECOND_NS
+
+
+@pytest.mark.parametrize("system", ["raft", "primary_backup"])
+@pytest.mark.parametrize(("round_trip", "warnings"), [("100ms", 0), ("2500ms", 1)])
+def test_the_result_warns_if_another_node_leads_before_any_fault(
+    system: str, round_trip: str, warnings: int
+) -> None:
+    trips = {"near": {"far": round_trip}}
+    plan = plan_with(
+        "far",
+        system,
+        run={"duration": "1s"},
+        cluster={"nodes": 3, "regions": ["near", "far"], "round_trips": trips},
+        fault=[{"kind": "kill", "target": "leader", "at": "200ms"}],
+    )
+    header = RunHeader(plan.name, plan.title, plan.question, plan.seed, 0, {}, "")
+    notes = collect_notes([analyse_run(header, {"leader": run(plan, 1)})])
+    assert [note.kind for note in notes].count("misplaced-leader") == warnings

@@ -222,6 +222,23 @@ def _client_notes(side: SideFindings) -> Iterator[Note]:
         yield _side_note("busy-clients", side, message, is_warning=is_client_bound(side))
 
 
+def leader_placement_notes(side: SideFindings) -> Iterator[Note]:
+    """Yield a warning if another node than the chosen first leader led before any fault."""
+    injections_ns = [fault.injected_ns for fault in side.faults if fault.injected_ns is not None]
+    until_ns = min([side.load_end_ns, *injections_ns])
+    leaders = {
+        role.node for role in side.roles if role.role == "leader" and role.start_ns < until_ns
+    }
+    if side.first_leader and (others := sorted(leaders - {side.first_leader})):
+        yield _side_note(
+            "misplaced-leader",
+            side,
+            f"`priority` places the leader on {side.first_leader}, but {join_names(others)} led "
+            "without any fault. A leader needs a round trip to a majority that is shorter than "
+            "its election timeout or lease.",
+        )
+
+
 def fault_notes(side: SideFindings) -> Iterator[Note]:
     """Yield a warning for each fault that may have had no effect."""
     for fault in side.faults:

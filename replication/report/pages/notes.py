@@ -9,7 +9,12 @@ from replication.backends.registry import LIKE
 from replication.plan.validation.model_coverage import coverage_note
 from replication.report.documents.formats import sanitize_prose
 from replication.report.documents.model import Block, Bullets, Details, Paragraph
-from replication.report.pages.caveats import fault_notes, machine_notes, method_notes
+from replication.report.pages.caveats import (
+    fault_notes,
+    leader_placement_notes,
+    machine_notes,
+    method_notes,
+)
 from replication.report.pages.clients import client_notes
 from replication.report.pages.explanations import explain_figures
 from replication.report.pages.hosts import describe_hosts
@@ -82,6 +87,7 @@ def variant_notes(runs: Sequence[RunFindings]) -> list[Note]:
     for run in runs:
         notes += _scenario_notes(run)
         for side in run.sides.values():
+            notes += leader_placement_notes(side)
             notes += fault_notes(side)
     return [*notes, *exclusion_notes(runs)]
 

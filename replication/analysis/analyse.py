@@ -51,7 +51,7 @@ from replication.analysis.metrics.leadership import (
     split_brains,
     standby_events,
 )
-from replication.analysis.metrics.lookup import format_metric, metric_value
+from replication.analysis.metrics.lookup import format_metric, is_request_latency, metric_value
 from replication.analysis.metrics.replication_lag import replication_lag
 from replication.analysis.metrics.staleness import analyse_pbs, staleness
 from replication.analysis.metrics.traffic import bytes_between_regions, messages_per_s
@@ -353,9 +353,14 @@ def _is_within_bounds(expectation: Expectation, value: float) -> bool | None:
 
 
 def _describe_longer_run(expectation: Expectation, side: SideFindings, value: LowerBound) -> str:
-    """Return why a lower bound decides nothing, and the length of a run that would."""
+    """Return why a lower bound decides nothing, and the setting that would decide it."""
     name = expectation.measure or ""
     limit = max(filter(None, (expectation.below, expectation.above, expectation.equals)), default=0)
+    if is_request_latency(side, name):
+        limit_text = duration_text(round(limit * unit_ns(name)))
+        return (
+            f"because requests timed out; to decide, set run.operation_timeout above {limit_text}"
+        )
     missing_ns = round((limit - value) * unit_ns(name))
     if metric_path(name).startswith(_MEASURED_WHILE_SETTLING):
         state, setting, length_ns = "not converged", "run.settle", side.settle_end_ns - side.heal_ns

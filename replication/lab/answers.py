@@ -18,6 +18,7 @@ from replication.analysis.findings import SideFindings, Verdict
 from replication.analysis.metrics.lookup import (
     NO_OUTAGE,
     format_metric,
+    is_request_latency,
     measure_problem,
     metric_value,
     path_segment,
@@ -29,8 +30,10 @@ from replication.lab.legacy.metrics import (
     LAST_FORMAT_WITH_TOLERANCE,
     metric_range_in_earlier_release,
     value_by_earlier_definition,
+    value_without_timeouts,
 )
 from replication.lab.legacy.releases import (
+    UNBOUNDED_TURNS_RELEASE,
     UNFITTED_RELEASE,
     as_in_release,
     earlier_releases,
@@ -40,6 +43,7 @@ from replication.lab.legacy.releases import (
 from replication.plan.load import load_scenario, split_variant
 from replication.plan.metrics import find_metric, is_fraction, metric_label, unit_ns
 from replication.plan.plan import Plan
+from replication.plan.quantity import with_refused_share
 from replication.plan.scenario import make_plan
 from replication.plan.units import (
     NUMBER,
@@ -169,8 +173,14 @@ def _check_measurement(question: Question, answer: object, seed: int, release: i
     """Compare a measured answer with the run; return an error, or None if it matches."""
     name = _metric_name(question)
     side, history = analyse_side(question.scenario, question.side, seed, release)
-    reported = format_metric(name, metric_value(side, name))
+    value = metric_value(side, name)
+    reported = format_metric(name, value)
     accepted = [reported]
+    if value is not None and is_request_latency(side, name):
+        # The remarks on timeouts and refused requests are optional.
+        accepted += (format_metric(name, v) for v in (with_refused_share(value, 0), float(value)))
+    if release <= UNBOUNDED_TURNS_RELEASE:
+        accepted.append(format_metric(name, value_without_timeouts(name, side, history)))
     if release == UNFITTED_RELEASE:
         accepted.append(format_metric(name, value_by_earlier_definition(name, side, history)))
     if _normalize_number(answer) in map(_normalize_number, accepted):
@@ -181,7 +191,7 @@ def _check_measurement(question: Question, answer: object, seed: int, release: i
             return None
     elif unit := unit_ns(name):
         try:
-            if format_metric(name, parse_duration_ns(answer) / unit) == reported:
+            if format_metric(name, parse_duration_ns(answer) / unit) in accepted:
                 return None
         except ValueError as error:
             return f"{question.name}: {error}"

@@ -18,11 +18,31 @@ COMPARISONS: Mapping[str, Callable[[float, float], bool]] = {
 }
 
 
-class LowerBound(float):
-    """A duration that the end of a run cut off (a right-censored value): it is at least this long.
+class Qualified(float):
+    """A value of a metric that must not be shown without a remark.
 
     Arithmetic returns a plain float, so a derived value has to be marked again.
     """
+
+    refused_share: float = 0  # for a latency: the fraction of the requests that it leaves out
+
+
+class LowerBound(Qualified):
+    """A duration that a timeout or the end of a run cut off (a right-censored value)."""
+
+
+def refused_share(value: float) -> float:
+    """Return the fraction of refused requests that a latency leaves out; 0 for other values."""
+    return value.refused_share if isinstance(value, Qualified) else 0
+
+
+def with_refused_share(value: float, share: float) -> float:
+    """Return a latency that leaves out this fraction of the requests. A lower bound stays one."""
+    if share == refused_share(value):
+        return value
+    result = LowerBound(value) if isinstance(value, LowerBound) else Qualified(value)
+    result.refused_share = share
+    return result
 
 
 def upper_limit(value: float) -> float:
@@ -31,16 +51,19 @@ def upper_limit(value: float) -> float:
 
 
 def bounded_median(values: Iterable[float]) -> float:
-    """Return the median, as a ``LowerBound`` if longer runs could raise it."""
+    """Return the median, as a ``LowerBound`` if the true values could be higher."""
     known = [*values]
     middle = float(median(known))
-    return middle if median(map(upper_limit, known)) == middle else LowerBound(middle)
+    if median(map(upper_limit, known)) != middle:
+        middle = LowerBound(middle)
+    return with_refused_share(middle, median(map(refused_share, known)))
 
 
 def bounded_max(values: Iterable[float]) -> float:
     """Return the maximum, as a ``LowerBound`` if any value is one."""
     known = [*values]
-    return LowerBound(max(known)) if max(map(upper_limit, known)) == inf else max(known)
+    highest = LowerBound(max(known)) if max(map(upper_limit, known)) == inf else max(known)
+    return with_refused_share(highest, max(map(refused_share, known)))
 
 
 @dataclass(frozen=True, slots=True)

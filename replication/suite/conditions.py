@@ -10,12 +10,16 @@ from dataclasses import dataclass, replace
 from enum import Enum, auto
 
 from replication.analysis.intervals import sign_test
+from replication.analysis.metrics.lookup import is_request_latency
 from replication.plan.metrics import PreferredDirection, Unit, find_metric, metric_unit
 from replication.plan.quantity import Quantity
 from replication.report.documents.series import RATIO, Series, base_metric, pair_runs
 from replication.report.pages.hosts import is_driver_saturated
 from replication.suite.references import Condition, Reference, parse_condition
 from replication.suite.results import Results
+
+_ENDED_EARLY = "the runs ended before the duration did; raise run.duration or run.settle"
+_TIMED_OUT = "requests timed out, so the latency is a lower bound; raise run.operation_timeout"
 
 
 class Quantifier(Enum):
@@ -49,7 +53,7 @@ class Evaluation:
     condition: Condition
     outcomes: Sequence[bool] = ()
     untested_reason: str = ""  # why there is no outcome
-    cut_off: int = 0  # further runs, which ended too early to decide the condition
+    cut_off: int = 0  # further runs, whose lower bounds don't decide the condition
 
     @property
     def truth(self) -> Truth:
@@ -118,7 +122,8 @@ def _evaluate(condition: Condition, results: Results, needs_settings: bool) -> E
     if decided := [outcome for outcome in outcomes if outcome is not None]:
         return Evaluation(condition, decided, cut_off=len(outcomes) - len(decided))
     if outcomes:
-        reason = "the runs ended before the duration did; raise run.duration or run.settle"
+        left, side = base_metric(condition.left.metric), operands[0].runs[0].side
+        reason = _TIMED_OUT if is_request_latency(side, left) else _ENDED_EARLY
     else:
         reason = "no two runs have the same seed, and are both measured or both simulated"
     return Evaluation(condition, (), reason)

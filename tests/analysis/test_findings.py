@@ -160,7 +160,7 @@ def test_on_a_busy_machine_only_data_anomalies_are_conclusive() -> None:
     sides["leader"].machine = MachineReport(0.24, 0.26)
     result = run(sides, *expectations)
     assert {outcome.verdict for outcome in result.expectations} == {Verdict.UNKNOWN}
-    assert result.expectations[0].observed.endswith(" ms (inconclusive: the machine was too busy)")
+    assert result.expectations[0].observed.endswith(" (inconclusive: the machine was too busy)")
     assert run(sides).verdict is Verdict.UNKNOWN
     sides["leader"], _ = lost_write(sides["leader"])
     verdicts = [outcome.verdict for outcome in run(sides, *expectations).expectations]

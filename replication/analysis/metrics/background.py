@@ -81,8 +81,12 @@ def _task_timing(view: View, start_ns: int, end_ns: int) -> dict[str, Any]:
         "start_ns": start_ns,
         "end_ns": end_ns,
         "duration_ns": end_ns - start_ns,
-        "during": percentiles_within(view, start_ns, min(end_ns, history.load_end_ns)),
-        "before": percentiles_within(view, history.measure_start_ns, first_fault_ns),
+        "during": percentiles_within(
+            view, start_ns, min(end_ns, history.load_end_ns), is_baseline=False
+        ),
+        "before": percentiles_within(
+            view, history.measure_start_ns, first_fault_ns, is_baseline=True
+        ),
     }
 
 

@@ -1,8 +1,10 @@
 """Client-side latency, throughput and availability, also by region and side of a partition.
 
-Latency is measured from an operation's intended start time. During a partition, the clients on each
-side form their own group. The side with most nodes is called the majority, so that the groups have
-the same names for both compared systems.
+Latency is measured from an operation's intended start time. An operation that timed out ranks as
+slower than all others, so that a percentile has no survivorship bias.
+
+During a partition, the clients on each side form their own group. The side with most nodes is
+called the majority, so that the groups have the same names for both compared systems.
 """
 
 import math
@@ -20,6 +22,7 @@ from replication.analysis.metrics.outages import (
     served_mask,
     shortest_detectable_outage_ns,
 )
+from replication.analysis.metrics.timeouts import timed_out_mask
 from replication.analysis.records.service import Availability, LatencyPoint, Percentiles, Region
 from replication.checker.view import FAIL, NEVER, OK, UNKNOWN, Mask, OperationColumns, Times, View
 from replication.history import FaultRecord
@@ -28,18 +31,22 @@ from replication.plan.fault_kinds import fault_spec
 POINTS_MAX = 4_000
 _FAILURES_MAX = 1_000  # points reserved for failed operations
 _SLOWEST_MAX = 500  # points reserved for the slowest operations
+_QUANTILES = {"p50_ms": 0.5, "p90_ms": 0.9, "p99_ms": 0.99, "p999_ms": 0.999, "max_ms": 1.0}
 
 
 def nearest_rank(ascending: Sequence[int] | Times, quantile: float) -> int:
     """Return the smallest value that at least ``quantile`` of the values do not exceed."""
-    assert len(ascending), "a percentile needs at least one value"
+    return int(ascending[_rank(len(ascending), quantile) - 1])
+
+
+def _rank(count: int, quantile: float) -> int:
+    assert count, "a percentile needs at least one value"
     # 0.07 of 100 is 7.000000000000001 in binary, and means rank 7.
-    rank = int(np.ceil(round(quantile * len(ascending), 9)))
-    return int(ascending[max(rank, 1) - 1])
+    return max(math.ceil(round(quantile * count, 9)), 1)
 
 
 def percentiles(view: View, *, writes: bool, clients: Collection[str] | None = None) -> Percentiles:
-    """Return the latency percentiles of acknowledged writes (or reads) after the warm-up.
+    """Return the latency percentiles of the writes (or reads) after the warm-up.
 
     Percentiles use the nearest-rank method. ``clients`` selects the clients; the default is all.
     """
@@ -47,26 +54,63 @@ def percentiles(view: View, *, writes: bool, clients: Collection[str] | None = N
     selected = columns.measured & (columns.write == writes)
     if clients is not None:
         selected &= columns.client_mask(clients)
-    return latency_percentiles(columns, selected)
+    return latency_percentiles(view, selected)
 
 
-def percentiles_within(view: View, start_ns: int, end_ns: int) -> Percentiles:
-    """Return the latency percentiles of the operations acknowledged in a time interval."""
-    ended = view.columns.complete
-    return latency_percentiles(view.columns, (ended >= start_ns) & (ended <= end_ns))
+def percentiles_within(view: View, start_ns: int, end_ns: int, *, is_baseline: bool) -> Percentiles:
+    """Return the latency percentiles of the operations that were answered in a time interval.
+
+    One that timed out counts if it was due in the interval. A baseline leaves it out if it ended
+    later, because the fault that follows may be its cause.
+    """
+    due, ended = view.columns.intended, view.columns.complete
+    at = np.where(view.cached(timed_out_mask), due, ended)
+    return latency_percentiles(view, (at >= start_ns) & ((ended if is_baseline else at) <= end_ns))
 
 
-def latency_percentiles(columns: OperationColumns, chosen: Mask) -> Percentiles:
-    """Return the latency percentiles of the acknowledged requests among ``chosen``."""
-    chosen = chosen & columns.ok
-    latencies_ns = np.sort(columns.complete[chosen] - columns.intended[chosen])
-    if not len(latencies_ns):
-        return Percentiles()
-    values_ms = [
-        nearest_rank(latencies_ns, quantile) / 1e6 for quantile in (0.5, 0.9, 0.99, 1, 0.999)
-    ]
-    values_ms.append(int(latencies_ns.sum()) / len(latencies_ns) / 1e6)  # the mean
-    return Percentiles(len(latencies_ns), *values_ms)
+def latency_percentiles(view: View, chosen: Mask) -> Percentiles:
+    """Return the latency percentiles of the ``chosen`` requests."""
+    waits_ns = view.cached(waiting_times_ns)
+    acknowledged, timed_out = chosen & view.columns.ok, chosen & view.cached(timed_out_mask)
+    requested = int(np.count_nonzero(chosen))
+    return censored_percentiles(waits_ns[acknowledged], waits_ns[timed_out], requested)
+
+
+def censored_percentiles(
+    acknowledged_ns: Times, timed_out_ns: Times, requested: int
+) -> Percentiles:
+    """Return the percentiles of ``requested`` requests, from how long their clients waited.
+
+    The requests in neither array were refused. A percentile among those that timed out is a lower
+    bound, and so is a mean that includes one.
+    """
+    count, total = len(acknowledged_ns), len(acknowledged_ns) + len(timed_out_ns)
+    result = Percentiles(count, timed_out=len(timed_out_ns))
+    if requested:
+        result.refused_share = (requested - total) / requested
+    if not total:
+        return result
+    slowest_ns = acknowledged_ns.max(initial=0)
+    censored_ns = np.maximum(np.sort(timed_out_ns), slowest_ns)
+    ranked_ns = np.concatenate((np.sort(acknowledged_ns), censored_ns))
+    for name, quantile in _QUANTILES.items():
+        setattr(result, name, nearest_rank(ranked_ns, quantile) / 1e6)
+        if _rank(total, quantile) > count:
+            result.lower_bounds.append(name)
+    result.mean_ms = int(acknowledged_ns.sum() + timed_out_ns.sum()) / total / 1e6
+    if total > count:
+        result.lower_bounds.append("mean_ms")
+    return result
+
+
+def waiting_times_ns(view: View) -> Times:
+    """Return how long each request in ``view.columns`` took. Call this through ``View.cached``.
+
+    One that never completed counts until the end of the load.
+    """
+    columns = view.columns
+    end_ns = np.maximum(columns.intended, view.history.load_end_ns)
+    return np.where(columns.complete == NEVER, end_ns, columns.complete) - columns.intended
 
 
 def region_clients(view: View) -> dict[str, list[str]]:
@@ -158,8 +202,7 @@ def latency_points(view: View) -> tuple[list[LatencyPoint], str | None]:
     others are sampled evenly. An operation that never completed counts until the end of the load.
     """
     columns = view.columns
-    end_ns = np.maximum(columns.intended, view.history.load_end_ns)
-    latencies_ns = np.where(columns.complete == NEVER, end_ns, columns.complete) - columns.intended
+    latencies_ns = view.cached(waiting_times_ns)
     measured = np.flatnonzero(columns.measured)
     order = measured[np.argsort(columns.intended[measured], kind="stable")]
     thinned = None

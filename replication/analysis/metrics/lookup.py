@@ -12,8 +12,9 @@ A metric is addressed by a dotted path through the findings: field names, keys a
 "_" and "-" replace the spaces and dots of a name, and ``_ms`` gives a field that ends in ``_ns`` in
 milliseconds. ``plan.metrics`` defines short names for common paths, and the headline syntax.
 
-A record names its durations that the end of the run cut off in its field ``lower_bounds``. Their
-values are of the type ``LowerBound``, which is formatted as "at least 7.00 s".
+A record names its durations that a timeout or the end of the run cut off in its field
+``lower_bounds``. Their values are of the type ``LowerBound``, which is formatted as "at least
+7.00 s". A latency carries the ``refused_share`` of its record: "3.10 ms (8.00 % refused)".
 """
 
 import re
@@ -25,6 +26,7 @@ from typing import Any, Union, get_args, get_origin, get_type_hints
 
 from replication.analysis.checks import CHECKS
 from replication.analysis.findings import SideFindings, Verdict
+from replication.analysis.records.service import Percentiles, Updates
 from replication.checker.transactions.isolation import Level
 from replication.plan.metrics import (
     METRICS,
@@ -35,7 +37,14 @@ from replication.plan.metrics import (
     unit_ns,
 )
 from replication.plan.metrics.columns import CSV_COLUMNS, LOWER_BOUNDS
-from replication.plan.quantity import LowerBound, bounded_max, bounded_median
+from replication.plan.quantity import (
+    LowerBound,
+    Qualified,
+    bounded_max,
+    bounded_median,
+    refused_share,
+    with_refused_share,
+)
 from replication.protocol import MILLISECOND_NS
 from replication.wording import amounts
 from replication.wording.suggestions import closest_name
@@ -43,6 +52,7 @@ from replication.wording.suggestions import closest_name
 COUNT, MAXIMUM = "count", "*"
 NO_OUTAGE = "no outage"
 AT_LEAST = "at least"
+REFUSED_SHARE_MAX = 0.01  # a latency that leaves out more requests says so
 _NUMBERS = (int, float, bool)
 
 _type_hints = cache(get_type_hints)  # needed for every expectation of every scenario
@@ -144,14 +154,23 @@ def values_per_seed(side: SideFindings, name: str) -> list[float]:
 
 
 def is_lower_bound(side: SideFindings, name: str) -> bool:
-    """Return whether the end of the run cut off a metric, whose true value may then be higher."""
+    """Return whether a metric was cut off, so that its true value may be higher."""
     return isinstance(metric_value(side, name), LowerBound)
+
+
+def is_request_latency(side: SideFindings, name: str) -> bool:
+    """Return whether a metric is a latency of client requests, which timeouts can cut off."""
+    *parents, field = metric_path(name).split(".")
+    record: Any = side
+    for part in parents:
+        record = _select_child(record, "0" if part == MAXIMUM else part)
+    return field.endswith("_ms") and isinstance(record, Percentiles | Updates)
 
 
 def metrics_row(side: SideFindings) -> dict[str, Any]:
     """Return one system's results as a flat record: seed, name, verdict and every metric.
 
-    Durations are in milliseconds. "lower-bounds" names those that the end of the run cut off.
+    Durations are in milliseconds. "lower-bounds" names those whose true value may be higher.
     """
     result: dict[str, Any] = {"seed": side.seed, "side": side.family, "system": side.title}
     result["verdict"] = side.verdict.value
@@ -175,7 +194,7 @@ def _follow_path(root: Any, parts: Sequence[str]) -> float | None:
         root = _select_child(root, part)
         if root is None:
             return None
-    if isinstance(root, LowerBound):
+    if isinstance(root, Qualified):
         return root
     return float(root) if isinstance(root, _NUMBERS) else None
 
@@ -198,7 +217,11 @@ def _select_child(parent: Any, part: str) -> Any:
     value = getattr(parent, name)
     if name != part and value is not None:
         value /= 1e6
-    return LowerBound(value) if name in getattr(parent, "lower_bounds", ()) else value
+    if name in getattr(parent, "lower_bounds", ()):
+        value = LowerBound(value)
+    if name.endswith("_ms") and value is not None:
+        value = with_refused_share(value, getattr(parent, "refused_share", None) or 0)
+    return value
 
 
 def _find_named(children: Iterable[tuple[object, Any]], part: str) -> Any:
@@ -230,6 +253,8 @@ def format_metric(name: str, value: float | None) -> str:
     """Format the value of a metric, given by name or path, the same way for every report."""
     if value is None:
         return amounts.DASH
+    if refused := describe_refused(value):
+        return format_metric(name, with_refused_share(value, 0)) + refused
     if isinstance(value, LowerBound):
         return f"{AT_LEAST} {format_metric(name, float(value))}"
     metric = find_metric(name)
@@ -240,6 +265,12 @@ def format_metric(name: str, value: float | None) -> str:
     if metric is None:
         return amounts.format_number(value) if value % 1 else amounts.format_count(round(value))
     return _FORMATTERS[metric.unit](value)
+
+
+def describe_refused(value: float) -> str:
+    """Return the words that follow a latency, such as " (8.00 % refused)"; "" if few were."""
+    share = refused_share(value)
+    return f" ({amounts.format_percentage(share)} refused)" if share > REFUSED_SHARE_MAX else ""
 
 
 def have_mixed_disks(sides: Iterable[SideFindings]) -> bool:

@@ -6,11 +6,14 @@ An update is a read-modify-write with its retries, or one write that the store a
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+import numpy as np
+
 from replication.analysis.checks.conflicts import is_read_modify_write
-from replication.analysis.metrics.latency import nearest_rank
-from replication.analysis.records.service import Updates
+from replication.analysis.metrics.latency import censored_percentiles
+from replication.analysis.metrics.timeouts import timed_out_mask
+from replication.analysis.records.service import Percentiles, Updates
 from replication.checker.findings import Finding
-from replication.checker.view import View, end_ns
+from replication.checker.view import View
 from replication.history import Operation, Outcome, Phase
 from replication.plan.client_policy import CONFLICT_RETRIES
 
@@ -26,11 +29,7 @@ def measure_updates(view: View, findings: dict[str, Finding]) -> Updates | None:
     if not (view.history.read_modify_write or is_read_modify_write(view)):
         return None
     measured = [update for update in _group_updates(view) if update.first.phase is Phase.LOAD]
-    latencies_ns = sorted(
-        end_ns(update.writes[-1]) - update.first.intended_ns
-        for update in measured
-        if update.writes[-1].outcome is Outcome.OK
-    )
+    latency = _update_latency(view, measured)
     sent = sum(write.attempts > 0 for update in measured for write in update.writes)
     acknowledged = sum(write.outcome is Outcome.OK for write in view.writes.values())
 
@@ -40,13 +39,34 @@ def measure_updates(view: View, findings: dict[str, Finding]) -> Updates | None:
 
     return Updates(
         requested=len(measured),
-        completed_share=len(latencies_ns) / len(measured) if measured else None,
-        attempts=sent / len(latencies_ns) if latencies_ns else None,
-        p50_ms=nearest_rank(latencies_ns, 0.5) / 1e6 if latencies_ns else None,
-        p99_ms=nearest_rank(latencies_ns, 0.99) / 1e6 if latencies_ns else None,
+        completed_share=latency.count / len(measured) if measured else None,
+        attempts=sent / latency.count if latency.count else None,
+        p50_ms=latency.p50_ms,
+        p99_ms=latency.p99_ms,
         acknowledged=acknowledged,
         lost_elements_share=lost_share("elements"),
         lost_increments_share=lost_share("counter"),
+        refused_share=latency.refused_share,
+        lower_bounds=[name for name in latency.lower_bounds if name in ("p50_ms", "p99_ms")],
+    )
+
+
+def _update_latency(view: View, updates: list[_Update]) -> Percentiles:
+    """Return the time from the start of an update to the end of its last write."""
+    operations = view.columns.operations
+    timed_out = {operations[i].index for i in np.flatnonzero(view.cached(timed_out_mask))}
+    acknowledged_ns, timed_out_ns = [], []
+    for update in updates:
+        last, due_ns = update.writes[-1], update.first.intended_ns
+        ended_ns = last.complete_ns or max(due_ns, view.history.load_end_ns)
+        if last.outcome is Outcome.OK:
+            acknowledged_ns.append(ended_ns - due_ns)
+        elif last.index in timed_out:
+            timed_out_ns.append(ended_ns - due_ns)
+    return censored_percentiles(
+        np.array(acknowledged_ns, dtype=np.int64),
+        np.array(timed_out_ns, dtype=np.int64),
+        len(updates),
     )
 
 

@@ -211,7 +211,7 @@ class _FaultWindowMetricsCalculator:
             fail=_count_true(selected & (requests.outcome == FAIL)),
             unknown=_count_true(selected & (requests.outcome == UNKNOWN)),
             ok_share=ok / due if due else None,
-            latency=latency_percentiles(requests, selected),
+            latency=latency_percentiles(self._view, selected),
         )
 
     def _due_in(self, intervals: Sequence[Interval]) -> Mask:

@@ -43,16 +43,20 @@ class Gossip:
 class Percentiles:
     """Latency percentiles in milliseconds, measured from each operation's scheduled start.
 
-    The percentiles are None if no operation completed.
+    Operations that timed out rank as the slowest, and refused ones are left out. The percentiles
+    are None if that leaves none.
     """
 
-    count: int = 0
+    count: int = 0  # acknowledged operations
     p50_ms: float | None = None
     p90_ms: float | None = None
     p99_ms: float | None = None
     max_ms: float | None = None
     p999_ms: float | None = None
     mean_ms: float | None = None
+    timed_out: int | None = None  # operations that timed out
+    refused_share: float | None = None  # fraction of the operations that failed without a timeout
+    lower_bounds: list[str] = field(default_factory=list)  # latencies that a timeout cut off
 
 
 @dataclass(slots=True)
@@ -62,7 +66,7 @@ class BackgroundTask:
     start_ns: int
     end_ns: int
     duration_ns: int  # duration of the background task, in ns
-    during: Percentiles  # latencies of the acknowledged operations during the work
+    during: Percentiles  # latencies of the operations during the work
     before: Percentiles  # baseline: latencies between the warm-up and the first fault
 
 
@@ -134,6 +138,9 @@ class Updates:
     acknowledged: int  # acknowledged updates of the whole run, including the warm-up
     lost_elements_share: float | None  # lost elements as a fraction of the acknowledged updates
     lost_increments_share: float | None  # lost increments as a fraction of the acknowledged updates
+    completed_per_s: float | None = None  # acknowledged updates per second, after the warm-up
+    refused_share: float | None = None  # fraction of the updates that failed without a timeout
+    lower_bounds: list[str] = field(default_factory=list)  # latencies that a timeout cut off
 
 
 class StepName(StrEnum):

@@ -27,7 +27,7 @@ class RequestMetrics:
     fail: int = 0
     unknown: int = 0
     ok_share: float | None = None  # success rate: acknowledged requests divided by due ones, 0 to 1
-    latency: Percentiles = field(default_factory=Percentiles)  # of the ok and late requests
+    latency: Percentiles = field(default_factory=Percentiles)  # of all that were not refused
 
 
 @dataclass(slots=True)

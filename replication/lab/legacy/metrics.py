@@ -1,23 +1,25 @@
-"""The metrics that earlier releases reported (lock formats 1 to 3).
+"""The metrics that earlier releases reported (lock formats 1 to 5).
 
 In formats 1 and 2, the definition of an outage, Dynamo's coordinator and Dynamo's clients differ
 from format 3, so the same seed gives different numbers, which get a tolerance. Leader-based runs
 have the same history.
 """
 
+from dataclasses import replace
 from math import sqrt
 
 import numpy as np
 
+from replication.analysis.analyse import analyse
 from replication.analysis.findings import SideFindings
-from replication.analysis.metrics.lookup import metric_value
+from replication.analysis.metrics.lookup import is_request_latency, metric_value
 from replication.analysis.metrics.staleness import (
     missed_writes,
     newest_returned_version_time_ns,
     stale_reads,
 )
 from replication.checker.view import View, end_ns
-from replication.history import History
+from replication.history import History, Outcome
 from replication.plan.metrics import find_metric, is_fraction, unit_ns
 from replication.protocol import Family
 
@@ -49,6 +51,17 @@ def value_by_earlier_definition(name: str, side: SideFindings, history: History)
     )
 
 
+def value_without_timeouts(name: str, side: SideFindings, history: History) -> float | None:
+    """Return the value of the metric ``name`` as ``metric_definitions`` 4 gave it.
+
+    Of the metrics that labs ask for, only latencies differ: they covered acknowledged requests.
+    """
+    acknowledged = [op for op in history.operations if op.outcome is Outcome.OK]
+    if is_request_latency(side, name) and len(acknowledged) < len(history.operations):
+        side = analyse(replace(history, operations=acknowledged))
+    return metric_value(side, name)
+
+
 def metric_range_in_earlier_release(
     name: str, side: SideFindings, history: History
 ) -> tuple[float, float] | None:
@@ -56,7 +69,7 @@ def metric_range_in_earlier_release(
 
     Returns None if the run has no value for the metric.
     """
-    value, metric = metric_value(side, name), find_metric(name)
+    value, metric = value_without_timeouts(name, side, history), find_metric(name)
     if value is None:
         return None
     exact = side.family == Family.LEADER

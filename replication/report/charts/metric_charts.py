@@ -6,7 +6,7 @@ from markupsafe import Markup
 
 from replication.analysis.metrics.lookup import format_metric, path_segment
 from replication.analysis.records.windows import DURING, window_name
-from replication.plan.metrics import Unit, find_metric, metric_path
+from replication.plan.metrics import READ, Unit, find_metric, metric_path
 from replication.report.charts import plot, svg
 from replication.report.charts.svg import LinearScale
 from replication.report.documents.model import Cell, Chart, Span, Table
@@ -30,6 +30,7 @@ LOSS_METRICS = (
 )
 _SPREAD_MIN = 1.05  # the runs get dots if the highest is this many times the lowest
 _CDF_POINTS = 200
+_TIMEOUTS = "A curve ends below 100 % by the requests that timed out. "
 
 
 def bar_chart(title: str, rows: Sequence[Result]) -> Chart | None:
@@ -134,6 +135,7 @@ def nodes_chart(title: str, all_series: Sequence[Series], metric: str) -> Chart 
 def latency_chart(title: str, all_series: Sequence[Series], kind: str) -> Chart | None:
     """Return the cumulative latency distribution of each series; ``kind`` is "read" or "write"."""
     latencies: list[tuple[Series, list[float]]] = []
+    heights = []  # for each curve, the percentage of the requests that did not time out
     all_series = comparable(all_series)
     for series in all_series:
         if series.runs:
@@ -145,7 +147,10 @@ def latency_chart(title: str, all_series: Sequence[Series], kind: str) -> Chart 
                 and point.at_ns >= side.measure_start_ns
                 and (point.kind == "get") == (kind == "read")
             )
-            latencies += [(series, values)] if values else []
+            if values:
+                counts = side.reads if kind == READ else side.writes
+                latencies.append((series, values))
+                heights.append(100 * counts.count / (counts.count + (counts.timed_out or 0)))
     if not latencies:
         return None
     x = plot.log_axis(
@@ -155,9 +160,9 @@ def latency_chart(title: str, all_series: Sequence[Series], kind: str) -> Chart 
     y = plot.linear_axis(100, lambda percent: f"{percent:g} %", 2)
     styles = line_styles([series.family for series, _ in latencies])
     marks, names = [], []
-    for css, (series, values) in zip(styles, latencies, strict=True):
+    for css, (series, values), height in zip(styles, latencies, heights, strict=True):
         ranks = sorted({*range(0, len(values), len(values) // _CDF_POINTS or 1), len(values) - 1})
-        curve = [(values[rank], 100 * (rank + 1) / len(values)) for rank in ranks]
+        curve = [(values[rank], height * (rank + 1) / len(values)) for rank in ranks]
         marks.append(plot.polyline(x, y, curve, css))
         median = series.figure(f"{kind}-p50")
         middle = (
@@ -170,6 +175,7 @@ def latency_chart(title: str, all_series: Sequence[Series], kind: str) -> Chart 
     columns = [("Median", f"{kind}-p50"), ("p90", f"{kind}-p90"), ("p99", f"{kind}-p99")]
     caption = (
         f"Percentage of {kind}s that were at least this fast: a curve further left is faster. "
+        f"{_TIMEOUTS if min(heights) < 100 else ''}"
         f"{source_note(all_series)}"
     )
     return Chart(title, html, series_by_row(all_series, columns), caption)

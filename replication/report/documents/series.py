@@ -12,11 +12,18 @@ from replication.analysis.metrics.lookup import (
     AT_LEAST,
     NO_OUTAGE,
     combine_seeds,
+    describe_refused,
     format_metric,
     metric_value,
 )
 from replication.plan.metrics import PreferredDirection, Unit, find_metric, metric_unit
-from replication.plan.quantity import LowerBound, Quantity, bounded_median
+from replication.plan.quantity import (
+    LowerBound,
+    Quantity,
+    bounded_median,
+    refused_share,
+    with_refused_share,
+)
 from replication.report.documents.denominators import describe_denominator, describe_unserved
 from replication.report.documents.estimates import Estimate, estimate, format_factor
 from replication.report.documents.model import Span
@@ -141,6 +148,7 @@ def _format_value(metric: str, value: float) -> str:
     if not metric.startswith(RATIO):
         return format_metric(base_metric(metric), value)
     factor = format_factor(value)
+    factor += describe_refused(value)
     return f"{AT_LEAST} {factor}" if isinstance(value, LowerBound) else factor
 
 
@@ -239,7 +247,8 @@ class Series:
         else:
             return None
         is_cut_off = isinstance(value, LowerBound) or isinstance(base, LowerBound)
-        return LowerBound(combined) if is_cut_off else combined
+        refused = max(refused_share(value), refused_share(base))
+        return with_refused_share(LowerBound(combined) if is_cut_off else combined, refused)
 
     def quantity(self, run: Run, metric: str) -> Quantity | None:
         """Return ``value`` with its unit."""

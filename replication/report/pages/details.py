@@ -10,9 +10,10 @@ from operator import attrgetter
 from typing import Any
 
 from replication.analysis.findings import SideFindings
-from replication.analysis.metrics.lookup import AT_LEAST, NO_OUTAGE
+from replication.analysis.metrics.lookup import AT_LEAST, NO_OUTAGE, describe_refused
 from replication.analysis.records.data import ConcurrentPair, Conflict
-from replication.analysis.records.service import Failover, FailoverPrediction
+from replication.analysis.records.service import Failover, FailoverPrediction, Percentiles
+from replication.plan.quantity import with_refused_share
 from replication.report.charts import space_time
 from replication.report.documents import formats
 from replication.report.documents.model import Block, Paragraph, Table
@@ -71,8 +72,13 @@ def _record_table(
 
 
 def _format_cell(record: Any, field: str, origin_ns: int) -> str:
-    text = _format_field(field, attrgetter(field)(record), origin_ns)
-    return f"{AT_LEAST} {text}" if field in getattr(record, "lower_bounds", ()) else text
+    path, _, name = field.rpartition(".")
+    owner = attrgetter(path)(record) if path else record
+    value = getattr(owner, name)
+    text = _format_field(field, value, origin_ns)
+    if isinstance(owner, Percentiles) and name.endswith("_ms") and value is not None:
+        text += describe_refused(with_refused_share(value, owner.refused_share or 0))
+    return f"{AT_LEAST} {text}" if name in getattr(owner, "lower_bounds", ()) else text
 
 
 def _format_field(field: str, value: Any, origin_ns: int) -> str:

@@ -24,7 +24,7 @@ from replication.plan.metrics import (
     Unit,
     find_metric,
 )
-from replication.plan.quantity import bounded_max
+from replication.plan.quantity import bounded_max, with_refused_share
 from replication.report.documents import formats
 from replication.report.documents.model import Cell, Line, Span, Table, plain_text
 from replication.report.documents.series import Series
@@ -33,10 +33,10 @@ from replication.wording.phrases import pluralize, upper_first
 
 _GROUP_NOTES = {
     MetricGroup.CLIENTS: (
-        "Latency is measured from a request's scheduled start, so it includes queueing."
+        "Latency is measured from a request's scheduled start, so it includes queueing. A timeout "
+        "ranks as the slowest request."
     ),
-    MetricGroup.FAULTS: "Covers the requests that were due while a fault was active. Latencies "
-    "describe successful requests only.",
+    MetricGroup.FAULTS: "Covers the requests that were due while a fault was active.",
     MetricGroup.DATA: "A lost write was dropped by the store; the count is a lower bound. "
     "A lost update was overwritten by another client, which also happens on a single node.",
     MetricGroup.FAILOVER: (
@@ -275,9 +275,8 @@ def median_and_range(metric: str, median: float | None, values: Sequence[float])
     """Return the median of a metric, followed by the range of its ``values`` if they differ."""
     spread = ""
     if values and min(values) != max(values):
-        low, high = (
-            format_metric(metric, end) for end in (float(min(values)), bounded_max(values))
-        )
+        ends = float(min(values)), with_refused_share(bounded_max(values), 0)
+        low, high = (format_metric(metric, end) for end in ends)
         spread = "" if high in (low, f"{AT_LEAST} {low}") else f" ({low} to {high})"
     return [Span(format_metric(metric, median)), Span(spread, "note")]
 

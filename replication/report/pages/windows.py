@@ -31,9 +31,9 @@ _ROWS = (
     ("Conflicts", "conflicts", True),
 )
 _NOTE = (
-    "A request counts in the window in which it was due. Late writes were blocked by the fault "
-    "and acknowledged only after it ended. Latencies describe successful requests only, late "
-    "ones included. Conflicts are writes that became a sibling of an earlier one."
+    "A request counts in the window in which it was due. Late writes were acknowledged only after "
+    "the fault had ended. In a latency, a timeout ranks as the slowest request. Conflicts are "
+    "writes that became a sibling of an earlier one."
 )
 
 

@@ -165,7 +165,8 @@ def test_snapshots_before_the_workload_are_ignored() -> None:
 def test_bytes_sent_are_unknown_if_the_sender_did_not_report_them() -> None:
     script = script_with_leader()
     script.event(100, "n5", "snapshot_installed", sender="n1", index=9, bytes=1, duration_ns=MS)
+    empty = Percentiles(timed_out=0)
     assert analyse(script.history).snapshots == [
-        SnapshotInstall(at(99), at(100), MS, Percentiles(), Percentiles(), "n5", "n1", 9, 1)
+        SnapshotInstall(at(99), at(100), MS, empty, empty, "n5", "n1", 9, 1)
     ]
     assert script.history.load_start_ns == LOAD_START_NS

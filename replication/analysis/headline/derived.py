@@ -8,8 +8,8 @@ from collections.abc import Collection, Sequence
 
 from replication.analysis.findings import SideFindings
 from replication.analysis.headline.harms import Severity, find_harms
-from replication.analysis.metrics.lookup import metric_value
-from replication.plan.metrics import find_metric
+from replication.analysis.metrics.lookup import metric_value, with_companions
+from replication.plan.metrics import Unit, find_metric, metric_label
 from replication.wording.phrases import upper_first
 
 _LOST_WRITES = "[{system} lost {lost-writes} of {acknowledged-writes:acknowledged write}]."
@@ -41,8 +41,11 @@ def derive_templates(
     if "stale-reads" in subjects:
         templates[Severity.INCONSISTENCY] = _STALE_READS
     if first and first.name not in _CONTRASTED:
-        clause = f"[{{{first.name}}} with {{system}}]"
-        templates[Severity.LATENCY] = f"{upper_first(first.label)}: {clause}."
+        # The failed requests that accompany other metrics are a harm, with a sentence of its own.
+        names = with_companions([first.name], sides) if first.unit is Unit.RATE else [first.name]
+        templates[Severity.LATENCY] = " ".join(
+            f"{upper_first(metric_label(name))}: [{{{name}}} with {{system}}]." for name in names
+        )
     elif not harms and not first:
         templates[Severity.LATENCY] = _LATENCY
     if Severity.LATENCY in templates and (first is None or first.is_latency):

@@ -17,7 +17,7 @@ from replication.analysis.metrics.lookup import (
     is_lower_bound,
     metric_value,
 )
-from replication.plan.metrics import SLOW_REQUEST, SLOW_REQUEST_NS
+from replication.plan.metrics import SLOW_ANSWER, SLOW_REQUEST_NS
 from replication.wording.amounts import format_percentage
 from replication.wording.phrases import join_names, pluralize
 
@@ -127,7 +127,16 @@ def failed_or_slow_clause(side: SideFindings) -> str:
     if not during or during <= (before or 0) or slowest_ms * 1e6 <= SLOW_REQUEST_NS:
         return ""
     requests = _count(side, "windows.during.requests")
-    return f"during the fault, {format_percentage(during)} of {requests:,} requests {SLOW_REQUEST}"
+    failed, slow = (metric_value(side, name) for name in ("fault-failed", "fault-slow"))
+    total = f"of {requests:,} requests"
+    if failed and slow:
+        amounts = (
+            f"{format_percentage(failed)} {total} failed and another {format_percentage(slow)}"
+        )
+        return f"during the fault, {amounts} {SLOW_ANSWER}"
+    # The findings of earlier releases have only the sum.
+    outcome = "failed" if failed else SLOW_ANSWER if slow else f"failed or {SLOW_ANSWER}"
+    return f"during the fault, {format_percentage(during)} {total} {outcome}"
 
 
 def _violations(side: SideFindings) -> Iterator[Harm]:

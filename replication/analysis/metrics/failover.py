@@ -341,6 +341,8 @@ def _count_outcomes(view: View, case: _FaultContext, report: Failover, end_ns: i
         return [int(np.count_nonzero(among & mask)) for mask in masks]
 
     _, report.failed, report.unknown, report.redirected = count(inside)
+    # An operation that was acknowledged after the healing was not served by its side.
+    inside &= ~columns.ok | (columns.complete <= case.window.end_ns)
     report.by_side = [
         PartitionSide(phrases.join_names(side), *count(inside & columns.client_mask(side)))
         for side in case.window.fault.sides

@@ -171,7 +171,7 @@ def driver_lag_fraction(view: View) -> float | None:
     return max(fractions, default=None)
 
 
-def throughput_per_s(view: View) -> float:
+def throughput_per_s(view: View, *, only_writes: bool = False) -> float:
     """Return acknowledged operations per second between warm-up and the end of the load.
 
     In a closed loop, whole batches of clients can finish just before or after an edge of that
@@ -182,16 +182,17 @@ def throughput_per_s(view: View) -> float:
     duration_ns = history.load_end_ns - history.measure_start_ns
     if duration_ns <= 0:
         return 0.0
-    ended = view.columns.complete
+    counted = view.columns.write | (not only_writes)
+    ok, ended = view.columns.ok & counted, view.columns.complete
     if history.closed_loop:
-        begun, ended = view.columns.invoke[view.columns.ok], ended[view.columns.ok]
+        begun, ended = view.columns.invoke[ok], ended[ok]
         ended = np.maximum(ended, begun + 1)
         edges = history.measure_start_ns, history.load_end_ns
         parts = (np.clip(ended, *edges) - np.clip(begun, *edges)) / (ended - begun)
         return math.fsum(parts.tolist()) * 1e9 / duration_ns
-    inside = view.columns.ok & (ended > history.measure_start_ns) & (ended <= history.load_end_ns)
+    inside = ok & (ended > history.measure_start_ns) & (ended <= history.load_end_ns)
     intended = view.columns.intended
-    offered = (intended >= history.measure_start_ns) & (intended < history.load_end_ns)
+    offered = counted & (intended >= history.measure_start_ns) & (intended < history.load_end_ns)
     return int(min(np.count_nonzero(inside), np.count_nonzero(offered))) * 1e9 / duration_ns
 
 

@@ -18,7 +18,7 @@ A record names its durations that a timeout or the end of the run cut off in its
 """
 
 import re
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, fields, is_dataclass
 from functools import cache
 from types import NoneType, UnionType
@@ -165,6 +165,19 @@ def is_request_latency(side: SideFindings, name: str) -> bool:
     for part in parents:
         record = _select_child(record, "0" if part == MAXIMUM else part)
     return field.endswith("_ms") and isinstance(record, Percentiles | Updates)
+
+
+def with_companions(names: Sequence[str], sides: Collection[SideFindings]) -> list[str]:
+    """Return the metrics, each followed by its companion if that is above 0 for any side."""
+    result = []
+    for name in names:
+        result.append(name)
+        metric = find_metric(name)
+        if metric is None or not metric.companion or metric.companion in names:
+            continue
+        if metric.name == name and any(metric_value(side, metric.companion) for side in sides):
+            result.append(metric.companion)
+    return [*dict.fromkeys(result)]
 
 
 def metrics_row(side: SideFindings) -> dict[str, Any]:

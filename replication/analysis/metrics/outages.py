@@ -50,24 +50,25 @@ def normal_latency_ns(view: View) -> Times:
 
     The limit is 1.5 times the 90th percentile latency of the acknowledged requests of the same kind
     and region before the first fault. If there were fewer than ten such requests, those after the
-    faults count too, and if these are still too few, all of the run. Call this through
-    ``View.cached``.
+    faults count too, and if these are still too few, all that did not wait for a fault to
+    end. Call this through ``View.cached``.
     """
     requests, regions = view.columns, view.history.regions
     latency_ns = requests.complete - requests.intended
     healthy = requests.ok.copy()
     if view.faults:
         healthy &= requests.complete < view.faults[0].start_ns
-    undisturbed = requests.ok.copy()
+    undisturbed, unblocked = requests.ok.copy(), requests.ok.copy()
     for fault in view.faults:
         undisturbed &= (requests.complete < fault.start_ns) | (requests.intended > fault.end_ns)
+        unblocked &= (requests.complete <= fault.end_ns) | (requests.intended > fault.end_ns)
     normal_ns = np.zeros(len(latency_ns), dtype=np.int64)
     for region in {regions.get(client) for client in requests.clients}:
         local = requests.client_mask(
             client for client in requests.clients if regions.get(client) == region
         )
         for group in (local & requests.write, local & ~requests.write):
-            for selected in (healthy, undisturbed, requests.ok):
+            for selected in (healthy, undisturbed, unblocked):
                 baseline = group & selected
                 if np.count_nonzero(baseline) >= BASELINE_REQUESTS_MIN:
                     break

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from replication.analysis.checks.conflicts import is_read_modify_write
-from replication.analysis.metrics.latency import censored_percentiles
+from replication.analysis.metrics.latency import censored_percentiles, throughput_per_s
 from replication.analysis.metrics.timeouts import timed_out_mask
 from replication.analysis.records.service import Percentiles, Updates
 from replication.checker.findings import Finding
@@ -46,6 +46,7 @@ def measure_updates(view: View, findings: dict[str, Finding]) -> Updates | None:
         acknowledged=acknowledged,
         lost_elements_share=lost_share("elements"),
         lost_increments_share=lost_share("counter"),
+        completed_per_s=throughput_per_s(view, only_writes=True),
         refused_share=latency.refused_share,
         lower_bounds=[name for name in latency.lower_bounds if name in ("p50_ms", "p99_ms")],
     )

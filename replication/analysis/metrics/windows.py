@@ -6,15 +6,16 @@ faults share them. Fault 0 denotes all faults together: before the first, during
 the last. A request that is in flight at the injection is left out of *before*, the baseline.
 
 A request that a crash, pause or partition blocks may still succeed within its timeout, after the
-fault has ended. It is *late*, and does not count as acknowledged during the fault. Otherwise an
-isolated minority would seem available for the last ``operation_timeout`` of every partition.
+fault has ended. Any request that is acknowledged after such a fault is *late*, and does not count
+as acknowledged during it. Otherwise an isolated minority would seem available for the last
+``operation_timeout`` of every partition. A late request with a normal latency was only due too
+close to the end. It and all requests due after it are *undecided*, and not in the success rate.
 
 A request is *failed or slow* unless it was served within ``SLOW_REQUEST_NS`` of its due time,
 retries included. Unlike an outage, this shows a fault that affects only some clients or keys.
 
-A cost that is paid once, such as an election, is a smaller fraction of a longer window. So that
-fraction is also given as a time, the *downtime per client*. A *lasting* cost is the fraction in the
-window's second half.
+A cost that is paid once, such as an election, is a smaller fraction of a longer window, so
+``downtime`` gives it as a time. A *lasting* cost is the fraction in the window's second half.
 
 A control run has no faults, and is measured in the windows that they would have had.
 """
@@ -25,13 +26,14 @@ from dataclasses import dataclass
 import numpy as np
 
 from replication.analysis.checks.lineage import find_sibling_sets
+from replication.analysis.metrics.downtime import client_downtime
 from replication.analysis.metrics.latency import (
     latency_percentiles,
     partition_sides,
     region_clients,
 )
 from replication.analysis.metrics.leadership import disables_nodes
-from replication.analysis.metrics.outages import load_outages, normal_latency_ns, served_mask
+from replication.analysis.metrics.outages import normal_latency_ns, served_mask
 from replication.analysis.metrics.staleness import stale_reads
 from replication.analysis.records.windows import (
     AFTER,
@@ -145,11 +147,16 @@ class _FaultWindowMetricsCalculator:
         self._requests = requests = view.columns
         overdue = requests.complete - requests.intended > view.cached(normal_latency_ns)
         self._late = np.zeros(len(overdue), dtype=np.bool_)
-        for interval in blocking:
-            outlasted = self._due_in([interval]) & (requests.complete > interval[1])
-            self._late |= requests.ok & overdue & outlasted
+        self._undecided = np.zeros(len(overdue), dtype=np.bool_)
+        for start_ns, end_ns in blocking:
+            late = self._due_in([(start_ns, end_ns)]) & requests.ok & (requests.complete > end_ns)
+            self._late |= late
+            # Leaving out only the successes would lower the rate, so failures go with them.
+            too_close_ns = int(requests.intended[late & ~overdue].min(initial=end_ns))
+            self._undecided |= self._due_in([(too_close_ns, end_ns)])
+        self._failed = ~view.cached(served_mask)
         is_slow = requests.complete - requests.intended > SLOW_REQUEST_NS
-        self._failed_or_slow = is_slow | ~view.cached(served_mask)
+        self._failed_or_slow = is_slow | self._failed
         self._stale: Mask | None = None
         self._conflicting: Mask | None = None
         if view.cached(versions_identify_writes):
@@ -168,15 +175,21 @@ class _FaultWindowMetricsCalculator:
         groups = {ALL_CLIENTS: self._requests.clients, **region_clients(self._view), **sides}
         for name, clients in groups.items():
             for period, intervals in ((BEFORE, before), (DURING, during), (AFTER, after)):
-                selected = self._due_in(intervals) & self._requests.client_mask(clients)
+                eligible = self._requests.client_mask(clients)
                 if period == BEFORE:
-                    selected &= self._requests.complete < intervals[-1][1]
+                    eligible &= self._requests.complete < intervals[-1][1]
+                selected = self._due_in(intervals) & eligible
                 due, affected = _count_true(selected), _count_true(selected & self._failed_or_slow)
                 duration_ns = sum(end_ns - start_ns for start_ns, end_ns in intervals)
                 second_halves = [((start + end) // 2, end) for start, end in intervals]
                 lasting = selected & self._due_in(second_halves)
                 answered_reads = selected & ~self._requests.write & self._requests.ok
-                is_cut_off = self._ends_in_open_outage(intervals)
+                bursts = [
+                    client_downtime(self._view, eligible, self._failed_or_slow, *interval)
+                    for interval in intervals
+                ]
+                downtime_ns = sum(burst.duration_ns for burst in bursts)
+                is_cut_off = any(burst.is_open for burst in bursts)
                 yield WindowMetrics(
                     window_name(period, name, fault),
                     fault,
@@ -190,28 +203,26 @@ class _FaultWindowMetricsCalculator:
                     requests=due,
                     failed_or_slow=affected,
                     failed_or_slow_share=affected / due if due else None,
-                    client_downtime_ns=duration_ns * affected // due if due else None,
+                    client_downtime_ns=downtime_ns if due or downtime_ns else None,
                     lasting_failed_or_slow_share=_fraction_among(lasting, self._failed_or_slow),
                     stale_read_share=_fraction_among(answered_reads, self._stale),
-                    lower_bounds=["client_downtime_ns"] if due and is_cut_off else [],
+                    lower_bounds=["client_downtime_ns"] if is_cut_off else [],
+                    failed_share=_fraction_among(selected, self._failed),
+                    slow_share=_fraction_among(selected, self._failed_or_slow & ~self._failed),
                 )
-
-    def _ends_in_open_outage(self, intervals: Sequence[Interval]) -> bool:
-        view = self._view
-        outages = (outage for kind in view.cached(load_outages).values() for outage in kind)
-        return intervals[-1][1] >= view.history.load_end_ns and any(o.is_open for o in outages)
 
     def _outcomes(self, selected: Mask) -> RequestMetrics:
         requests = self._requests
-        due, ok = _count_true(selected), _count_true(selected & requests.ok & ~self._late)
+        in_time = requests.ok & ~self._late
         return RequestMetrics(
-            due,
-            ok,
+            due=_count_true(selected),
+            ok=_count_true(selected & in_time),
             late=_count_true(selected & self._late),
             fail=_count_true(selected & (requests.outcome == FAIL)),
             unknown=_count_true(selected & (requests.outcome == UNKNOWN)),
-            ok_share=ok / due if due else None,
+            ok_share=_fraction_among(selected & ~self._undecided, in_time),
             latency=latency_percentiles(self._view, selected),
+            undecided=_count_true(selected & self._undecided),
         )
 
     def _due_in(self, intervals: Sequence[Interval]) -> Mask:

@@ -23,11 +23,12 @@ class RequestMetrics:
 
     due: int = 0  # number of requests scheduled to start in the window
     ok: int = 0
-    late: int = 0  # requests blocked by the fault and acknowledged after it ended; not part of ok
+    late: int = 0  # requests acknowledged after a crash, pause or partition ended; not part of ok
     fail: int = 0
     unknown: int = 0
-    ok_share: float | None = None  # success rate: acknowledged requests divided by due ones, 0 to 1
+    ok_share: float | None = None  # success rate of the due requests but the undecided ones, 0 to 1
     latency: Percentiles = field(default_factory=Percentiles)  # of all that were not refused
+    undecided: int = 0  # requests due too close to the fault's end to be served before it
 
 
 @dataclass(slots=True)
@@ -46,7 +47,9 @@ class WindowMetrics:
     requests: int | None = None  # reads and writes that were due in the window
     failed_or_slow: int | None = None  # requests that failed or were not served within 50 ms
     failed_or_slow_share: float | None = None  # those as a fraction of the requests, 0 to 1
-    client_downtime_ns: int | None = None  # that fraction of the window's duration
-    lasting_failed_or_slow_share: float | None = None  # that fraction in the window's second half
+    client_downtime_ns: int | None = None  # mean time that a client lost in their first burst
+    lasting_failed_or_slow_share: float | None = None  # their fraction in the window's second half
     stale_read_share: float | None = None  # stale reads as a fraction of the successful reads
-    lower_bounds: list[str] = field(default_factory=list)  # durations that the run's end cut off
+    lower_bounds: list[str] = field(default_factory=list)  # durations that the window's end cut off
+    failed_share: float | None = None  # fraction of the requests that failed or timed out
+    slow_share: float | None = None  # fraction of the requests that were served, but after 50 ms

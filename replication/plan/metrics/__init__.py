@@ -28,7 +28,7 @@ from replication.plan.metrics.definition import (
     BY_REGION,
     DURING_FAULTS,
     READ,
-    SLOW_REQUEST,
+    SLOW_ANSWER,
     SLOW_REQUEST_NS,
     UNITS_NS,
     WRITE,
@@ -51,7 +51,7 @@ __all__ = [
     "PER_SIDE_CLAUSE",
     "PLACEHOLDER",
     "READ",
-    "SLOW_REQUEST",
+    "SLOW_ANSWER",
     "SLOW_REQUEST_NS",
     "SYSTEM",
     "WRITE",
@@ -88,7 +88,8 @@ def find_metric(name: str) -> Metric | None:
     numbered = _NUMBERED_FAULT.fullmatch(name)
     if numbered and (of_all := _BY_NAME.get(f"fault-{numbered[2]}")):
         path, when = f"{DURING_FAULTS}_fault_{numbered[1]}", f"during fault {numbered[1]}"
-        return replace(of_all.in_window(path, when), name=name)
+        companion = of_all.companion.replace("fault-", f"fault{numbered[1]}-", 1)
+        return replace(of_all.in_window(path, when), name=name, companion=companion)
     window = None if name in _BY_PATH else _WINDOW.match(name)
     if window and (template := _BY_PATH.get(_WINDOW.sub(DURING_FAULTS, name))):
         return template.in_window(window[0], _describe_window(window[0]))

@@ -10,6 +10,7 @@ from dataclasses import replace
 from replication.plan.metrics.definition import (
     DEFAULT_PLACEHOLDERS,
     READ,
+    SLOW_ANSWER,
     SLOW_REQUEST,
     WRITE,
     Absence,
@@ -32,6 +33,8 @@ _OF_WRITES = Denominator("of {} writes", ("availability.writes.due",))
 _OF_READS = Denominator("of {} reads", ("availability.reads.due",))
 _OF_FAULT_WRITES = Denominator("of {} writes", ("windows.during.writes.due",))
 _OF_FAULT_READS = Denominator("of {} reads", ("windows.during.reads.due",))
+_OF_DECIDED_WRITES = replace(_OF_FAULT_WRITES, minus=("windows.during.writes.undecided",))
+_OF_DECIDED_READS = replace(_OF_FAULT_READS, minus=("windows.during.reads.undecided",))
 _OF_FAULT_REQUESTS = Denominator("of {} requests", ("windows.during.requests",))
 _OF_FAULT_READS_ANSWERED = Denominator(
     "of {} reads", ("windows.during.reads.ok", "windows.during.reads.late")
@@ -87,7 +90,8 @@ METRICS: tuple[Metric, ...] = (
                operation=READ),
         Metric("read-p999", "read latency, 99.9th percentile", "reads.p999_ms", operation=READ),
         Metric("read-max", "read latency, maximum", "reads.max_ms", operation=READ),
-        Metric("throughput", "throughput", "throughput_per_s", unit=Unit.RATE, better=_MORE),
+        Metric("throughput", "throughput", "throughput_per_s", unit=Unit.RATE, better=_MORE,
+               companion="update-throughput"),
         Metric("requested-writes", "writes requested", "availability.writes.due", better=_NEITHER,
                operation=WRITE),
         Metric("requested-reads", "reads requested", "availability.reads.due", better=_NEITHER,
@@ -113,10 +117,10 @@ METRICS: tuple[Metric, ...] = (
         MetricGroup.FAULTS,
         Metric("fault-writes-acknowledged", "writes acknowledged {window}",
                "windows.during.writes.ok_share", better=_MORE, is_primary=True, operation=WRITE,
-               denominator=_OF_FAULT_WRITES),
+               denominator=_OF_DECIDED_WRITES),
         Metric("fault-reads-acknowledged", "reads acknowledged {window}",
                "windows.during.reads.ok_share", better=_MORE, is_primary=True, operation=READ,
-               denominator=_OF_FAULT_READS),
+               denominator=_OF_DECIDED_READS),
         Metric("fault-late-writes", "writes due {window} and acknowledged after it",
                "windows.during.writes.late", operation=WRITE, denominator=_OF_FAULT_WRITES),
         Metric("fault-write-p50", "write latency {window}, median",
@@ -402,6 +406,8 @@ METRICS: tuple[Metric, ...] = (
         Metric("requested-updates", "updates requested", "updates.requested", better=_NEITHER),
         Metric("updates-completed", "updates completed", "updates.completed_share", better=_MORE,
                denominator=Denominator("of {} updates", ("updates.requested",))),
+        Metric("update-throughput", "successful updates per second", "updates.completed_per_s",
+               unit=Unit.RATE, better=_MORE),
         Metric("update-attempts", "writes sent per completed update", "updates.attempts",
                unit=Unit.NUMBER),
         Metric("update-p50", "update latency with retries, median", "updates.p50_ms"),
@@ -417,7 +423,12 @@ METRICS: tuple[Metric, ...] = (
         MetricGroup.SERVICE,
         Metric("fault-failed-or-slow", f"requests that {SLOW_REQUEST} {{window}}",
                "windows.during.failed_or_slow_share", is_primary=True,
-               denominator=_OF_FAULT_REQUESTS),
+               denominator=_OF_FAULT_REQUESTS,
+               companion="fault-failed"),
+        Metric("fault-failed", "requests that failed or timed out {window}",
+               "windows.during.failed_share", denominator=_OF_FAULT_REQUESTS),
+        Metric("fault-slow", f"successful requests that {SLOW_ANSWER} {{window}}",
+               "windows.during.slow_share", denominator=_OF_FAULT_REQUESTS),
         Metric("baseline-failed-or-slow", f"requests that {SLOW_REQUEST} before the fault",
                "windows.before.failed_or_slow_share",
                denominator=Denominator("of {} requests", ("windows.before.requests",))),
@@ -425,7 +436,8 @@ METRICS: tuple[Metric, ...] = (
                "windows.after.failed_or_slow_share",
                denominator=Denominator("of {} requests", ("windows.after.requests",))),
         Metric("fault-client-downtime", "downtime per client {window}",
-               "windows.during.client_downtime_ns"),
+               "windows.during.client_downtime_ns",
+               companion="fault-failed"),
         Metric("fault-lasting-failed-or-slow",
                f"requests that {SLOW_REQUEST} {{window}}, second half",
                "windows.during.lasting_failed_or_slow_share"),

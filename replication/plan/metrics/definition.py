@@ -10,7 +10,8 @@ DURING_FAULTS = "windows.during"  # the window of all faults together, and of al
 # A slower request counts like a failed one. It is far above the latency within one data centre,
 # and below every timeout. Between regions it can be exceeded without a fault.
 SLOW_REQUEST_NS = 50_000_000
-SLOW_REQUEST = f"failed or took over {SLOW_REQUEST_NS // 1_000_000} ms"
+SLOW_ANSWER = f"took over {SLOW_REQUEST_NS // 1_000_000} ms"
+SLOW_REQUEST = f"failed or {SLOW_ANSWER}"
 
 READ, WRITE = "read", "write"
 
@@ -60,6 +61,7 @@ class Denominator:
 
     wording: str  # "of {} reads"
     paths: tuple[str, ...]  # their values add up to it
+    minus: tuple[str, ...] = ()  # and theirs are subtracted
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,6 +99,7 @@ class Metric:
     denominator: Denominator | None = None
     phrase: CountPhrase | None = None
     absence: Absence | None = None
+    companion: str = ""  # a metric without which it would mislead, and which is shown after it
     # The catalogue sets these two.
     subject: MetricGroup = MetricGroup.CLIENTS
     label_template: str = ""  # ``label`` with the placeholders {window} and {region}
@@ -110,7 +113,8 @@ class Metric:
         denominator = self.denominator
         if denominator is not None:
             paths = tuple(path.replace(DURING_FAULTS, window) for path in denominator.paths)
-            denominator = replace(denominator, paths=paths)
+            minus = tuple(path.replace(DURING_FAULTS, window) for path in denominator.minus)
+            denominator = replace(denominator, paths=paths, minus=minus)
         return replace(
             self,
             label=self.label_for(window=when),

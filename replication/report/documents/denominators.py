@@ -11,6 +11,7 @@ def describe_denominator(metric: str, side: SideFindings) -> str:
     if known is None or known.denominator is None:
         return ""
     total = sum(metric_value(side, path) or 0 for path in known.denominator.paths)
+    total -= sum(metric_value(side, path) or 0 for path in known.denominator.minus)
     return " " + known.denominator.wording.format(f"{total:,.0f}") if total else ""
 
 

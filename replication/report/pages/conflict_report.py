@@ -21,6 +21,7 @@ from replication.report.documents.tables import metric_label, series_by_column
 
 CONFLICT_METRICS = (
     ("Updates completed, after any retries", "updates-completed"),
+    ("Successful updates per second", "update-throughput"),
     ("Update latency with retries, median", "update-p50"),
     ("Update latency with retries, 99th percentile", "update-p99"),
     ("Writes sent per completed update", "update-attempts"),

@@ -27,6 +27,8 @@ _MARGIN = 1.15  # the timeline goes on after the last phase
 MAIN_METRIC = "fault-failed-or-slow"
 CLIENT_METRICS = (
     *((metric_label(name), name) for name in ("baseline-failed-or-slow", MAIN_METRIC)),
+    ("… that failed or timed out", "fault-failed"),
+    ("… that were only slow", "fault-slow"),
     (metric_label("after-failed-or-slow"), "after-failed-or-slow"),
     ("Write downtime (RTO)", "write-outage"),
     ("Read downtime", "read-outage"),

@@ -13,6 +13,7 @@ from replication.analysis.metrics.lookup import (
     is_lower_bound,
     metric_value,
     path_segment,
+    with_companions,
 )
 from replication.plan.metrics import (
     BY_REGION,
@@ -115,7 +116,7 @@ def leading_metrics(columns: Columns, measures: Sequence[str], *, has_template: 
         *measures,
         *(m for h in later for m in h.metrics),
     ]
-    return [*dict.fromkeys(names)]
+    return with_companions(names, _sides(columns))
 
 
 def headline_rows(columns: Columns, requested: Sequence[str]) -> list[Row]:

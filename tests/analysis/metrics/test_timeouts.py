@@ -1,6 +1,5 @@
 """Latencies have no survivorship bias: a timeout is the slowest request, not a missing one."""
 
-import csv
 import sqlite3
 from fractions import Fraction
 from math import ceil
@@ -10,11 +9,15 @@ import pytest
 
 from replication import api
 from replication.analysis.analyse import analyse
-from replication.analysis.metrics.lookup import combine_seeds, format_metric, metric_value
+from replication.analysis.metrics.lookup import (
+    combine_seeds,
+    format_metric,
+    metric_value,
+    metrics_row,
+)
 from replication.plan.quantity import LowerBound, refused_share
 from replication.report.documents.series import Series
 from replication.report.pages.rows import headline_rows
-from tests.support.commands import run_command
 from tests.support.histories import FAIL, OK, UNKNOWN, Script
 
 TIMEOUTS = [
@@ -71,7 +74,9 @@ def test_percentiles_equal_a_recount(seed):
     for number in range(rng.randint(1, 200)):
         due, wait = rng.randrange(1_000), rng.randint(1, 100)
         [kind] = rng.choices(["ok", "timeout", "refused"], weights)
-        fields = rng.choice({"ok": [{"outcome": OK}], "timeout": TIMEOUTS, "refused": REFUSALS}[kind])
+        fields = rng.choice(
+            {"ok": [{"outcome": OK}], "timeout": TIMEOUTS, "refused": REFUSALS}[kind]
+        )
         script.write(f"c{number}", f"k{number}", due, due + wait, **fields)
         requests.append((due, kind, wait))
     side = analyse(script.history)
@@ -148,9 +153,9 @@ def test_a_percentile_among_timeouts_passes_no_upper_limit(tmp_path, timeout, ve
     [expectation] = run.expectations
     assert expectation.verdict == verdict
     assert ("run.operation_timeout" in expectation.observed) == (verdict == "unknown")
-    [row] = csv.DictReader(run_command("report", run.folder, "--format", "csv").splitlines())
-    assert "write-p99" in row["lower-bounds"].split()
+    assert "write-p99" in metrics_row(run.sides["leader"])["lower-bounds"].split()
     database = sqlite3.connect(tmp_path / "results.db")
     marked = database.execute("SELECT name FROM measures WHERE is_lower_bound").fetchall()
     database.close()
-    assert ("write-p99",) in marked and ("write-p50",) not in marked
+    assert ("write-p99",) in marked
+    assert ("write-p50",) not in marked

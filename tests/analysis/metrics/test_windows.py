@@ -5,10 +5,13 @@ import pytest
 from replication import api
 from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import format_metric, metric_value
+from replication.report.documents.denominators import describe_denominator
+from replication.report.documents.series import Series
 from replication.report.pages import windows
+from replication.report.pages.rows import leading_metrics
 from replication.report.pages.summary import main_table
 from tests.support import reports
-from tests.support.histories import FAIL, OK, Script, at
+from tests.support.histories import FAIL, OK, Script
 
 SIDES = [["n1", "n2", "c1"], ["n3", "n4", "n5", "c3"]]
 REGION_OUTAGE = """
@@ -50,13 +53,13 @@ def test_a_fault_is_not_averaged_with_healthy_time():
     rates = [
         metric_value(side, f"windows.{p}.writes.ok_share") for p in ("before", "during", "after")
     ]
-    assert rates == [1, 0.5, 1]
+    assert rates == [1, 14 / 29, 1]  # c3's last write was due too late to count
     assert metric_value(side, "writes-acknowledged") == 0.86
 
 
 def test_a_write_that_waited_for_the_healing_was_not_acknowledged_during_the_partition():
     side = partitioned_side()
-    assert metric_value(side, "fault-late-writes") == 1
+    assert metric_value(side, "windows.during_minority_side.writes.late") == 1
     assert metric_value(side, "windows.during_minority_side.writes.ok_share") == 0
     assert metric_value(side, "windows.during_majority_side.writes.ok_share") == 1
 
@@ -122,21 +125,56 @@ def test_metrics_of_fault_windows_are_formatted_in_their_unit(name, value, text)
     assert format_metric(name, value).split() == text.split()
 
 
-@pytest.mark.parametrize("healed_ms", [500, 900])
-def test_a_one_time_cost_does_not_depend_on_the_length_of_the_fault(healed_ms):
-    """Both clients are affected for 100 ms, in which they wait to send. c2 fails from then on."""
+@pytest.mark.parametrize("wait_ms", [1, 330])
+def test_an_isolated_client_with_few_writes_has_none_acknowledged(wait_ms):
+    """However fast or rare they are, writes that complete after the healing don't count."""
+    script = Script(load_ms=2_000)
+    script.fault("partition", ["n1", "n2"], 100, 1_000, sides=SIDES)
+    script.write("c1", "k", 0, 2)
+    script.write("c1", "k", 200, 700, outcome=FAIL)
+    script.write("c1", "k", 999.5, 999.5 + wait_ms)
+    script.write("c3", "k", 500, 502)
+    side = analyse(script.history)
+    minority = "windows.during_minority_side.writes"
+    assert [metric_value(side, f"{minority}.{n}") for n in ("ok", "ok_share", "late")] == [0, 0, 1]
+    assert metric_value(side, f"{minority}.undecided") == (wait_ms == 1)
 
-    def measure(is_lasting):
-        script = Script(load_ms=1_000)
-        script.fault("delay", ["n1"], 100, healed_ms)
-        for due in range(0, 1_000, 20):
-            sent = due + 60 if 100 <= due < 200 else due
-            for client in ("c1", "c2"):
-                outcome = FAIL if is_lasting and client == "c2" and due >= 200 else OK
-                script.write(client, "k", sent, sent + 1, outcome=outcome)
-                script.history.operations[-1].intended_ns = at(due)
-        return analyse(script.history)
 
-    once, lasting = measure(False), measure(True)
-    assert metric_value(once, "fault-client-downtime") == 100_000_000
-    assert [metric_value(s, "fault-lasting-failed-or-slow") for s in (once, lasting)] == [0, 0.5]
+def test_requests_in_flight_at_the_healing_do_not_bias_the_success_rate():
+    """Between regions, a success takes 150 ms and a refusal 1 ms."""
+    script = Script(load_ms=2_000)
+    script.fault("partition", ["n1", "n2"], 500, 1_000, sides=SIDES)
+    for due in range(0, 2_000, 20):
+        is_isolated = 500 <= due < 1_000
+        script.write("c3", "k", due, due + 150)
+        script.write("c1", "k", due, due + 1, outcome=FAIL if is_isolated else OK)
+    side = analyse(script.history)
+    assert metric_value(side, "fault-writes-acknowledged") == 0.5
+    assert describe_denominator("fault-writes-acknowledged", side) == " of 36 writes"
+
+
+def test_failed_requests_are_shown_apart_from_slow_ones():
+    script = Script(load_ms=1_000)
+    script.fault("delay", ["n1"], 0, 1_000)
+    for number in range(10):
+        end = 100 * number + (70 if number < 4 else 1)
+        script.write("c1", "k", 100 * number, end, outcome=FAIL if number == 0 else OK)
+    side = analyse(script.history)
+    names = ("fault-failed", "fault-slow", "fault-failed-or-slow")
+    assert [metric_value(side, name) for name in names] == [0.1, 0.3, 0.4]
+    leading = leading_metrics([Series.of([side])], ["fault-client-downtime"], has_template=True)
+    assert leading[:2] == ["fault-client-downtime", "fault-failed"]
+
+
+@pytest.mark.parametrize("is_closed", [False, True])
+def test_successful_updates_per_second_leave_out_reads_and_refused_writes(is_closed):
+    script = Script(load_ms=1_000, read_modify_write=True, closed_loop=is_closed)
+    for number, due in enumerate(range(0, 1_000, 50)):
+        script.read("c1", "k", due, due + 1)
+        refusal = {"outcome": FAIL, "error": "Conflict"} if number % 4 else {}
+        script.write("c1", "k", due + 1, due + 2, **refusal)
+    side = analyse(script.history)
+    assert [metric_value(side, name) for name in ("throughput", "update-throughput")] == [25, 5]
+    assert "update-throughput" in leading_metrics(
+        [Series.of([side])], ["throughput"], has_template=True
+    )

@@ -131,6 +131,7 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         reads=percentiles(view, writes=False),
         writes=percentiles(view, writes=True),
         windows=fault_windows(view),
+        closed_loop=history.closed_loop,
         control=history.control_windows is not None,
         regions=regional_latencies(view),
         leader_regions=leader_regions(view),

@@ -137,6 +137,7 @@ class SideFindings:
     updates: Updates | None = None  # None: the workload has no read-modify-writes or CRDT updates
     beyond_tolerance: str = ""  # a fault that its guarantees exclude, if it led to an anomaly
     lease_reads: bool = False  # whether the workload's reads rely on a leader lease
+    closed_loop: bool = False  # whether each client waits for its answer before its next request
     first_leader: str = ""  # the node that the settings choose as first leader; empty: any
 
     def __repr__(self) -> str:

@@ -25,7 +25,7 @@ Single sentences and commands:
     verdicts          whether the guarantees and expectations held
     notes             the list of all notes, which these modules find:
     caveats, scope    how far the results can be trusted, and which question they answer
-    explanations, clients, recovery   the causes of figures that could mislead
+    explanations, clients, closed_loop, recovery   the causes of figures that could mislead
     changes, sharing  the settings in which variants differ, and which runs shared a machine
     commands, database_check   how to repeat a run, also on a real database
 

@@ -16,6 +16,7 @@ from replication.report.pages.caveats import (
     method_notes,
 )
 from replication.report.pages.clients import client_notes
+from replication.report.pages.closed_loop import closed_loop_notes
 from replication.report.pages.explanations import explain_figures
 from replication.report.pages.hosts import describe_hosts
 from replication.report.pages.recovery import exclusion_notes, recovery_notes
@@ -71,6 +72,7 @@ def collect_notes(runs: Sequence[RunFindings]) -> list[Note]:
         *scope_warnings(runs),
         *explain_figures(runs),
         *client_notes(runs),
+        *closed_loop_notes(runs),
         *recovery_notes(runs),
         *_environment_notes(runs[0], sides),
     ]

@@ -17,6 +17,7 @@ from replication.analysis.metrics.lookup import (
 )
 from replication.plan.quantity import LowerBound, refused_share
 from replication.report.documents.series import Series
+from replication.report.pages.notes import collect_notes
 from replication.report.pages.rows import headline_rows
 from tests.support.histories import FAIL, OK, UNKNOWN, Script
 
@@ -34,6 +35,7 @@ REFUSALS = [
     {"outcome": UNKNOWN, "error": "Indefinite", "error_code": "UNAVAILABLE"},
 ]
 QUANTILES = {"p50": "0.5", "p90": "0.9", "p99": "0.99", "p999": "0.999", "max": "1"}
+CLOSED_LOOP = 'workload.arrival={kind="closed", think="100ms"}'
 SILENT_LEADER = """
 title = "A latency objective"
 question = "Is it met?"
@@ -159,3 +161,16 @@ def test_a_percentile_among_timeouts_passes_no_upper_limit(tmp_path, timeout, ve
     database.close()
     assert ("write-p99",) in marked
     assert ("write-p50",) not in marked
+
+
+@pytest.mark.parametrize(
+    ("settings", "count"),
+    [([CLOSED_LOOP], 1), ([CLOSED_LOOP, "fault=[]"], 0), ([], 0)],
+    ids=["closed", "no fault", "open"],
+)
+def test_the_percentiles_of_a_closed_loop_with_a_fault_get_a_note(tmp_path, settings, count):
+    path = tmp_path / "objective.toml"
+    path.write_text(SILENT_LEADER)
+    run = api.simulate(api.load_scenario(path, settings), runs=None)
+    kinds = [note.kind for note in collect_notes([run]) if not note.is_detail]
+    assert kinds.count("closed-loop") == count

@@ -12,6 +12,7 @@ from replication.backends.registry import LIKE, installed_backends, load_addon, 
 from replication.cli.options import format_option
 from replication.errors import ConfigError, UnknownName
 from replication.plan.describe import describe, describe_note
+from replication.plan.files import read_text
 from replication.plan.load import find_suite, list_scenarios, new_scenario, scenarios_page
 from replication.plan.metrics import METRICS, format_metric_list, select_metrics
 from replication.plan.plan import Plan
@@ -23,6 +24,7 @@ from replication.plan.schema.reference import (
 )
 from replication.plan.validation.notes import plan_notes
 from replication.plan.validation.problems import did_you_mean
+from replication.plan.ycsb.scenario_text import import_ycsb
 from replication.portability import is_linux, require_linux
 from replication.protocol import Backend
 from replication.wording.notes import Note, merge_notes
@@ -147,6 +149,13 @@ def _explain_suite(name: str, path: Path) -> list[str]:
 @click.command("new")
 @click.argument("path", type=click.Path(path_type=Path), required=False)
 @click.option(
+    "--from",
+    "ycsb_file",
+    metavar="FILE",
+    type=click.Path(path_type=Path),
+    help="Translate the workload in a YCSB property file.",
+)
+@click.option(
     "--attach",
     "described",
     metavar="FILE",
@@ -174,6 +183,7 @@ def _explain_suite(name: str, path: Path) -> list[str]:
 )
 def new_command(
     path: Path | None,
+    ycsb_file: Path | None,
     described: Path | None,
     engine: str | None,
     services: tuple[str, ...],
@@ -184,6 +194,8 @@ def new_command(
 
     The new scenario runs without changes, and its comments explain what you can edit.
 
+    With --from it has the workload of a YCSB property file, and lists what it could not translate.
+
     With --attach it writes a file for --leader attach:PATH. FILE is a Compose file, the output of
     `kubectl get pods -o json`, or a list of SSH hosts, one per line. Without PATH, the result
     is printed.
@@ -193,6 +205,7 @@ def new_command(
     \b
     $ replication new my-scenario.toml
     $ replication simulate my-scenario.toml
+    $ replication new mine.toml --from workloads/workloada
     $ replication new --attach docker-compose.yml > shop.toml
     $ replication run real-partition --leader attach:shop.toml
     $ replication new --database mydb
@@ -200,8 +213,11 @@ def new_command(
     """
     if database and described is not None:
         raise click.UsageError("--attach and --database are mutually exclusive.")
+    if ycsb_file is not None and (database or described is not None):
+        raise click.UsageError("--from cannot be combined with --attach or --database.")
     if described is None and (services or port):
         raise click.UsageError("--service and --port need --attach.")
+    untranslated: Sequence[str] = ()
     if described is not None:
         require_linux("attached clusters", "simulate a model instead, such as --leader like:etcd")
         generate_site_file = load_addon("engines.attach.discovery:generate_site_file")
@@ -214,6 +230,9 @@ def new_command(
         text = _create_adapter_folder(path)
         use = f"run real-crash --side leader --leader {path}:backend"
         path = path / "__init__.py"
+    elif ycsb_file is not None:
+        imported = import_ycsb(read_text(ycsb_file), ycsb_file.name)
+        text, untranslated, use = imported.text, imported.untranslated, f"simulate {path}"
     else:
         text, use = new_scenario(path), f"simulate {path}"
     if path is None:
@@ -224,6 +243,8 @@ def new_command(
             stream.write(text)
     except FileExistsError:
         raise ConfigError([f"{path} exists, expected the name of a new file"]) from None
+    for line in untranslated:
+        click.echo(line)
     click.echo(f"wrote {path}; try: replication {use}")
 
 

@@ -3,6 +3,7 @@
     uv run python -m tests.benchmarks.key_spaces [--rate 200/s] [--duration 5s] [WORKLOAD ...]
 
 Each figure is for one process of ``replication simulate``, with both sides and their reports.
+No key is preloaded.
 """
 
 import argparse
@@ -29,6 +30,7 @@ def measure(workload, count, options):
             [workload]
             arrival = {{ kind = "open", rate = "{options.rate}" }}
             keys.count = {count}
+            preload = false
             {choice}
         """)
         command = [sys.executable, "-m", "replication", "simulate", "keys.toml"]

@@ -10,7 +10,7 @@ from replication.plan.preload import preloaded_keys_max
 from replication.plan.schema.tables import KEYS_MAX
 from replication.plan.units import RATE_PER_S_MAX, duration_text
 from replication.plan.validation.problems import MESSAGES_MAX
-from replication.plan.validation.run_size import CLOSED_LOOP_LATENCY_NS, CLOSED_LOOP_RATE_PER_S_MAX
+from replication.plan.validation.run_size import CLOSED_LOOP_LATENCY_NS
 from replication.plan.ycsb.properties import Properties, printable
 from replication.protocol import MILLISECOND_NS, SECOND_NS, VALUE_BYTES_MAX
 from replication.wording.phrases import join_names
@@ -40,7 +40,8 @@ DEFAULT_RECORD_COUNT = 1_000  # as in YCSB's own files
 OPERATIONS_MAX = 10_000
 VALUES_BYTES_MAX = 100_000_000
 DURATION_S_MAX = 60
-CLOSED_LOOP_DURATION_S_MAX = 5
+CLOSED_LOOP_DURATION_S_MAX = 3
+CLOSED_LOOP_RATE_PER_S_MAX = 50_000  # about what three simulated nodes serve
 
 
 @dataclass(frozen=True, slots=True)
@@ -270,7 +271,7 @@ class _Translator:
         for name in self._properties.unread_names():
             shown = printable(name[:60]) or '""'
             if meant := closest_name(shown, sorted(self._properties.asked), cutoff=0.9):
-                self._note(f'{shown}: YCSB has no such property; did you mean "{meant}"?')
+                self._note(f'{shown}: unknown property; did you mean "{meant}"?')
             else:
                 others.append(shown)
         if others:

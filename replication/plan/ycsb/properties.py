@@ -9,7 +9,7 @@ from replication.plan.units import NUMBER, format_for_message, parse_number
 from replication.plan.validation.problems import did_you_mean, format_alternatives
 
 _LINE_END = re.compile(r"\r\n|\r|\n")
-_ENTRY = re.compile(r"((?:[^\\\s=:]|\\.)*+)\s*+[=:]?\s*+(.*)", re.DOTALL)
+_ENTRY = re.compile(r"((?>(?:[^\\\s=:]+|\\.)*))\s*+[=:]?\s*+(.*)", re.DOTALL)
 _ESCAPE = re.compile(r"\\(u[0-9a-fA-F]{4}|.)", re.DOTALL)
 _ESCAPED_CHARACTERS = {"t": "\t", "n": "\n", "r": "\r", "f": "\f"}
 _NUMBER = re.compile(rf"([-+]?(?:{NUMBER}|\.[0-9]+|[0-9]+\.))(?:[eE]([-+]?[0-9]{{1,2}}))?\s?(%?)")

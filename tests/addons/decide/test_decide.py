@@ -252,11 +252,15 @@ def test_crash_trial_measures_an_outage_only_if_there_is_a_failover(key: str) ->
 def test_slow_node_delays_its_clients_even_if_a_write_waits_for_no_replica(key: str) -> None:
     design = design_of(Needs(), key)
     plan = read_scenario(scenario_tables(Needs(), design, SLOW), key, "the needs").plan
-    side = analyse(simulate(plan, Family(design.side), load_only=True).history)
+    history = simulate(plan, Family(design.side), load_only=True).history
+    side = analyse(history)
     before, during = (metric_value(side, f"{when}-write-p99") for when in ("baseline", "fault"))
     assert before is not None
     assert during is not None
-    assert before < SLOW_PAUSE_MS / 2 < during
+    assert 10 * before < during
+    # Clients may avoid the node after two slow writes, of which the p99 is the faster one.
+    slowest_ns = max((op.complete_ns or 0) - op.intended_ns for op in history.operations)
+    assert before < SLOW_PAUSE_MS / 2 < slowest_ns / 1e6
     assert not metric_value(side, "leader-changes")
 
 

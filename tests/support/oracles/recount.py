@@ -143,11 +143,12 @@ def _writes_with_due_time(run: Recorded) -> list[tuple[int, Record]]:
     """Return each write with its due time, which includes the latency of a read that it needs."""
     last_read: dict[str, Record] = {}
     writes = []
+    reads_first = run.header["workload"] != "register" or run.header["read_modify_write"]
     for op in run.operations:
         read = last_read.pop(op["client"], None)
         if op["kind"] == "get":
             last_read[op["client"]] = op
-        elif run.header["workload"] != "register" and "update" not in op and read is not None:
+        elif reads_first and "update" not in op and read is not None:
             writes.append((op["intended_ns"] - (read["complete_ns"] - read["intended_ns"]), op))
         else:
             writes.append((op["intended_ns"], op))

@@ -1,38 +1,38 @@
 """Report notes on how the clients of the compared systems differed and why requests were slow."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 
 from replication.analysis.findings import RunFindings, SideFindings
+from replication.analysis.metrics.control import headline_metrics
 from replication.plan import client_policy
-from replication.wording.notes import Note, Priority
+from replication.plan.metrics import MetricGroup
+from replication.wording.notes import Note, Priority, distinct_notes
 
+# These differences can decide a comparison. The others are details.
 _HINTS_BY_POLICY = {
     client_policy.READ_MODIFY_WRITE: "Set workload.update to choose each side's method.",
     client_policy.TRANSACTIONS: "Set workload.atomic = false to remove the difference.",
     client_policy.WRITE_RETRIES: "Set workload.retries = 0 to remove the difference.",
 }
+_SERVICE_GROUPS = (MetricGroup.CLIENTS, MetricGroup.FAULTS, MetricGroup.SERVICE)
 
 
 def client_notes(runs: Sequence[RunFindings]) -> list[Note]:
     """Return report notes on how the systems' clients differed and on why requests were slow."""
     sides = [side for run in runs for side in run.sides.values()]
-    texts = {
-        "transfer-client": _transfer_clients(sides),
-        "client-policy": _policy_differences(sides),
-        "cause": _latency_causes(runs),
-    }
-    return [Note(kind, text, Priority.EXPLANATION) for kind in texts for text in texts[kind]]
+    return [*_transfer_clients(sides), *_policy_differences(sides), *_latency_causes(runs)]
 
 
-def _transfer_clients(sides: Sequence[SideFindings]) -> Iterable[str]:
-    return dict.fromkeys(
-        f"Transfers with {side.title} use {client}."
-        for side in sides
-        if (client := side.client_policy.get(client_policy.TRANSFER_CLIENT))
-    )
+def _transfer_clients(sides: Sequence[SideFindings]) -> list[Note]:
+    notes = []
+    for side in sides:
+        if client := side.client_policy.get(client_policy.TRANSFER_CLIENT):
+            text = f"Transfers with {side.title} use {client}."
+            notes.append(Note("transfer-client", text, Priority.EXPLANATION, side.family))
+    return distinct_notes(notes)
 
 
-def _policy_differences(sides: Sequence[SideFindings]) -> Iterator[str]:
+def _policy_differences(sides: Sequence[SideFindings]) -> Iterator[Note]:
     values: dict[str, dict[str, dict[str, None]]] = {}  # by subject and system; ordered sets
     for side in sides:
         for subject, value in side.client_policy.items():
@@ -41,17 +41,21 @@ def _policy_differences(sides: Sequence[SideFindings]) -> Iterator[str]:
     for subject, by_system in values.items():
         if len({frozenset(used) for used in by_system.values()}) > 1:
             uses = (f"{' or '.join(used)} with {title}" for title, used in by_system.items())
-            yield f"{subject}: {'; '.join(uses)}. {_HINTS_BY_POLICY.get(subject, '')}".rstrip()
+            hint = _HINTS_BY_POLICY.get(subject, "")
+            text = f"{subject}: {'; '.join(uses)}. {hint}".rstrip()
+            yield Note("client-policy", text, Priority.EXPLANATION if hint else Priority.DETAIL)
 
 
-def _latency_causes(runs: Sequence[RunFindings]) -> Iterator[str]:
+def _latency_causes(runs: Sequence[RunFindings]) -> Iterator[Note]:
     """Yield sentences that explain slow or failed requests, for each variant and system.
 
-    If there are several seeds, only the first seed that has such explanations is used.
+    If there are several seeds, only the first seed that has such explanations is used. Only a
+    system's first variant has them in the summary, and only if that is about such requests.
     """
     several_variants = len({run.name for run in runs if not run.control}) > 1
     several_seeds = len({run.seed for run in runs}) > 1
     reported: set[tuple[str, str]] = set()
+    explained: set[str] = set()
     for run in runs:
         for family, side in run.sides.items():
             if not side.causes or (run.name, family) in reported:
@@ -62,4 +66,15 @@ def _latency_causes(runs: Sequence[RunFindings]) -> Iterator[str]:
                 name += f", {run.name.partition(':')[2] or run.name}"
             if several_seeds:
                 name += f", seed {run.seed}"
-            yield from (f"{name}: {cause}" for cause in side.causes)
+            is_new = side.title not in explained and _is_about_service(run)
+            priority = Priority.EXPLANATION if is_new else Priority.DETAIL
+            explained.add(side.title)
+            yield from (
+                Note("cause", f"{name}: {cause}", priority, family) for cause in side.causes
+            )
+
+
+def _is_about_service(run: RunFindings) -> bool:
+    """Return whether a run's headline is about slow or failed requests, as a derived one is."""
+    metrics = headline_metrics(run.answer_form)
+    return not metrics or metrics[0].is_outage or metrics[0].subject in _SERVICE_GROUPS

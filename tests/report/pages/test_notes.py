@@ -10,6 +10,7 @@ from rich.console import Console
 from replication.analysis.findings import RunFindings, findings_from_json, findings_to_json
 from replication.analysis.records.service import Leadership
 from replication.history import MachineReport
+from replication.plan import client_policy
 from replication.report import outputs
 from replication.report.pages.notes import collect_notes
 from replication.wording.notes import Note, Priority
@@ -89,3 +90,30 @@ def test_what_the_headline_states_is_not_repeated_whatever_its_wording(answer: s
         True,
     ]
     assert ("85.0 %" in printed([run])) == (not answer)
+
+
+@pytest.mark.parametrize(
+    ("metric", "first"),
+    [("write-outage", Priority.EXPLANATION), ("stale-reads", Priority.DETAIL)],
+)
+def test_the_cause_of_failures_is_summarised_once_if_the_question_is_about_them(
+    metric: str, first: Priority
+) -> None:
+    run = replace(sample.leader_crash(), answer_form=f"[{{system}}: {{{metric}}}].")
+    run.sides["leaderless"].causes = ["no quorum."]
+    notes = collect_notes([replace(run, name=f"demo:{name}") for name in "ab"])
+    assert [note.priority for note in notes if note.kind == "cause"] == [first, Priority.DETAIL]
+
+
+@pytest.mark.parametrize(
+    ("subject", "priority"),
+    [
+        (client_policy.READ_MODIFY_WRITE, Priority.EXPLANATION),
+        (client_policy.REFUSED_REQUESTS, Priority.DETAIL),
+    ],
+)
+def test_only_some_differences_of_clients_are_summarised(subject: str, priority: Priority) -> None:
+    run = sample.leader_crash()
+    for family, side in run.sides.items():
+        side.client_policy = {subject: family}
+    assert priorities(run, "client-policy") == [priority]

@@ -28,10 +28,12 @@ def derive_templates(
     sides: Collection[SideFindings], measures: Sequence[str]
 ) -> dict[Severity, str]:
     """Return the template that opens the sentences on each kind of harm."""
-    harms = [harm for side in sides for harm in find_harms(side) if not harm.is_minor]
+    found = [harm for side in sides for harm in find_harms(side)]
+    found = [harm for harm in found if harm.severity is not Severity.BLIND_SIBLINGS]
+    harms = [harm for harm in found if not harm.is_minor]
     first = find_metric(measures[0]) if measures else None
     subjects = {harm.kind for harm in harms} | {first.name if first else ""}
-    if not first and all(side.faults and not find_harms(side) for side in sides):
+    if not first and not found and all(side.faults for side in sides):
         subjects |= {"write-outage", "read-outage"}  # to state that the fault caused none
     templates = {}
     if "lost-writes" in subjects:

@@ -39,6 +39,7 @@ class Severity(IntEnum):
     UNAVAILABILITY = 3
     INCONSISTENCY = 4  # stale reads, anomalies of the workload, and conflicts
     LATENCY = 5
+    BLIND_SIBLINGS = 6  # any workload of blind writes has them, whatever its question
 
     @property
     def depends_on_timing(self) -> bool:
@@ -176,7 +177,10 @@ def _conflicts(side: SideFindings, named: Set[str]) -> Iterator[Harm]:
         if metric not in named and (count := _count(side, metric)):
             is_minor = count <= FAILED_SHARE_MAX * _count(side, "requested-writes")
             text = describe_count(metric, count)
-            yield Harm(Severity.INCONSISTENCY, metric, text, count, (metric,), is_minor)
+            # Only read-modify-write workloads have a count of lost updates.
+            is_blind = metric == "sibling-sets" and side.conflicts.lost_update_count is None
+            severity = Severity.BLIND_SIBLINGS if is_blind else Severity.INCONSISTENCY
+            yield Harm(severity, metric, text, count, (metric,), is_minor)
 
 
 def _outages(side: SideFindings, named: Set[str]) -> Iterator[Harm]:

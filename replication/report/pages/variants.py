@@ -7,7 +7,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from replication.analysis.findings import RunFindings, SideFindings
-from replication.analysis.headline.harms import Harm, find_harms, harms_hidden_by_medians
+from replication.analysis.headline.harms import Harm, Severity, find_harms, harms_hidden_by_medians
 from replication.analysis.headline.template import build_headline
 from replication.analysis.metrics.control import (
     control_run_name,
@@ -139,9 +139,16 @@ def _describe_together(run: RunFindings, columns: Sequence[Column]) -> str:
     """Return one headline for all variants: the ranges of its metrics, and the worst harms."""
     names = [_full_name(column.series) for column in columns]
     metrics = headline_metrics(run.answer_form, run.measures[:1])
+    worst = _harms_by_kind(run, columns, names, {metric.name for metric in metrics})
+    has_harm = any(cases[0][0].severity is not Severity.BLIND_SIBLINGS for cases in worst)
+    if worst and not (has_harm or metrics):
+        metrics = headline_metrics("", ["write-p50"])
     ranges = _describe_ranges(metrics, columns, names)
-    harms = _describe_worst_harms(run, columns, names, {metric.name for metric in metrics})
-    return _sanitize_headline(" ".join([*ranges, *harms] if run.answer_form else [*harms, *ranges]))
+    harms = _describe_worst_harms(run, worst, names)
+    harms_come_first = has_harm and not run.answer_form
+    return _sanitize_headline(
+        " ".join([*harms, *ranges] if harms_come_first else [*ranges, *harms])
+    )
 
 
 def _full_name(series: Series) -> str:
@@ -149,26 +156,33 @@ def _full_name(series: Series) -> str:
     return f"{series.system} ({series.label})" if series.label else series.system
 
 
-def _describe_worst_harms(
+def _harms_by_kind(
     run: RunFindings, columns: Sequence[Column], names: Sequence[str], named: Set[str]
-) -> Iterator[str]:
-    """Yield the worst case of each kind of harm, and a sentence on who else had that harm."""
+) -> list[list[tuple[Harm, str]]]:
+    """Return the cases of each kind of harm, with the names of their columns; the largest first."""
     by_kind: dict[str, list[tuple[Harm, str]]] = {}
     for column, name in zip(columns, names, strict=True):
         side = combine_seeds(column.sides)
         for harm in (*find_harms(side, named), *harms_hidden_by_medians(side)):
             if not harm.is_minor and not (harm.is_routine and run.answer_form):
                 by_kind.setdefault(harm.kind, []).append((harm, name))
-    for cases in sorted(by_kind.values(), key=lambda cases: cases[0][0].severity):
+    return sorted(by_kind.values(), key=lambda cases: cases[0][0].severity)
+
+
+def _describe_worst_harms(
+    run: RunFindings, by_kind: Sequence[Sequence[tuple[Harm, str]]], names: Sequence[str]
+) -> Iterator[str]:
+    """Yield the worst case of each kind of harm, and a sentence on who else had that harm."""
+    for cases in by_kind:
         harm, name = max(cases, key=lambda case: case[0].size)
         yield f"{name} {harm.phrase}."
         others = [other for _, other in cases if other != name]
         if len(others) == 1:
             yield f"{others[0]} was also affected."
         elif others:
-            who = "All others" if len(cases) == len(columns) else join_names(others, _NAMES_MAX)
+            who = "All others" if len(cases) == len(names) else join_names(others, _NAMES_MAX)
             yield f"{who} were also affected."
-    harmed = {name for cases in by_kind.values() for _, name in cases}
+    harmed = {name for cases in by_kind for _, name in cases}
     if harmed and not run.answer_form and (spared := [n for n in names if n not in harmed]):
         yield f"{join_names(spared, _NAMES_MAX)} had none of these harms."
 

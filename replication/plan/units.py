@@ -58,6 +58,10 @@ def format_for_message(value: object) -> str:
     return text if len(text) <= 60 else text[:57] + "..."
 
 
+class NotADuration(ValueError):
+    """The text is not a number with a known unit."""
+
+
 def _invalid(value: object, problem: str) -> ValueError:
     return ValueError(f"{format_for_message(value)} {problem}")
 
@@ -91,7 +95,8 @@ def parse_duration_ns(value: object) -> int:
     match = _DURATION.fullmatch(value.strip().lower())
     if match is None or match[2] not in _UNIT_SPELLINGS:
         expected = f"a number and a unit ({', '.join(NANOSECONDS_PER_UNIT)})"
-        raise _invalid(value, f'is not a duration, expected {expected} such as "200ms"')
+        problem = f'is not a duration, expected {expected} such as "200ms"'
+        raise NotADuration(f"{format_for_message(value)} {problem}")
     unit = _UNIT_SPELLINGS[match[2]]
     amount = parse_number(match[1], is_small_unit=unit in ("ns", "us", "ms"))
     if amount < 0:

@@ -14,6 +14,7 @@ from replication.analysis.metrics.lookup import NO_OUTAGE
 from replication.plan.metrics import Unit, find_metric, metric_unit
 from replication.report.charts.grid import (
     Column,
+    GridCell,
     Row,
     comparable_rows,
     describe_repetitions,
@@ -63,16 +64,15 @@ def text_grid(
     for (written, _), row in zip(listed, rows, strict=True):
         case_ids = written.case_ids(len(columns))
         waits = [is_waiting if row.covers_column else each in pending for each in case_ids]
-        values = [
-            Span(PENDING, "note") if is_pending else _short(cell.value)
-            for is_pending, cell in zip(waits, value_cells(columns, row, rows), strict=True)
-        ]
+        values = []
+        for is_pending, cell in zip(waits, value_cells(columns, row, rows), strict=True):
+            values.append(Span(PENDING, "note") if is_pending else _short(cell))
+            lacks_value |= not is_pending and cell.is_missing
         heading = _wrapped(row.group, width, "note") if row.group != group else []
         first, *rest = _row_lines(row, values, widths)
         group = row.group
         compact += [*heading, first]
         lines += [*heading, first, *rest]
-        lacks_value |= any(value.text == NO_VALUE for value in values)
         if is_final := is_final and not any(waits):
             final_count = len(lines)
     caption_start = len(lines)
@@ -165,11 +165,11 @@ def _label(label: str, note: str) -> str:
     return ", ".join(filter(None, [label, note]))
 
 
-def _short(value: Span) -> Span:
+def _short(cell: GridCell) -> Span:
     """Return a value without the explanation that the report gives in its cell."""
-    if value.style == "note":
+    if cell.is_missing:
         return Span(NO_VALUE, "note")
-    return Span(NO_OUTAGE if value.text.startswith(NO_OUTAGE) else value.text, value.style)
+    return Span(NO_OUTAGE if cell.is_no_outage else cell.value.text, cell.value.style)
 
 
 def _wrap(text: str, width: int) -> list[str]:

@@ -9,6 +9,7 @@ from replication.addons.decide.candidates import leader_region, node_names, rank
 from replication.addons.decide.needs import Needs
 from replication.addons.decide.trials import PARTITION, Trial, outage_or_infinity, partition_ms
 from replication.analysis.metrics.lookup import metric_value
+from replication.plan.metrics import WRITE
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,12 +61,11 @@ def _count(run: Trial, metric: str) -> int:
 
 
 def _side_availability(needs: Needs, run: Trial, *, isolated: bool) -> SideAvailability:
-    # The groups are in the order of the fault's sides.
-    groups = [group for name, group in run.side.availability.items() if "writes of " in name]
-    sides = [side for fault in run.side.faults for side in fault.sides]
     node = rank_leaders(needs)[0]
-    for group, side in zip(groups, sides, strict=False):
-        if (node in side) == isolated and group.longest_outage_ns is not None:
+    for group in run.side.availability.values():
+        if group.operation != WRITE or not group.partition_side:
+            continue
+        if (node in group.partition_side) == isolated and group.longest_outage_ns is not None:
             outage_ns = outage_or_infinity(group.longest_outage_ns, partition_ms(needs))
             return SideAvailability(outage_ns, group.ok_share or 0.0)
     return SideAvailability(inf, 0.0)  # the run ended before the partition

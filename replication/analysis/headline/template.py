@@ -33,9 +33,9 @@ from replication.analysis.headline.sentences import (
     parse_template,
 )
 from replication.analysis.metrics.lookup import (
-    NO_OUTAGE,
     format_metric,
     have_mixed_disks,
+    is_no_outage,
     metric_value,
 )
 from replication.plan.metrics import (
@@ -288,8 +288,7 @@ def _format_value(field: Placeholder, side: SideFindings, *, short: bool, is_tot
     if value and (metric := find_metric(name)) and metric.is_outage:
         return describe_outage(side, name)
     if not noun:
-        text = format_metric(name, value)
-        return "0 ms" if text == NO_OUTAGE else text
+        return "0 ms" if is_no_outage(name, value) else format_metric(name, value)
     if noun == "time" and value in _TIMES:
         return _TIMES[int(value)]
     if value or noun == "time" or is_total:

@@ -80,6 +80,15 @@ DROPPED_MAX = 1_000  # ids of dropped writes listed in a report
 _NOT_RECOVERED = "not recovered when the workload ended"
 
 
+@dataclass(frozen=True, slots=True)
+class Recovery:
+    """When the service was back to its level before a fault."""
+
+    at_ns: int | None  # None: it never recovered, or there is no baseline
+    evidence: str
+    is_pending: bool = False  # it had not recovered when the workload ended
+
+
 def predict_detection_time_ns(
     timeout_min_ns: int, timeout_max_ns: int, silence_max_ns: float, followers: int
 ) -> tuple[float, float, float]:
@@ -247,7 +256,8 @@ def _build_failover_report(view: View, case: _FaultContext, elected: RoleChange 
     at_ns = None if write is None else write.complete_ns
     detail = f"{write.write_id}{phrases.describe_serving_nodes(write)}" if write else ""
     add(StepName.FIRST_WRITE, at_ns, detail)
-    add(StepName.RECOVERED, *find_recovery(view, case.window, at_ns))
+    recovery = find_recovery(view, case.window, at_ns)
+    add(StepName.RECOVERED, recovery.at_ns, recovery.evidence)
     _count_outcomes(view, case, report, max(case.window.end_ns, at_ns or 0))
     # If the leader was affected, count until the next fault: its return may cause an election too.
     until_ns = case.window.end_ns if case.leader is None else case.until_ns
@@ -264,7 +274,7 @@ def _build_failover_report(view: View, case: _FaultContext, elected: RoleChange 
             affected = affected_nodes(view, case.window)
             followers = [node for node in view.history.nodes if node not in affected]
             report.prediction = predict_failover(view, case.at_ns, followers, fault.deafens)
-    _mark_cut_off_steps(view, case, report)
+    _mark_cut_off_steps(view, case, report, recovery)
     report.picture = diagrams.failover_diagram(view, case.at_ns, case.until_ns, report.steps)
     return report
 
@@ -364,7 +374,9 @@ def _overlapping_outages(view: View, case: _FaultContext, kind: str) -> list[Out
     ]
 
 
-def _mark_cut_off_steps(view: View, case: _FaultContext, report: Failover) -> None:
+def _mark_cut_off_steps(
+    view: View, case: _FaultContext, report: Failover, recovery: Recovery
+) -> None:
     """Replace the times of steps that the workload ended too early for by their lower bounds."""
     load_end_ns = view.history.load_end_ns
     elapsed_ns = load_end_ns - case.at_ns
@@ -380,7 +392,8 @@ def _mark_cut_off_steps(view: View, case: _FaultContext, report: Failover) -> No
     if view.history.polled_every_ns:
         pending.discard(StepName.DETECTED)
     for step in report.steps:
-        if step.detail.startswith(_NOT_RECOVERED) and elapsed_ns > RECOVERY_WINDOW_NS:
+        is_unrecovered = step.name == StepName.RECOVERED and recovery.is_pending
+        if is_unrecovered and elapsed_ns > RECOVERY_WINDOW_NS:
             step.after_fault_ns = elapsed_ns - RECOVERY_WINDOW_NS
         elif (
             step.name in pending if step.at_ns is None else is_unhealed and step.at_ns > load_end_ns
@@ -459,8 +472,8 @@ STEP_NS = 50_000_000
 RECOVERED_FRACTION = 0.95
 
 
-def find_recovery(view: View, window: FaultWindow, from_ns: int | None) -> tuple[int | None, str]:
-    """Return (time from ``from_ns`` on at which the service recovered, evidence as text).
+def find_recovery(view: View, window: FaultWindow, from_ns: int | None) -> Recovery:
+    """Return the time from ``from_ns`` on at which the service recovered.
 
     The service has recovered at the first time from which it reaches 95 % of its baseline, both
     over the next half second and until the fault ends (after the fault: until the next fault or the
@@ -469,20 +482,19 @@ def find_recovery(view: View, window: FaultWindow, from_ns: int | None) -> tuple
 
     In an open loop the level is the fraction of due operations that were served, so that random
     arrivals do not matter. In a closed loop delayed clients send less, so it is the throughput.
-
-    The time is None if the service never recovered or there is no baseline.
     """
     history = view.history
     begin_ns = max(history.load_start_ns, window.start_ns - BASELINE_NS_MAX)
     before_ns = window.start_ns - begin_ns
     if before_ns < BASELINE_NS_MIN:
-        return None, "no baseline: the workload ran for less than 0.5 s before the fault"
+        return Recovery(None, "no baseline: the workload ran for less than 0.5 s before the fault")
     served = _ServedOperations(view, window)
     due, done = (int(count) for count in served.count(begin_ns, window.start_ns))
     if done == 0:
-        return None, "no baseline: no operation was acknowledged just before the fault"
+        return Recovery(None, "no baseline: no operation was acknowledged just before the fault")
     if from_ns is None:
-        return None, _NOT_RECOVERED if view.columns.write.any() else ""
+        has_writes = bool(view.columns.write.any())
+        return Recovery(None, _NOT_RECOVERED if has_writes else "", is_pending=has_writes)
     starts = np.arange(from_ns, history.load_end_ns - RECOVERY_WINDOW_NS + 1, STEP_NS)
     enough = np.ones(len(starts), dtype=np.bool_)
     for ends in (starts + RECOVERY_WINDOW_NS, _next_fault_or_end_times_ns(view, window, starts)):
@@ -491,12 +503,12 @@ def find_recovery(view: View, window: FaultWindow, from_ns: int | None) -> tuple
         enough &= done_then >= RECOVERED_FRACTION * done * usual
     before = f"{_describe_service_level(view, due, done, before_ns)} before the fault"
     if not enough.any():
-        return None, f"{_NOT_RECOVERED}; served {before}"
+        return Recovery(None, f"{_NOT_RECOVERED}; served {before}", is_pending=True)
     start_ns = int(starts[np.argmax(enough)])
     due_now, done_now = map(int, served.count(start_ns, start_ns + RECOVERY_WINDOW_NS))
     now = _describe_service_level(view, due_now, done_now, RECOVERY_WINDOW_NS)
     wait = _describe_wait_for_healing(window, start_ns)
-    return start_ns, f"{wait}served {now} in the next 0.5 s, versus {before}"
+    return Recovery(start_ns, f"{wait}served {now} in the next 0.5 s, versus {before}")
 
 
 def _describe_service_level(view: View, due: int, done: int, duration_ns: int) -> str:

@@ -27,6 +27,7 @@ from replication.analysis.records.service import Availability, LatencyPoint, Per
 from replication.checker.view import FAIL, NEVER, OK, UNKNOWN, Mask, OperationColumns, Times, View
 from replication.history import FaultRecord
 from replication.plan.fault_kinds import fault_spec
+from replication.plan.metrics import READ, WRITE
 
 POINTS_MAX = 4_000
 _FAILURES_MAX = 1_000  # points reserved for failed operations
@@ -249,6 +250,7 @@ def availability(view: View) -> dict[str, Availability]:
     """Return the availability of "reads" and "writes", overall and per partition side."""
     history, columns = view.history, view.columns
     groups = [("", columns.measured, history.measure_start_ns, history.load_end_ns)]
+    sides: dict[str, list[str]] = {}  # by the suffix of a group's name
     for window in view.faults:
         fault = window.fault
         if not fault_spec(fault.kind).partitions:
@@ -258,14 +260,18 @@ def availability(view: View) -> dict[str, Availability]:
         during = columns.measured & (columns.intended >= start_ns) & (columns.intended < end_ns)
         # An operation that waited for healing was not served by its side.
         during &= ~columns.ok | (columns.complete <= end_ns)
-        for title, clients in partition_sides(view, fault).items():
-            on_side = during & columns.client_mask(clients)
-            groups.append((f" of {title} during fault {fault.number}", on_side, start_ns, end_ns))
-    return {
-        kind + suffix: _group_availability(view, kind + suffix, mask & among, start_ns, end_ns)
-        for suffix, among, start_ns, end_ns in groups
-        for kind, mask in (("reads", ~columns.write), ("writes", columns.write))
-    }
+        for title, side in zip(_side_names(view, fault), fault.sides, strict=True):
+            on_side = during & columns.client_mask(_side_clients(view, fault, side))
+            suffix = f" of {title} during fault {fault.number}"
+            groups.append((suffix, on_side, start_ns, end_ns))
+            sides[suffix] = list(side)
+    results = {}
+    for suffix, among, start_ns, end_ns in groups:
+        for operation, mask in ((READ, ~columns.write), (WRITE, columns.write)):
+            name = f"{operation}s{suffix}"
+            group = results[name] = _group_availability(view, name, mask & among, start_ns, end_ns)
+            group.operation, group.partition_side = operation, sides.get(suffix, [])
+    return results
 
 
 def partition_sides(view: View, fault: FaultRecord) -> dict[str, list[str]]:

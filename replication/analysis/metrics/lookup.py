@@ -43,6 +43,7 @@ from replication.plan.quantity import (
     bounded_max,
     bounded_median,
     refused_share,
+    upper_limit,
     with_refused_share,
 )
 from replication.protocol import MILLISECOND_NS
@@ -262,6 +263,12 @@ _FORMATTERS: Mapping[Unit, Callable[[float], str]] = {
 }
 
 
+def is_no_outage(name: str, value: float) -> bool:
+    """Return whether a metric is the length of an outage, and ``value`` is exactly 0."""
+    metric = find_metric(name)
+    return metric is not None and metric.is_outage and upper_limit(value) == 0
+
+
 def format_metric(name: str, value: float | None) -> str:
     """Format the value of a metric, given by name or path, the same way for every report."""
     if value is None:
@@ -270,9 +277,9 @@ def format_metric(name: str, value: float | None) -> str:
         return format_metric(name, with_refused_share(value, 0)) + refused
     if isinstance(value, LowerBound):
         return f"{AT_LEAST} {format_metric(name, float(value))}"
-    metric = find_metric(name)
-    if not value and metric is not None and metric.is_outage:
+    if is_no_outage(name, value):
         return NO_OUTAGE
+    metric = find_metric(name)
     if unit := unit_ns(name):
         return amounts.format_duration_ns(value * unit)
     if metric is None:

@@ -89,6 +89,12 @@ class GridCell:
     control: str = ""  # the value without the fault, if it is needed
     drawing: Markup | None = None
     interval: str = ""  # the confidence interval of the value, or why it has none
+    is_no_outage: bool = False  # ``value`` says so, and goes on to count the failed requests
+
+    @property
+    def is_missing(self) -> bool:
+        """Whether ``value`` is the reason why there is no result."""
+        return self.value.style == "note"
 
 
 @dataclass(frozen=True, slots=True)
@@ -181,7 +187,13 @@ def value_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Ite
             note = f"{_whole_percent(control.median.value)} without the fault" if control else ""
             if has_intervals and len(figure.samples) < SAMPLES_MIN:
                 interval = pluralize(len(figure.samples), "run")
-            yield GridCell(number, is_zero=not value, control=note, interval=interval)
+            yield GridCell(
+                number,
+                is_zero=not value,
+                control=note,
+                interval=interval,
+                is_no_outage=figure.is_no_outage,
+            )
 
 
 def _covering_cell(column: Column, runs: Sequence[Run]) -> GridCell:

@@ -10,10 +10,10 @@ from itertools import product
 from replication.analysis.findings import SideFindings
 from replication.analysis.metrics.lookup import (
     AT_LEAST,
-    NO_OUTAGE,
     combine_seeds,
     describe_refused,
     format_metric,
+    is_no_outage,
     metric_value,
 )
 from replication.plan.metrics import PreferredDirection, Unit, find_metric, metric_unit
@@ -106,6 +106,12 @@ class Figure:
         return self.estimate.median if self.is_estimate else self._format(self.median.value)
 
     @property
+    def is_no_outage(self) -> bool:
+        """Whether the metric is the length of an outage, and its median is 0."""
+        is_ratio = self.metric.startswith(RATIO)
+        return not is_ratio and is_no_outage(base_metric(self.metric), self.median.value)
+
+    @property
     def estimate(self) -> Estimate:
         """The median with its confidence interval."""
         return estimate_metric(self.metric, [sample.value for sample in self.samples])
@@ -134,7 +140,7 @@ class Figure:
         run = sample.run
         tooltip = f"{run.provenance}: {run.command}"
         text = self.text if bold else self._format(sample.value)
-        if bold and text == NO_OUTAGE:
+        if bold and self.is_no_outage:
             return Span(
                 text + describe_unserved(base_metric(self.metric), run.side), "", run.href, tooltip
             )

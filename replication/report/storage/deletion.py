@@ -12,7 +12,7 @@ from pathlib import Path
 
 from replication.errors import ConfigError
 from replication.ownership import is_real_file, is_real_folder
-from replication.plan.units import NUMBER, parse_duration_ns
+from replication.plan.units import NUMBER, NotADuration, parse_duration_ns
 from replication.portability import linked_folder
 from replication.report.storage import results_db, run_directory
 from replication.report.storage.jobs import Jobs, is_locked
@@ -60,9 +60,7 @@ def parse_age_ns(text: str) -> int:
         raise ValueError(f'"{text}" has no unit; write {text}d for days, or {text}h for hours')
     try:
         return parse_duration_ns(text)
-    except ValueError as error:
-        if "is not a duration" not in str(error):
-            raise
+    except NotADuration:
         expected = "a number and a unit (s, min, h, d, w), such as 7d"
         raise ValueError(f'"{text}" is not an age, expected {expected}') from None
 

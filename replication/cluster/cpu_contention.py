@@ -43,7 +43,7 @@ class CpuWaitTracker:
     @property
     def wait_fraction(self) -> float | None:
         """The fraction of time spent waiting; None if the kernel has no scheduler statistics."""
-        return round(self.waited_ns / self.observed_ns, 4) if self.observed_ns else None
+        return self.waited_ns / self.observed_ns if self.observed_ns else None
 
 
 def run_queue_wait_ns(pid: int) -> int | None:
@@ -97,7 +97,7 @@ class CpuContentionMonitor:
         finally:
             capacity_s = (time.monotonic_ns() - start_ns) / 1e9 * (os.cpu_count() or 1)
             fraction = (other_processes_cpu_s() - before_s) / capacity_s
-            self._other_cpu_fraction = round(min(max(fraction, 0.0), 1.0), 4)
+            self._other_cpu_fraction = min(max(fraction, 0.0), 1.0)
 
     def report(self) -> MachineReport:
         """Return the fractions of time that nodes and driver waited, and that others used."""

@@ -45,4 +45,4 @@ def stalled_fraction(syncs: Iterable[Interval], start_ns: int, end_ns: int) -> f
         for first_ns, last_ns in syncs
         if last_ns - first_ns >= DISK_STALL_NS_MIN
     )
-    return round(stalled_ns / (end_ns - start_ns), 4) if stalled_ns else 0.0
+    return stalled_ns / (end_ns - start_ns) if stalled_ns else 0.0

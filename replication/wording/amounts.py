@@ -10,35 +10,42 @@ from typing import Final
 MILLISECOND_NS: Final = 1_000_000  # all times are whole nanoseconds
 SECOND_NS: Final = 1_000_000_000
 
+DIGITS = 3  # significant digits, unless the caller asks for others
 DASH = "\N{EN DASH}"
 
 
-def format_significant(value: float) -> str:
-    """Format ``value`` with three significant digits and without an exponent.
+def round_significant(value: float, digits: int) -> float:
+    return float(f"{value:.{digits}g}")
 
-    Digits before the decimal point are never dropped, so 12345 becomes "12,345".
+
+def format_significant(value: float, digits: int | None = None) -> str:
+    """Format ``value`` with ``digits`` significant digits and without an exponent.
+
+    By default it has three, but keeps all before the decimal point, so 12345 becomes "12,345".
     """
-    rounded = float(f"{value:.3g}")
+    rounded = round_significant(value, digits or DIGITS)
     if rounded == 0:
         return "0"
-    decimals = 2 - floor(log10(abs(rounded)))
-    return f"{value:,.{max(decimals, 0)}f}"
+    decimals = (digits or DIGITS) - 1 - floor(log10(abs(rounded)))
+    return f"{rounded if digits else value:,.{max(decimals, 0)}f}"
 
 
-def format_duration_ns(nanoseconds: float | None) -> str:
-    """Return a duration with the unit that suits its size."""
+def format_duration_ns(nanoseconds: float | None, digits: int | None = None) -> str:
+    """Return a duration with the unit that suits its size. Minutes come with whole seconds."""
     if nanoseconds is None:
         return DASH
     if nanoseconds < 0:
-        return "-" + format_duration_ns(-nanoseconds)
+        return "-" + format_duration_ns(-nanoseconds, digits)
     if nanoseconds >= 119.5 * SECOND_NS:
         minutes, seconds = divmod(round(nanoseconds / SECOND_NS), 60)
         return f"{minutes:,} min {seconds:02} s"
-    if nanoseconds >= 0.9995 * SECOND_NS:
-        return f"{format_significant(nanoseconds / SECOND_NS)} s"
-    if nanoseconds >= 999_500 or nanoseconds == 0:
-        return f"{format_significant(nanoseconds / 1_000_000)} ms"
-    return f"{format_significant(nanoseconds / 1_000)} µs"
+    # Rounding may carry over into the next unit: 999.7 ms is "1.00 s".
+    rounded_ns = round_significant(nanoseconds, digits or DIGITS)
+    if rounded_ns >= SECOND_NS:
+        return f"{format_significant(rounded_ns / SECOND_NS, digits)} s"
+    if rounded_ns >= MILLISECOND_NS or rounded_ns == 0:
+        return f"{format_significant(rounded_ns / MILLISECOND_NS, digits)} ms"
+    return f"{format_significant(rounded_ns / 1_000, digits)} µs"
 
 
 def format_exact_duration(nanoseconds: int | float) -> str:
@@ -59,19 +66,16 @@ def format_count(number: int | None) -> str:
     return DASH if number is None else f"{number:,}"
 
 
-def format_number(value: float | None) -> str:
+def format_number(value: float | None, digits: int | None = None) -> str:
     """Format a measurement that has no unit."""
-    return DASH if value is None else format_significant(value)
+    return DASH if value is None else format_significant(value, digits)
 
 
-def format_rate(per_second: float | None) -> str:
-    if per_second is None:
-        return DASH
-    text = format_count(round(per_second)) if per_second >= 100 else format_significant(per_second)
-    return f"{text}/s"
+def format_rate(per_second: float | None, digits: int | None = None) -> str:
+    return DASH if per_second is None else f"{format_significant(per_second, digits)}/s"
 
 
-def format_percentage(fraction: float | None) -> str:
+def format_percentage(fraction: float | None, digits: int | None = None) -> str:
     """Format a fraction as a percentage; never rounds to exactly 0 % or 100 %."""
     if fraction is None:
         return DASH
@@ -80,15 +84,17 @@ def format_percentage(fraction: float | None) -> str:
         return "<0.01 %"
     if 99.99 < percent < 100:
         return ">99.99 %"
+    if digits and round_significant(percent, digits) != 100:
+        return f"{format_significant(percent, digits)} %"
     decimals = 0 if percent in (0, 100) else 1 if 10 <= percent < 99 else 2
     return f"{percent:.{decimals}f} %"
 
 
-def format_bytes(size: float | None) -> str:
+def format_bytes(size: float | None, digits: int | None = None) -> str:
     """Return a number of bytes, in binary units."""
     if size is None:
         return DASH
     for unit, factor in (("TiB", 1024**4), ("GiB", 1024**3), ("MiB", 1024**2), ("KiB", 1024)):
         if size >= factor:
-            return f"{format_significant(size / factor)} {unit}"
-    return f"{format_significant(size)} B" if size % 1 else f"{int(size)} B"
+            return f"{format_significant(size / factor, digits)} {unit}"
+    return f"{format_significant(size, digits)} B" if size % 1 or digits else f"{int(size)} B"

@@ -249,17 +249,17 @@ def path_segment(name: str) -> str:
 
 
 def _format_count(value: float) -> str:
-    # Rounding the median of 0 and 1 lost writes would report no loss.
+    # The median of an even number of counts may lie halfway between two.
     return f"{value:,.1f}" if value % 1 == 0.5 else amounts.format_count(round(value))
 
 
-_FORMATTERS: Mapping[Unit, Callable[[float], str]] = {
+_FORMATTERS: Mapping[Unit, Callable[[float, int | None], str]] = {
     Unit.SHARE: amounts.format_percentage,
-    Unit.COUNT: _format_count,
+    Unit.COUNT: lambda value, _: _format_count(value),
     Unit.RATE: amounts.format_rate,
     Unit.BYTES: amounts.format_bytes,
     Unit.NUMBER: amounts.format_number,
-    Unit.LEVEL: lambda value: Level(int(value)).display_name,
+    Unit.LEVEL: lambda value, _: Level(int(value)).display_name,
 }
 
 
@@ -269,22 +269,26 @@ def is_no_outage(name: str, value: float) -> bool:
     return metric is not None and metric.is_outage and upper_limit(value) == 0
 
 
-def format_metric(name: str, value: float | None) -> str:
-    """Format the value of a metric, given by name or path, the same way for every report."""
+def format_metric(name: str, value: float | None, digits: int | None = None) -> str:
+    """Format the value of a metric, given by name or path, the same way for every report.
+
+    ``digits`` sets the significant digits, except of a count, which is exact, and of a lower bound,
+    which coarser rounding could overstate.
+    """
     if value is None:
         return amounts.DASH
     if refused := describe_refused(value):
-        return format_metric(name, with_refused_share(value, 0)) + refused
+        return format_metric(name, with_refused_share(value, 0), digits) + refused
     if isinstance(value, LowerBound):
         return f"{AT_LEAST} {format_metric(name, float(value))}"
     if is_no_outage(name, value):
         return NO_OUTAGE
     metric = find_metric(name)
     if unit := unit_ns(name):
-        return amounts.format_duration_ns(value * unit)
+        return amounts.format_duration_ns(value * unit, digits)
     if metric is None:
-        return amounts.format_number(value) if value % 1 else amounts.format_count(round(value))
-    return _FORMATTERS[metric.unit](value)
+        return amounts.format_number(value, digits) if value % 1 else _format_count(value)
+    return _FORMATTERS[metric.unit](value, digits)
 
 
 def describe_refused(value: float) -> str:

@@ -142,6 +142,11 @@ class Metric:
         return self.path.endswith("outage_ns")
 
     @property
+    def has_coarse_steps(self) -> bool:
+        """Whether one request more or less visibly changes the value, however well runs agree."""
+        return self.unit is Unit.SHARE or self.is_outage or self.subject is MetricGroup.SERVICE
+
+    @property
     def is_data_metric(self) -> bool:
         """Whether this metric is a number about data loss or consistency, not about timing."""
         return self.subject is MetricGroup.DATA and self.unit in (Unit.COUNT, Unit.NUMBER)

@@ -180,7 +180,7 @@ def value_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Ite
             if _is_share(column.metric):
                 number = replace(number, text=_whole_percent(value))
                 shares = [sample.value for sample in figure.samples]
-                interval = estimate(shares, _whole_percent, is_exact=True).interval
+                interval = estimate(shares, lambda share, _: _whole_percent(share)).interval
             elif row.metric:
                 number = replace(number, text=figure.text, style="strong")
             control = notable_control(series, column.metric)

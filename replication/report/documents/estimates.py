@@ -3,14 +3,14 @@
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from math import floor, inf, log10
+from math import inf
 
 from replication.analysis.intervals import median_interval
 from replication.plan.quantity import LowerBound, bounded_median, upper_limit
 from replication.report.documents.formats import TIMES_SIGN
 from replication.wording.amounts import format_significant
 
-_AMOUNT = re.compile(r"(-?[\d,.]+)(\D*)")
+_AMOUNT = re.compile(r"(?P<number>-?[\d,.]+)(?P<unit>\D*)")
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,42 +24,37 @@ class Estimate:
         return f"{self.median} ({self.interval})" if self.interval else self.median
 
 
-def format_factor(ratio: float) -> str:
-    return format_significant(ratio) + TIMES_SIGN
+def format_factor(ratio: float, digits: int | None = None) -> str:
+    return format_significant(ratio, digits) + TIMES_SIGN
 
 
 def estimate(
-    values: Sequence[float], format_value: Callable[[float], str], *, is_exact: bool = False
+    values: Sequence[float], format_value: Callable[[float, int], str], *, is_coarse: bool = False
 ) -> Estimate:
     """Return the median with two digits, or with three if the ends of its interval share two.
 
-    A value that ``is_exact``, such as a count, keeps all its digits. A median that is only a lower
-    bound has no interval.
+    ``format_value`` rounds a value to some significant digits. If the metric ``is_coarse``, runs
+    agree because it has few possible values, so it never gets a third digit. A median that is only
+    a lower bound has no interval.
     """
     median = bounded_median(values)
-    interval = (
-        [] if isinstance(median, LowerBound) else [*map(float, median_interval(values) or ())]
-    )
-    if interval and inf in (median_interval([*map(upper_limit, values)]) or ()):
-        interval[1] = LowerBound(interval[1])
-    texts = [format_value(value) for value in (median, *interval)]
-    rounded = [*map(_with_two_digits, texts)]
-    is_narrow = len(texts) > 1 and rounded[1] == rounded[2]
-    middle, *ends = texts if is_exact or is_narrow else rounded
-    if len({*ends}) < 2:
+    interval = None if isinstance(median, LowerBound) else median_interval(values)
+    if interval is None:
+        return Estimate(format_value(median, 2))
+    low, high = map(float, interval)
+    if inf in (median_interval([*map(upper_limit, values)]) or ()):
+        high = LowerBound(high)
+    is_narrow = format_value(low, 2) == format_value(high, 2)
+    digits = 3 if is_narrow and not is_coarse else 2
+    middle, *ends = (format_value(value, digits) for value in (median, low, high))
+    if ends[0] == ends[1]:
         return Estimate(middle)
-    amounts = [_AMOUNT.fullmatch(text) for text in (middle, *ends)]
-    if len({amount and amount[2] for amount in amounts}) == 1:
-        ends = [_AMOUNT.sub(r"\1", end) if all(amounts) else end for end in ends]
-    return Estimate(middle, " to ".join(ends))
+    return Estimate(middle, " to ".join(_without_common_unit(middle, ends)))
 
 
-def _with_two_digits(text: str) -> str:
-    """Round an amount such as "3.21 ms". A percentage is never rounded up to 100."""
-    amount = _AMOUNT.fullmatch(text)
-    if amount is None:
-        return text
-    value, unit = float(f"{float(amount[1].replace(',', '')):.2g}"), amount[2]
-    if not value or (value == 100 and "%" in unit):
-        return text
-    return f"{value:,.{max(1 - floor(log10(abs(value))), 0)}f}{unit}"
+def _without_common_unit(middle: str, ends: Sequence[str]) -> Sequence[str]:
+    """Leave out the unit of the ends if both have that of ``middle``: "420 ms (310 to 550)"."""
+    amounts = [*filter(None, map(_AMOUNT.fullmatch, (middle, *ends)))]
+    if len(amounts) < 3 or len({amount["unit"] for amount in amounts}) > 1:
+        return ends
+    return [amount["number"] for amount in amounts[1:]]

@@ -5,6 +5,7 @@ Headlines, tables and charts all take their numbers from ``Series.figure``, so t
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from itertools import product
 
 from replication.analysis.findings import SideFindings
@@ -150,18 +151,19 @@ class Figure:
         return _format_value(self.metric, value)
 
 
-def _format_value(metric: str, value: float) -> str:
+def _format_value(metric: str, value: float, digits: int | None = None) -> str:
     if not metric.startswith(RATIO):
-        return format_metric(base_metric(metric), value)
-    factor = format_factor(value)
-    factor += describe_refused(value)
-    return f"{AT_LEAST} {factor}" if isinstance(value, LowerBound) else factor
+        return format_metric(base_metric(metric), value, digits)
+    if isinstance(value, LowerBound):
+        return f"{AT_LEAST} {format_factor(value)}{describe_refused(value)}"
+    return format_factor(value, digits) + describe_refused(value)
 
 
 def estimate_metric(metric: str, values: Sequence[float]) -> Estimate:
     """Return the median of a metric's values with its confidence interval."""
-    is_count = not metric.startswith(RATIO) and metric_unit(base_metric(metric)) is Unit.COUNT
-    return estimate(values, lambda value: _format_value(metric, value), is_exact=is_count)
+    known = None if metric.startswith(RATIO) else find_metric(base_metric(metric))
+    is_coarse = known is not None and known.has_coarse_steps
+    return estimate(values, partial(_format_value, metric), is_coarse=is_coarse)
 
 
 def describe_source(figures: Iterable[Figure | None]) -> str:

@@ -63,16 +63,16 @@ class Difference:
         if self.is_ratio:
             text = f"{higher} had {estimate(ordered.values, format_factor)} that of {lower}"
         else:
-            is_count, format_value = self.metric.unit is Unit.COUNT, partial(_amount, self.metric)
-            amount = estimate(ordered.values, format_value, is_exact=is_count)
+            format_value = partial(_amount, self.metric)
+            amount = estimate(ordered.values, format_value, is_coarse=self.metric.has_coarse_steps)
             text = f"{higher} had {amount} more than {lower}"
         return f"{label}: {text}." if sign else f"{label}: inconclusive; {text}."
 
 
-def _amount(metric: Metric, difference: float) -> str:
+def _amount(metric: Metric, difference: float, digits: int) -> str:
     if metric.unit is Unit.SHARE:
-        return f"{format_significant(100 * difference)} points"
-    return format_metric(metric.path, difference) if difference else "0"
+        return f"{format_significant(100 * difference, digits)} points"
+    return format_metric(metric.path, difference, digits) if difference else "0"
 
 
 def measure_difference(first: Series, second: Series, metric: Metric) -> Difference:

@@ -63,7 +63,9 @@ _REPORT_METRICS = {
 _SOURCES = (
     '"Measured" means real processes on {machines}, and "simulated" the deterministic simulator. '
     "A number is the median of its runs, and links to the command of the median run. "
-    "A range after it is the confidence interval of that median, which needs five runs."
+    "A range after it is the confidence interval of that median, which needs five runs. "
+    "Lost, stale, resurrected and duplicated data show the worst run instead, and how many runs "
+    "had any."
 )
 
 

@@ -11,6 +11,7 @@ from itertools import groupby
 from rich.cells import cell_len
 
 from replication.analysis.metrics.lookup import NO_OUTAGE
+from replication.analysis.worst_run import WorstRun
 from replication.plan.metrics import Unit, find_metric, metric_unit
 from replication.report.charts.grid import (
     Column,
@@ -64,12 +65,15 @@ def text_grid(
     for (written, _), row in zip(listed, rows, strict=True):
         case_ids = written.case_ids(len(columns))
         waits = [is_waiting if row.covers_column else each in pending for each in case_ids]
-        values = []
+        values, anomalies = [], []
         for is_pending, cell in zip(waits, value_cells(columns, row, rows), strict=True):
             values.append(Span(PENDING, "note") if is_pending else _short(cell))
+            anomalies.append(None if is_pending else cell.anomaly)
             lacks_value |= not is_pending and cell.is_missing
         heading = _wrapped(row.group, width, "note") if row.group != group else []
         first, *rest = _row_lines(row, values, widths)
+        if any(anomalies):
+            rest += _frequency_lines(row, anomalies, widths)
         group = row.group
         compact += [*heading, first]
         lines += [*heading, first, *rest]
@@ -159,6 +163,15 @@ def _row_lines(row: Row, values: Sequence[Span], widths: Sequence[int]) -> Itera
         line.pop()
     yield line
     yield from ([Span(text)] for text in labels[1:])
+
+
+def _frequency_lines(
+    row: Row, anomalies: Sequence[WorstRun | None], widths: Sequence[int]
+) -> Iterator[Line]:
+    """Yield the line below a row of anomalies, with the number of runs that had any."""
+    label = "  total; runs with any" if row.covers_column else "  worst run; runs with any"
+    cells = [Span(f"{each.affected}/{each.runs}" if each else "", "note") for each in anomalies]
+    return _row_lines(Row(label, ()), cells, widths)
 
 
 def _label(label: str, note: str) -> str:

@@ -17,7 +17,8 @@ from tests.support.histories import Script
 
 
 def failed_write(script: Script, error: OperationError | None) -> Operation:
-    write = script.write("c1", "k", 0, 500, outcome=Outcome.UNKNOWN)
+    script.write("c1", "k", 0, 500, outcome=Outcome.UNKNOWN)
+    write = script.history.operations[-1]
     recorder = Recorder(Family.LEADER)
     recorder.record_failure(write.complete_ns, write, error, may_have_applied=True)
     return write

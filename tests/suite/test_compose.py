@@ -61,7 +61,7 @@ def test_headline_table_and_chart_show_the_median_and_link_to_the_worse_run(fini
     chart = next(block for block in compose(results).blocks if isinstance(block, Chart))
     main = series.figure("fault-failed-or-slow").number()
     shares = [run.side.windows[1].failed_or_slow_share for run in series.runs]
-    assert main.text == f"{round(50 * sum(shares), 1):.0f} %"
+    assert main.text == f"{50 * sum(shares):.0f} %"
     assert chart.data.rows[0][1][0][0] == main
     assert re.search(r'"bar-value"><a href="(.*?)">(.*?)<', chart.html).groups() == (
         main.href,

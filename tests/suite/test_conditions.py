@@ -196,7 +196,7 @@ def test_a_conclusion_rests_on_all_its_runs(condition, values, expected):
 
 
 def test_a_conclusion_of_whole_sentences_keeps_the_true_ones():
-    clauses = [{"text": "B.", "when": [WITH_TRUTH[FALSE]]}, {"text": "C: {e.a.lost-writes}."}]
+    clauses = [{"text": "B.", "when": [WITH_TRUTH[FALSE]]}, {"text": "C: {e.a.concurrent-writes}."}]
     results = made_results(FIVE, conclusion=[{"topic": "T", "text": "a.", "clause": clauses}])
     assert [*map(plain_text, conclusion_lines(results))] == ["T a. C: 3 (1 to 5)."]
 

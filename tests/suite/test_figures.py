@@ -55,8 +55,8 @@ def test_a_sentence_with_several_medians_says_so(finished):
     assert plain_text(fill_text(text, results)).endswith("(simulated)")
 
 
-def test_the_median_of_no_loss_and_one_loss_is_not_zero():
-    assert format_metric("lost-writes", median([0, 1])) == "0.5"
+def test_the_median_of_two_counts_keeps_its_half():
+    assert format_metric("failed-writes", median([0, 1])) == "0.5"
 
 
 @pytest.mark.long
@@ -85,4 +85,4 @@ def test_a_scenario_has_the_same_figures_alone_in_a_sweep_and_in_a_suite(
         figure = results.series[f"crash.{variant}"].figure(name)
         assert (figure and figure.median.value) == expected, (side, name)
         medians = combine_seeds([run.sides[side] for run in swept])
-        assert metric_value(medians, name) == expected, (side, name)
+        assert metric_value(medians, name) == (figure and figure.shown.value), (side, name)

@@ -151,10 +151,11 @@ def describe_runs(advice: Advice) -> Iterator[str]:
     if not best.has_leader:
         yield "There is no failover, but requests to a machine that fails silently time out."
     if summary := summarize_partition(work, trials):
+        lost = summary.lost_writes_text if summary.lost_writes else "none"
         yield (
             f"{leader_region(work)} isolated for {format_exact_ms(partition_ms(work))}. Its "
             f"clients: {describe_side(summary.isolated)}. Clients elsewhere: "
-            f"{describe_side(summary.others)}. Lost writes: {summary.lost_writes or 'none'}."
+            f"{describe_side(summary.others)}. Lost writes: {lost}."
         )
 
 

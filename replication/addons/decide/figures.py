@@ -141,6 +141,7 @@ def design_losses(needs: Needs, candidate: Candidate, trials: Sequence[Trial]) -
         yield _loss(False, Provenance.DERIVED, basis)
     if (partition := summarize_partition(needs, trials)) and partition.lost_writes:
         text, basis = pluralize(partition.lost_writes, "write"), _partition_basis(partition.runs)
+        basis += f", of which {partition.runs_with_losses} lost writes"
         yield Figure(partition.lost_writes, text, _trial_provenance(trials), basis)
 
 

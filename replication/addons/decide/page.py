@@ -168,7 +168,7 @@ def _results(advice: Advice, candidate: Candidate) -> Iterator[tuple[str, Span, 
         for label, text in (
             ("its clients (median)", describe_side(partition.isolated)),
             ("other clients (median)", describe_side(partition.others)),
-            ("acknowledged writes lost (most)", f"{partition.lost_writes:,}"),
+            ("acknowledged writes lost (most)", partition.lost_writes_text),
         ):
             yield f"Partition isolates {region}: {label}", Span(text), partition.trial
 

@@ -9,6 +9,7 @@ from replication.addons.decide.candidates import leader_region, node_names, rank
 from replication.addons.decide.needs import Needs
 from replication.addons.decide.trials import PARTITION, Trial, outage_or_infinity, partition_ms
 from replication.analysis.metrics.lookup import metric_value
+from replication.analysis.worst_run import with_frequency
 from replication.plan.metrics import WRITE
 
 
@@ -29,8 +30,14 @@ class PartitionSummary:
     # The longest outage on the side with most of the nodes; of equal sides, on the better one.
     outage_ns: float
     lost_writes: int  # the most in one run
+    runs_with_losses: int
     runs: int
     trial: Trial  # the run that lost the most writes; of several, the one with the longest outage
+
+    @property
+    def lost_writes_text(self) -> str:
+        """The most lost writes, with the number of runs that lost any."""
+        return with_frequency(f"{self.lost_writes:,}", self.runs_with_losses, self.runs)
 
 
 def isolated_nodes(needs: Needs) -> int:
@@ -51,8 +58,9 @@ def summarize_partition(needs: Needs, trials: Sequence[Trial]) -> PartitionSumma
     outage_ns = isolated_ns if excess > 0 else others_ns if excess else min(isolated_ns, others_ns)
     worst = max(runs, key=lambda run: (_count(run, "lost-writes"), _count(run, "write-outage")))
     lost_writes = _count(worst, "lost-writes")
+    with_losses = sum(_count(run, "lost-writes") > 0 for run in runs)
     return PartitionSummary(
-        _median(isolated), _median(others), outage_ns, lost_writes, len(runs), worst
+        _median(isolated), _median(others), outage_ns, lost_writes, with_losses, len(runs), worst
     )
 
 

@@ -176,7 +176,9 @@ class Results:
             case Result.DISPUTED:
                 return "not confirmed"
             case Result.FOUND:
-                return f"**{cell.finding}**"
+                if cell.anomalous_runs == len(cell.runs):
+                    return f"**{cell.finding}**"
+                return f"**{cell.finding}** ({cell.anomalous_runs} of {len(cell.runs)} runs)"
             case Result.NO_CONTROL:
                 return "inconclusive"
             case Result.NONE_SEEN:

@@ -38,6 +38,7 @@ the limits and the commands.
   not a proof: these runs are short, and rare bugs need far longer tests.
 - N counts only operations that the fault could affect: those that ended after a machine failure or
   partition had begun, and all writes before a power loss.
+- A count is the total of all runs. Every run had the anomaly, unless the cell says how many did.
 - Counts depend on the workload and on how long the fault lasts. Don't rank databases by them."""
 FAILOVER = """\
 - **Machine failure.** The leader stops responding without closing its connections. For the first

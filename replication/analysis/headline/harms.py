@@ -4,19 +4,22 @@ Headlines and the first rows of tables are derived from them. Each has a phrase 
 system's name, such as "lost 3 of 500 acknowledged writes".
 """
 
+from collections import Counter
 from collections.abc import Iterator, Set
 from dataclasses import dataclass, replace
 from enum import IntEnum
 
 from replication.analysis.checks import convergence
 from replication.analysis.findings import SideFindings, Verdict
-from replication.analysis.headline.losses import anomalies, describe_count
+from replication.analysis.headline.losses import Anomaly, anomalies, describe_count
 from replication.analysis.metrics.lookup import (
     SeedMedians,
     format_metric,
     is_lower_bound,
     metric_value,
+    runs_of,
 )
+from replication.analysis.worst_run import with_frequency
 from replication.plan.metrics import SLOW_ANSWER, SLOW_REQUEST_NS
 from replication.wording.amounts import format_percentage
 from replication.wording.phrases import join_names, pluralize
@@ -167,9 +170,19 @@ def _violations(side: SideFindings) -> Iterator[Harm]:
 
 
 def _data_harms(side: SideFindings, named: Set[str]) -> Iterator[Harm]:
-    for anomaly in anomalies(side, named):
-        severity = Severity.DATA_LOSS if anomaly.is_loss else Severity.INCONSISTENCY
-        yield Harm(severity, anomaly.metric, anomaly.phrase, anomaly.count, (anomaly.metric,))
+    """Yield the worst case of each anomaly, with the number of runs that had it."""
+    runs = runs_of(side)
+    cases: dict[str, list[Anomaly]] = {}
+    affected: Counter[str] = Counter()
+    for run in runs:
+        affected.update(anomaly.metric for anomaly in anomalies(run, frozenset()))
+        for anomaly in anomalies(run, named):
+            cases.setdefault(anomaly.metric, []).append(anomaly)
+    for metric, found in cases.items():
+        worst = max(found, key=lambda anomaly: anomaly.count)
+        phrase = with_frequency(worst.phrase, affected[metric], len(runs))
+        severity = Severity.DATA_LOSS if worst.is_loss else Severity.INCONSISTENCY
+        yield Harm(severity, metric, phrase, worst.count, (metric,))
 
 
 def _conflicts(side: SideFindings, named: Set[str]) -> Iterator[Harm]:
@@ -247,8 +260,7 @@ def _failed_share(side: SideFindings, kind: str) -> float:
 
 def _failure_cause(side: SideFindings, kind: str) -> str:
     """Return the cause in the run with the most failures of reads or writes."""
-    runs = side.runs if isinstance(side, SeedMedians) else [side]
-    worst = max(runs, key=lambda run: _count(run, f"unserved-{kind}s"))
+    worst = max(runs_of(side), key=lambda run: _count(run, f"unserved-{kind}s"))
     return worst.availability[f"{kind}s"].failure_cause
 
 

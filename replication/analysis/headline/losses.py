@@ -115,7 +115,8 @@ def anomalies(side: SideFindings, named: Set[str]) -> Iterator[Anomaly]:
     # The check counts a wrong final total as one violation more than the wrong sums.
     if count("findings.money.violations") > count("wrong-sums") and "money-left" not in named:
         phrase = f"ended with a wrong account total of {count('money-left'):,}"
-        yield Anomaly("money-left", phrase, 1, is_loss=True)
+        error = abs(count("money-left") - count("money-at-start"))
+        yield Anomaly("money-left", phrase, error, is_loss=True)
 
 
 def describe_count(name: str, count: int) -> str:

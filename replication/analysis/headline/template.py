@@ -33,10 +33,13 @@ from replication.analysis.headline.sentences import (
     parse_template,
 )
 from replication.analysis.metrics.lookup import (
+    find_worst_run,
     format_metric,
     have_mixed_disks,
     is_no_outage,
     metric_value,
+    runs_of,
+    values_per_seed,
 )
 from replication.plan.metrics import (
     LEADER_REGION,
@@ -263,16 +266,38 @@ def _shorten(clause: Clause) -> Clause:
 
 
 def _fill_clause(clause: Clause, side: SideFindings, *, short: bool) -> str | None:
-    """Fill in one system's metrics; return None if one of them is missing."""
-    text = ""
-    for token in clause:
+    """Fill in one system's metrics; return None if one of them is missing.
+
+    Of several runs, an anomaly and its total, as in "3 of 500 writes", come from the worst run.
+    """
+    text, source, frequency = "", side, ""
+    for position, token in enumerate(clause):
         if isinstance(token, str):
             text += token
-        elif value := _format_value(token, side, short=short, is_total=text.endswith(" of ")):
-            text += value
-        else:
+            continue
+        if position < 2 or not _precedes_total(clause, position - 2):
+            source, frequency = _source_of_value(side, token.name)
+        value = _format_value(token, source, short=short, is_total=text.endswith(" of "))
+        if not value:
             return None
+        text += value
+        if frequency and not _precedes_total(clause, position):
+            text += f" ({frequency})"
     return text
+
+
+def _precedes_total(clause: Clause, position: int) -> bool:
+    """Return whether the token at ``position`` is followed by " of " and a placeholder."""
+    return position + 2 < len(clause) and clause[position + 1] == " of "
+
+
+def _source_of_value(side: SideFindings, name: str) -> tuple[SideFindings, str]:
+    """Return the worst run and the frequency of an anomaly, or ``side`` for any other value."""
+    worst = find_worst_run(name, values_per_seed(side, name), side) if find_metric(name) else None
+    if worst is None or not worst.affected:
+        return side, ""
+    runs = [run for run in runs_of(side) if metric_value(run, name) is not None]
+    return runs[worst.position], worst.frequency
 
 
 def _format_value(field: Placeholder, side: SideFindings, *, short: bool, is_total: bool) -> str:

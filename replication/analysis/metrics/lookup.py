@@ -27,6 +27,7 @@ from typing import Any, Union, get_args, get_origin, get_type_hints
 from replication.analysis.checks import CHECKS
 from replication.analysis.findings import SideFindings, Verdict
 from replication.analysis.records.service import Percentiles, Updates
+from replication.analysis.worst_run import WorstRun
 from replication.checker.transactions.isolation import Level
 from replication.plan.metrics import (
     METRICS,
@@ -55,6 +56,11 @@ NO_OUTAGE = "no outage"
 AT_LEAST = "at least"
 REFUSED_SHARE_MAX = 0.01  # a latency that leaves out more requests says so
 _NUMBERS = (int, float, bool)
+# The anomalies that checks count, whether or not the catalogue names them.
+_CHECK_ANOMALIES = re.compile(
+    r"findings\.[^.]+\.(violations|counts\.(lost|lost_unacknowledged|stale|duplicated|unexpected"
+    r"|reordered|resurrected|out_of_bounds|too_high))"
+)
 
 _type_hints = cache(get_type_hints)  # needed for every expectation of every scenario
 
@@ -122,14 +128,15 @@ def _field_name(part: str, known: Mapping[str, Any]) -> str | None:
 class SeedMedians(SideFindings):
     """The combined findings of one system over runs with several seeds.
 
-    ``metric_value`` returns the median over ``runs``. The other fields are those of the worst run.
+    ``metric_value`` returns the median over ``runs``, but the worst value of an anomaly. The other
+    fields are those of the run with the worst verdict.
     """
 
     runs: Sequence[SideFindings] = ()
 
 
 def combine_seeds(runs: Sequence[SideFindings]) -> SideFindings:
-    """Combine the findings of one system's runs with different seeds, so metrics are medians."""
+    """Combine the findings of one system's runs with different seeds."""
     if len(runs) == 1:
         return runs[0]
 
@@ -144,14 +151,42 @@ def combine_seeds(runs: Sequence[SideFindings]) -> SideFindings:
 def metric_value(side: SideFindings, name: str) -> float | None:
     """Return the value of a metric, by name or path; None if this run does not have it."""
     if isinstance(side, SeedMedians):
-        return bounded_median(per_seed) if (per_seed := values_per_seed(side, name)) else None
+        values = values_per_seed(side, name)
+        if worst := find_worst_run(name, values, side):
+            return values[worst.position]
+        return bounded_median(values) if values else None
     return _follow_path(side, metric_path(name).split("."))
 
 
 def values_per_seed(side: SideFindings, name: str) -> list[float]:
     """Return a metric's value for each seed, skipping the runs that lack the metric."""
-    runs = side.runs if isinstance(side, SeedMedians) else [side]
-    return [value for run in runs if (value := metric_value(run, name)) is not None]
+    return [value for run in runs_of(side) if (value := metric_value(run, name)) is not None]
+
+
+def runs_of(side: SideFindings) -> Sequence[SideFindings]:
+    """Return the runs that ``side`` combines, or else ``side`` itself."""
+    return side.runs if isinstance(side, SeedMedians) else [side]
+
+
+def find_worst_run(
+    name: str, values: Sequence[float], side: SideFindings | None = None
+) -> WorstRun | None:
+    """Return the worst of a metric's ``values``; None if there are none, or it shows no anomaly.
+
+    A final account total is compared with the initial one of ``side``, and an isolation level with
+    the strongest of the values.
+    """
+    if not values:
+        return None
+    metric = find_metric(name)
+    if (metric is not None and metric.counts_anomalies) or _CHECK_ANOMALIES.fullmatch(name):
+        return WorstRun.of(values)
+    if metric is not None and metric.unit is Unit.LEVEL:
+        return WorstRun.of(values, max(values))
+    if metric is not None and metric.name == "money-left" and side is not None:
+        initial = metric_value(side, "money-at-start")
+        return None if initial is None else WorstRun.of(values, initial)
+    return None
 
 
 def is_lower_bound(side: SideFindings, name: str) -> bool:

@@ -8,7 +8,8 @@ from typing import Literal
 from markupsafe import Markup
 
 from replication.analysis.intervals import SAMPLES_MIN
-from replication.analysis.metrics.lookup import format_metric, metric_value
+from replication.analysis.metrics.lookup import find_worst_run, format_metric, metric_value
+from replication.analysis.worst_run import WORST_RUN_NOTE, WorstRun
 from replication.checker.findings import Verdict, worst_verdict
 from replication.plan.metrics import Unit, find_metric
 from replication.report.charts import plot
@@ -88,8 +89,9 @@ class GridCell:
     is_zero: bool = False
     control: str = ""  # the value without the fault, if it is needed
     drawing: Markup | None = None
-    interval: str = ""  # the confidence interval of the value, or why it has none
+    interval: str = ""  # the value's confidence interval or why it has none, or its frequency
     is_no_outage: bool = False  # ``value`` says so, and goes on to count the failed requests
+    anomaly: WorstRun | None = None  # if the value is an anomaly that some of several runs had
 
     @property
     def is_missing(self) -> bool:
@@ -125,6 +127,8 @@ def build_grid(title: str, columns: Sequence[Column], rows: Sequence[Row], capti
     if source == "Simulated." and has_requests:
         title, source = f"{title} (simulated)", ""
     notes = [caption, source, describe_repetitions(shown)]
+    if any(cell.anomaly for row, own in cells if not row.covers_column for cell in own):
+        notes.append(WORST_RUN_NOTE)
     if any(len(series.runs) >= SAMPLES_MIN for series in shown):
         notes.append("Ranges are confidence intervals.")
     notes += [describe_zero_rows(row.label for row in zeros)] if zeros else []
@@ -175,17 +179,18 @@ def value_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Ite
         elif (figure := series.figure(column.metric)) is None:
             yield GridCell(value_cell(series, column.metric))
         else:
-            value, number = figure.median.value, figure.number()
-            interval = figure.estimate.interval
+            value, number = figure.shown.value, figure.number()
+            interval, worst = figure.estimate.spread, figure.worst
             if _is_share(column.metric):
                 number = replace(number, text=_whole_percent(value))
-                shares = [sample.value for sample in figure.samples]
-                interval = estimate(shares, lambda share, _: _whole_percent(share)).interval
+                if worst is None:
+                    shares = [sample.value for sample in figure.samples]
+                    interval = estimate(shares, lambda share, _: _whole_percent(share)).spread
             elif row.metric:
                 number = replace(number, text=figure.text, style="strong")
             control = notable_control(series, column.metric)
             note = f"{_whole_percent(control.median.value)} without the fault" if control else ""
-            if has_intervals and len(figure.samples) < SAMPLES_MIN:
+            if has_intervals and len(figure.samples) < SAMPLES_MIN and not figure.frequency:
                 interval = pluralize(len(figure.samples), "run")
             yield GridCell(
                 number,
@@ -193,6 +198,7 @@ def value_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Ite
                 control=note,
                 interval=interval,
                 is_no_outage=figure.is_no_outage,
+                anomaly=worst if figure.frequency else None,
             )
 
 
@@ -202,7 +208,11 @@ def _covering_cell(column: Column, runs: Sequence[Run]) -> GridCell:
         values = (metric_value(run.side, column.metric) for run in runs)
         if counts := [value for value in values if value is not None]:
             total = Span(format_metric(column.metric, sum(counts)), "strong")
-            return GridCell(total, is_zero=not any(counts))
+            anomaly = find_worst_run(column.metric, counts)
+            if anomaly is None or not anomaly.frequency:
+                return GridCell(total, is_zero=not any(counts))
+            frequency = f"total; {anomaly.affected} of {anomaly.runs} runs"
+            return GridCell(total, interval=frequency, anomaly=anomaly)
     elif checked := [run for run in runs if column.metric in run.side.findings]:
         verdicts = [run.side.findings[column.metric].verdict for run in checked]
         worst = worst_verdict(verdicts)
@@ -219,11 +229,11 @@ def _drawn_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> It
         if column.draw in _HEIGHTS and series and (figure := series.figure(column.metric)):
             marks: Iterable[str]
             if column.draw == "requests":
-                x = load_axis(figure.median.run.side)
-                marks = request_marks(figure.median.run.side, x)
+                x = load_axis(figure.shown.run.side)
+                marks = request_marks(figure.shown.run.side, x)
             else:
                 x = plot.Axis(LinearScale(0, _largest(column.metric, columns, rows), 0, 100))
-                marks = plot.bar_marks(x, series.family, 0, figure.median.value)
+                marks = plot.bar_marks(x, series.family, 0, figure.shown.value)
             cell = replace(cell, drawing=Markup(plot.frame(x, None, marks, _HEIGHTS[column.draw])))
         yield cell
 
@@ -248,7 +258,7 @@ def _largest(metric: str, columns: Sequence[Column], rows: Sequence[Row]) -> flo
         for column, series in zip(row.apply_to(columns), row.series, strict=True)
         if series and column.metric == metric
     )
-    largest = max(figure.median.value for figure in figures if figure)
+    largest = max(figure.shown.value for figure in figures if figure)
     return 1 if _is_share(metric) else largest or 1
 
 

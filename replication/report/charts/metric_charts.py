@@ -17,6 +17,7 @@ from replication.report.documents.tables import (
     notable_control,
     series_by_row,
     source_note,
+    worst_run_note,
 )
 from replication.wording.amounts import MILLISECOND_NS, format_duration_ns, format_exact_ms
 
@@ -34,7 +35,7 @@ _TIMEOUTS = "A curve ends below 100 % by the requests that timed out. "
 
 
 def bar_chart(title: str, rows: Sequence[Result]) -> Chart | None:
-    """Return a bar for each row: the median, with a dot for each run. Data loss is red.
+    """Return a bar for each row: its value, with a dot for each run. Data loss is red.
 
     If all values are 0, the chart has only a caption that says so.
     """
@@ -53,15 +54,16 @@ def bar_chart(title: str, rows: Sequence[Result]) -> Chart | None:
     ]
     if all(is_zero(series, metric) for _, series, metric, _ in present):
         return Chart(title, Markup(), Table([], []), f"Zero in every run. {caption}")
+    caption = f"{caption} {worst_run_note(figure for *_, figure in present)}".strip()
     bars = [
         plot.Bar(
             label,
             "loss" if metric_path(metric) in map(metric_path, LOSS_METRICS) else series.family,
-            figure.median.value,
-            str(figure.estimate if figure.is_estimate else figure.text)
+            figure.shown.value,
+            str(figure.estimate if figure.is_estimate else figure.text_with_frequency)
             + _control_note(series, metric),
             [sample.value for sample in figure.samples] if _varies(figure) else (),
-            href=figure.median.run.href,
+            href=figure.shown.run.href,
         )
         for label, series, metric, figure in present
     ]
@@ -102,7 +104,7 @@ def nodes_chart(title: str, all_series: Sequence[Series], metric: str) -> Chart 
     all_series = comparable(all_series)
     for series in all_series:
         if figure := series.figure(metric):
-            point = (len(figure.median.run.side.nodes), figure.median.value)
+            point = (len(figure.shown.run.side.nodes), figure.shown.value)
             lines.setdefault((series.family, series.system), []).append(point)
     if not lines:
         return None

@@ -38,7 +38,7 @@ def outcome_layers(side: SideFindings, kinds: Iterable[str]) -> Layers:
 def writes_chart(title: str, all_series: Sequence[Series], typical_by: str) -> Chart | None:
     """Return the outcomes of writes over time, with the lost ones in red.
 
-    Each panel shows the run that has the median of the metric ``typical_by``.
+    Each panel shows the run that has the shown value of the metric ``typical_by``.
     """
 
     def layers(side: SideFindings) -> Layers:
@@ -70,19 +70,22 @@ def conflicts_chart(title: str, all_series: Sequence[Series]) -> Chart | None:
         }
 
     meanings = {"sibling": "kept as a sibling", "loss": "acknowledged, then lost"}
-    counted = "The counts are writes of one run."
-    return _stacked_chart(title, all_series, typical_conflict_run, layers, meanings, counted)
+    counted = "The counts are writes of one run: the worst, if any run lost writes."
+    return _stacked_chart(title, all_series, worst_conflict_run, layers, meanings, counted)
 
 
-def typical_conflict_run(series: Series) -> Run:
-    """Return the run with the median loss, or with the median number of siblings if none lost."""
-    for metric in ("lost-elements", "lost-increments", "lww-discarded", "lost-updates"):
-        if (figure := series.figure(metric)) and figure.median.value:
-            return figure.median.run
-    # The median run lost nothing, so the run that is shown must not either.
-    lossless = [run for run in series.runs if not run.side.conflicts.losses_over_time]
-    runs = Series(series.family, series.system, simulated=lossless or series.runs)
-    return runs.typical_run("sibling-sets")
+def worst_conflict_run(series: Series) -> Run:
+    """Return the run with the worst loss, or with the median number of siblings if none lost."""
+    for metric in (
+        "lost-elements",
+        "lost-increments",
+        "lww-discarded",
+        "lost-updates",
+        "lost-writes",
+    ):
+        if (figure := series.figure(metric)) and figure.shown.value:
+            return figure.shown.run
+    return series.typical_run("sibling-sets")
 
 
 def _by_bucket(side: SideFindings, counts: Iterable[tuple[int, int]]) -> Counter[int]:

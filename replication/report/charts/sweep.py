@@ -1,6 +1,6 @@
 """Charts of a metric over the variants of a scenario: a curve over a varied number, or bars.
 
-The values are the medians over the seeds, as in the table of the variants.
+The values over the seeds are those of the table of the variants.
 """
 
 from collections import Counter
@@ -61,7 +61,9 @@ def metric_chart(metric: Metric, variants: Sequence[Variant]) -> Chart | None:
     html = _draw_curves(metric, *min(choices, key=lambda choice: len(choice[1])))
     caption = source_note(variant.series for variant in present)
     if any(len(variant.series.runs) > 1 for variant in present):
-        caption += " Lines: the median. Dots: one for each seed."
+        figure = present[0].series.figure(metric.path)
+        summary = "the worst run" if figure and figure.worst else "the median"
+        caption += f" Lines: {summary}. Dots: one for each seed."
     return Chart(title, html, bars.data, caption)
 
 
@@ -120,18 +122,18 @@ def _draw_curves(metric: Metric, path: str, curves: Sequence[Curve]) -> Markup:
     marks, legend, labelled = [], [], []
     styles = line_styles([curve.family for curve in curves])
     for css, curve, line in zip(styles, curves, lines, strict=True):
-        medians = [(at, figure.median.value) for at, figure in line]
-        ends = [(at, medians[0][1]) for at in (min(ticks), max(ticks))]
-        marks.append(plot.polyline(x, y, ends if curve.is_constant else medians, css))
+        values = [(at, figure.shown.value) for at, figure in line]
+        ends = [(at, values[0][1]) for at in (min(ticks), max(ticks))]
+        marks.append(plot.polyline(x, y, ends if curve.is_constant else values, css))
         name = curve.name + " (not affected; run once)" * curve.is_constant
         legend.append((plot.swatch(css), name))
         for at, figure in line:
             marks += (plot.dot(x, y, (at, s.value), f"{curve.family} pale") for s in figure.samples)
-            marks.append(plot.dot(x, y, (at, figure.median.value), curve.family))
+            marks.append(plot.dot(x, y, (at, figure.shown.value), curve.family))
             labelled.append((curve.family, at, figure))
     # From the top down, so that the labels of close points are in the order of the points.
     taken: list[plot.Point] = []
-    for family, at, figure in sorted(labelled, key=lambda item: -item[2].median.value):
+    for family, at, figure in sorted(labelled, key=lambda item: -item[2].shown.value):
         for below, value in ((False, figure.samples[-1].value), (True, figure.samples[0].value)):
             centre = x.scale.at(at), y.scale.at(value) + _LABEL_GAP_Y * (-2 if below else 2) / 3
             if _is_free(centre, taken):

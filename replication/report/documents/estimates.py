@@ -15,13 +15,15 @@ _AMOUNT = re.compile(r"(?P<number>-?[\d,.]+)(?P<unit>\D*)")
 
 @dataclass(frozen=True, slots=True)
 class Estimate:
-    """A median and its interval, as text."""
+    """A value and its spread over the runs, as text."""
 
-    median: str
-    interval: str = ""  # "1.5 to 1.7"; empty if there are too few values, or if they agree
+    value: str
+    # The interval of a median, "1.5 to 1.7", or the frequency of an anomaly, "1 of 3 runs". It is
+    # empty if there are too few values, or if they agree.
+    spread: str = ""
 
     def __str__(self) -> str:
-        return f"{self.median} ({self.interval})" if self.interval else self.median
+        return f"{self.value} ({self.spread})" if self.spread else self.value
 
 
 def format_factor(ratio: float, digits: int | None = None) -> str:

@@ -1,6 +1,7 @@
 """The runs of one system in one experiment, and the value and spread of a metric over them.
 
 Headlines, tables and charts all take their numbers from ``Series.figure``, so they agree.
+That value is the median of the runs, but for an anomaly it is that of the worst run.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -13,10 +14,12 @@ from replication.analysis.metrics.lookup import (
     AT_LEAST,
     combine_seeds,
     describe_refused,
+    find_worst_run,
     format_metric,
     is_no_outage,
     metric_value,
 )
+from replication.analysis.worst_run import WorstRun
 from replication.plan.metrics import PreferredDirection, Unit, find_metric, metric_unit
 from replication.plan.quantity import (
     LowerBound,
@@ -88,6 +91,25 @@ class Figure:
     is_estimate: bool = False  # it shows only the digits that its interval supports
 
     @property
+    def shown(self) -> Sample:
+        """The value that reports show: the worst run's for an anomaly, and else the median."""
+        worst = self.worst
+        return self.median if worst is None else self.samples[worst.position]
+
+    @property
+    def worst(self) -> WorstRun | None:
+        """The worst of the samples; None if the metric shows no anomaly."""
+        values = [sample.value for sample in self.samples]
+        side = self.samples[0].run.side if base_metric(self.metric) == self.metric else None
+        return find_worst_run(base_metric(self.metric), values, side)
+
+    @property
+    def frequency(self) -> str:
+        """How many of several runs had the anomaly, such as "1 of 3 runs"; "" if none had one."""
+        worst = self.worst
+        return "" if worst is None else worst.frequency
+
+    @property
     def median(self) -> Sample:
         """The median, with its run. If it lies between two runs, that is the worse of them."""
         known = find_metric(base_metric(self.metric))
@@ -103,8 +125,12 @@ class Figure:
 
     @property
     def text(self) -> str:
-        """The formatted median."""
-        return self.estimate.median if self.is_estimate else self._format(self.median.value)
+        """The formatted value."""
+        return self.estimate.value if self.is_estimate else self._format(self.shown.value)
+
+    @property
+    def text_with_frequency(self) -> str:
+        return str(Estimate(self.text, self.frequency))
 
     @property
     def is_no_outage(self) -> bool:
@@ -114,23 +140,26 @@ class Figure:
 
     @property
     def estimate(self) -> Estimate:
-        """The median with its confidence interval."""
+        """The median with its confidence interval, or the worst value with its frequency."""
+        if self.worst is not None:
+            return estimate_worst(self.metric, self.shown.value, self.worst)
         return estimate_metric(self.metric, [sample.value for sample in self.samples])
 
     def number(self) -> Span:
-        """Return the median as a link to its run."""
-        return self._link(self.median, bold=True)
+        """Return the value as a link to its run."""
+        return self._link(self.shown, bold=True)
 
     def with_interval(self) -> list[Span]:
-        """Return ``number``, followed by its confidence interval if it has one."""
-        interval = self.estimate.interval
-        return [self.number(), Span(f" ({interval})", "note")] if interval else [self.number()]
+        """Return ``number``, followed by its confidence interval or its frequency, if any."""
+        spread = self.estimate.spread
+        return [self.number(), Span(f" ({spread})", "note")] if spread else [self.number()]
 
     def denominator(self) -> str:
-        """Return what the median is a part of, such as " of 443 reads"; "" if it is no part."""
+        """Return what the value is a part of, such as " of 443 reads"; "" if it is no part."""
         if base_metric(self.metric) != self.metric:
             return ""
-        sides = combine_seeds([sample.run.side for sample in self._middle])
+        samples = [self.shown] if self.frequency else self._middle
+        sides = combine_seeds([sample.run.side for sample in samples])
         return describe_denominator(self.metric, sides)
 
     def ends(self) -> tuple[Span, Span]:
@@ -159,6 +188,12 @@ def _format_value(metric: str, value: float, digits: int | None = None) -> str:
     return format_factor(value, digits) + describe_refused(value)
 
 
+def estimate_worst(metric: str, value: float, worst: WorstRun) -> Estimate:
+    """Return the worst value of an anomaly with its frequency. An account total is exact."""
+    is_exact = not metric.startswith(RATIO) and metric_unit(base_metric(metric)) is Unit.NUMBER
+    return Estimate(_format_value(metric, value, None if is_exact else 2), worst.frequency)
+
+
 def estimate_metric(metric: str, values: Sequence[float]) -> Estimate:
     """Return the median of a metric's values with its confidence interval."""
     known = None if metric.startswith(RATIO) else find_metric(base_metric(metric))
@@ -170,11 +205,13 @@ def describe_source(figures: Iterable[Figure | None]) -> str:
     """Return the note for a sentence with these figures, such as "simulated, medians of 3 runs".
 
     Each median is taken by itself, so no single run need have all the numbers of the sentence.
+    Anomalies have their own notes.
     """
     shown = [figure for figure in figures if figure]
     source = " and ".join(sorted({figure.median.run.provenance for figure in shown}))
-    counts = {len(figure.samples) for figure in shown}
-    if len(shown) < 2 or counts == {1}:
+    medians = [figure for figure in shown if figure.worst is None]
+    counts = {len(figure.samples) for figure in medians}
+    if len(shown) < 2 or counts <= {1}:
         return source
     return f"{source}, medians of {'up to ' if len(counts) > 1 else ''}{max(counts)} runs"
 
@@ -267,9 +304,9 @@ class Series:
         return Quantity(value, Unit.NUMBER) if is_ratio else Quantity.of(base_metric(metric), value)
 
     def typical_run(self, metric: str) -> Run:
-        """Return the run that has the median of ``metric``, or else the first run."""
+        """Return the run that has the shown value of ``metric``, or else the first run."""
         figure = self.figure(metric)
-        return self.runs[0] if figure is None else figure.median.run
+        return self.runs[0] if figure is None else figure.shown.run
 
     def _samples(self, runs: Sequence[Run], metric: str) -> list[Sample]:
         values = ((self.value(run, metric), run) for run in runs)

@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Iterable, Sequence
 
+from replication.analysis.worst_run import WORST_RUN_NOTE
 from replication.plan.metrics import find_metric, metric_path
 from replication.report.documents.model import Cell, Span, Table
 from replication.report.documents.series import RANDOM_NODE, RATIO, Figure, Series, comparable
@@ -34,7 +35,7 @@ def notable_control(series: Series, metric: str) -> Figure | None:
 
 
 def value_cell(series: Series, metric: str) -> Span:
-    """Return the median of a metric, or the reason that it has none."""
+    """Return the value of a metric, or the reason that it has none."""
     if not series.runs:
         return Span("not run", "note")
     if figure := series.figure(metric):
@@ -42,6 +43,20 @@ def value_cell(series: Series, metric: str) -> Span:
     known = find_metric(metric)
     is_hidden = known and known.builtin_only and series.runs[0].side.is_external
     return Span("not observable" if is_hidden else "does not apply", "note")
+
+
+def _cell_with_frequency(series: Series, metric: str) -> Cell:
+    figure = series.figure(metric)
+    return _figure_cell(figure) if figure else value_cell(series, metric)
+
+
+def _figure_cell(figure: Figure) -> Cell:
+    return [figure.with_interval()] if figure.frequency else figure.number()
+
+
+def worst_run_note(figures: Iterable[Figure | None]) -> str:
+    """Return the sentence that explains the frequencies of anomalies; "" if there are none."""
+    return WORST_RUN_NOTE if any(figure and figure.frequency for figure in figures) else ""
 
 
 def source_note(all_series: Iterable[Series]) -> str:
@@ -104,13 +119,15 @@ def _table_of_values(
     present = [row for row in rows if any(series.figure(metric) for series, metric in row[1])]
     zeros = [label for label, cells in present if all(is_zero(*cell) for cell in cells)]
     shown: list[list[Cell]] = [
-        [label, *(value_cell(*cell) for cell in cells)]
+        [label, *(_cell_with_frequency(*cell) for cell in cells)]
         for label, cells in present
         if label not in zeros
     ]
-    note = source_note(all_series)
-    note += f" {describe_zero_rows(zeros)}" if zeros else ""
-    return Table(columns, shown, note=note, content="numbers")
+    figures = (series.figure(metric) for _, cells in present for series, metric in cells)
+    notes = [source_note(all_series), worst_run_note(figures)]
+    if zeros:
+        notes.append(describe_zero_rows(zeros))
+    return Table(columns, shown, note=" ".join(filter(None, notes)), content="numbers")
 
 
 def ranges_table(results: Iterable[tuple[Series, str]]) -> Table:
@@ -126,12 +143,12 @@ def ranges_table(results: Iterable[tuple[Series, str]]) -> Table:
             if (figure := part.figure(metric)) is None:
                 continue
             control = part.control_figure(metric)
-            if is_zero(part, metric) and not (control and control.median.value):
+            if is_zero(part, metric) and not (control and control.shown.value):
                 entry = f"{series.name} ({figure.text}{figure.denominator()})"
                 zeros.setdefault(metric_label(metric), {})[entry] = None
                 continue
             rows.append(_range_row(label, figure, control))
-    columns = ["", "Source", "Median", "Out of", "Runs", "Lowest", "Highest", "Without the fault"]
+    columns = ["", "Source", "Value", "Out of", "Runs", "Lowest", "Highest", "Without the fault"]
     note = " ".join(
         f'"{m}" was zero in every run of: {"; ".join(names)}.' for m, names in zeros.items()
     )
@@ -142,10 +159,10 @@ def _range_row(label: str, figure: Figure, control: Figure | None) -> list[Cell]
     ends = figure.ends() if len(figure.samples) > 1 else ("", "")
     return [
         label,
-        figure.median.run.provenance,
-        figure.number(),
+        figure.shown.run.provenance,
+        _figure_cell(figure),
         figure.denominator().strip().partition(" ")[2],
         str(len(figure.samples)),
         *ends,
-        control.number() if control else "",
+        _figure_cell(control) if control else "",
     ]

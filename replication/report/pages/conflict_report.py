@@ -69,11 +69,11 @@ def conflict_blocks(all_series: Sequence[Series]) -> Iterator[Block]:
 
 
 def _losses_by_period(series: Series) -> Line:
-    """Return when the lost writes of the typical run were acknowledged, if it had a fault."""
-    run = series_timelines.typical_conflict_run(series)
+    """Return when the lost writes of the worst run were acknowledged, if it had a fault."""
+    run = series_timelines.worst_conflict_run(series)
     faults = [fault for fault in run.side.faults if fault.injected_ns is not None]
     figures = (series.figure(metric) for metric in LOSS_METRICS)
-    has_losses = any(figure and figure.median.value for figure in figures)
+    has_losses = any(figure and figure.shown.value for figure in figures)
     if not faults or not has_losses or not run.side.conflicts.losses_over_time:
         return []
     start_ns = min(fault.injected_ns or 0 for fault in faults)
@@ -85,7 +85,7 @@ def _losses_by_period(series: Series) -> Line:
     before, during, after = (
         Span(f"{counts[i]:,}", "strong", run.href, run.command) for i in range(3)
     )
-    which = " of one run" if len(series.runs) > 1 else ""
+    which = " of the worst run" if len(series.runs) > 1 else ""
     return [
         Span(f"{series.name}: of the lost writes{which}, "),
         *(before, Span(" were acknowledged before the fault, ")),

@@ -53,6 +53,9 @@ class Difference:
         label, sign = upper_first(self.metric.label), self.sign
         if len(self.pairs) < SAMPLES_MIN:
             return f"{label}: inconclusive; only {pluralize(len(self.pairs), 'pair')} had it."
+        differing = sum(first != second for first, second in self.pairs)
+        if sign == 0 and self.metric.counts_anomalies and differing:
+            return f"{label}: different in {differing} of {len(self.pairs)} pairs."
         if sign == 0:
             within = f" within {NOISE_FACTOR - 1:.0%}".replace("%", " %") if self.is_ratio else ""
             return f"{label}: the same{within}."

@@ -232,26 +232,30 @@ def _metric_row(metric: Metric, columns: Columns, requested: Collection[str]) ->
     sides = _sides(columns)
     mixed = have_mixed_disks(sides)
     cells: list[Line] = []
-    medians, samples = [], []
+    summaries, samples = [], []
     for column in columns:
         own = _sides([column])
         withheld = "".join({_placeholder_for_hidden_metric(metric, s, mixed=mixed) for s in own})
         figure = None if withheld else column.figure(metric.path)
         values = [sample.value for sample in figure.samples] if figure else []
-        medians.append(figure.median.value if figure else None)
+        summaries.append(figure.shown.value if figure else None)
         samples += values
-        shown = median_and_range(metric.path, medians[-1], values)
+        if figure and figure.frequency:
+            # The frequency is no note, so that narrow tables keep it.
+            shown: Line = [Span(figure.text_with_frequency)]
+        else:
+            shown = median_and_range(metric.path, summaries[-1], values)
         cells.append([Span(withheld)] if withheld else shown)
     is_expected = metric.is_primary and (metric.subject not in _OPTIONAL_GROUPS or samples)
     if not (any(samples) or is_expected or metric.name in requested):
         return None
     # On a busy machine the sides take turns, so they ran under different background load.
     busy = any(side.has_unreliable_timing for side in sides)
-    is_exact = None not in medians and not any(is_lower_bound(s, metric.path) for s in sides)
+    is_exact = None not in summaries and not any(is_lower_bound(s, metric.path) for s in sides)
     return Row(
         label=_metric_row_label(metric, columns),
         cells=cells,
-        note=_comparison_note(metric, medians) if is_exact and not busy else "",
+        note=_comparison_note(metric, summaries) if is_exact and not busy else "",
         headline=metric.name in requested
         or (metric.is_primary and _is_informative([*map(plain_text, cells)])),
         metric=metric if is_exact else None,

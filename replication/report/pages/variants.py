@@ -92,7 +92,7 @@ def columns_of(all_runs: Sequence[RunFindings]) -> list[Column]:
 def variant_headlines(
     all_runs: Sequence[RunFindings], answers_max: int = ANSWERS_MAX
 ) -> list[tuple[str, str]]:
-    """Return (variant name, headline) pairs, computed from the medians over all seeds.
+    """Return (variant name, headline) pairs, computed from the runs of all seeds.
 
     Runs that only differ in the system share one headline, and so do more than ``answers_max``
     variants. The name is "" for such a shared headline. The headline of a fault-free control run
@@ -194,7 +194,9 @@ def _describe_ranges(
     sentences = []
     for metric in metrics:
         figures = zip((column.series.figure(metric.path) for column in columns), names, strict=True)
-        if ranked := sorted((f.median.value, name, f.text) for f, name in figures if f):
+        if ranked := sorted(
+            (f.shown.value, name, f.text_with_frequency) for f, name in figures if f
+        ):
             (low, low_name, low_text), (high, high_name, high_text) = ranked[0], ranked[-1]
             noun, _, qualifiers = upper_first(metric.label).partition(", ")
             subject = f"{noun} ({qualifiers})" if qualifiers else noun

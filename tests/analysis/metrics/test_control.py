@@ -100,8 +100,7 @@ def test_a_loss_with_one_seed_is_not_hidden_by_the_median():
     headline = build_headline(
         "[{system} lost {lost-writes:write}].", {"leader": combine_seeds(runs)}
     )
-    assert headline.startswith("Raft lost no writes.")
-    assert headline.endswith("lost 7 of 500 acknowledged writes in 1 of 3 seeds.")
+    assert headline.startswith("Raft lost 7 writes (1 of 3 runs).")
 
 
 @pytest.mark.long

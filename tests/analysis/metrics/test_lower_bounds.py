@@ -105,7 +105,7 @@ def test_a_median_is_a_bound_only_if_longer_runs_could_raise_it(short, long):
     assert not is_lower_bound(combine_seeds(sides), "write-outage")
     assert is_lower_bound(combine_seeds(sides[:2]), "write-outage")
     values = [1e9, 2e9, 3e9, 4e9, LowerBound(5e9)]
-    assert estimate_metric("write-outage", values).interval.endswith("at least 5.00 s")
+    assert estimate_metric("write-outage", values).spread.endswith("at least 5.00 s")
 
 
 @pytest.mark.parametrize(

@@ -48,11 +48,11 @@ def test_a_median_and_its_interval_are_rounded_once(metric: str) -> None:
 
         estimate = estimate_metric(metric, values)
 
-        unit = assert_rounded_once(estimate.median, middle, digits, metric)
+        unit = assert_rounded_once(estimate.value, middle, digits, metric)
         if len(values) == 1 or rounded(low, size, digits) == rounded(high, size, digits):
-            assert not estimate.interval
+            assert not estimate.spread
             continue
-        for text, end in zip(estimate.interval.split(" to "), (low, high), strict=True):
+        for text, end in zip(estimate.spread.split(" to "), (low, high), strict=True):
             assert_rounded_once(text, end, digits, metric, unit)
 
 

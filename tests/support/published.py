@@ -12,10 +12,13 @@ import argparse
 import json
 import re
 import textwrap
+from dataclasses import replace
 from pathlib import Path
+from statistics import median
 
+from replication.analysis.metrics.lookup import find_worst_run
 from replication.report.documents.model import plain_text
-from replication.report.documents.series import estimate_metric
+from replication.report.documents.series import base_metric, estimate_metric, estimate_worst
 from replication.suite.charts import metrics_shown, plan_grid
 from replication.suite.claims import Outcome, judge_claim
 from replication.suite.references import Reference, parse_reference, references_in
@@ -28,6 +31,7 @@ from tests.support.pictures import FIGURE, figure_svg
 
 README, FIGURES = ROOT / "README.md", ROOT / "docs/figures.md"
 STORED = ROOT / "docs/comparison.json"
+ROLES = "measured", "simulated", "controls"
 MINORITY = "windows.during_minority_side.writes.ok_share"
 # A label, a metric, and the variants of Raft and of Dynamo.
 ROWS = (
@@ -60,12 +64,18 @@ SCALING_COLUMNS = "3.throughput", "7.throughput", "7.ratio.throughput"
 
 
 def pool(executions):
-    """Return the first execution with the runs of all."""
+    """Return the first execution with the runs of all, each marked with its execution."""
+    if len(executions) > 1:
+        for number, execution in enumerate(executions):
+            for series in execution.series.values():
+                for role in ROLES:
+                    runs = getattr(series, role)
+                    runs[:] = [replace(run, execution=number) for run in runs]
     results, *others = executions
     for other in others:
         for case_id, series in other.series.items():
             pooled = results.series[case_id]
-            for role in ("measured", "simulated", "controls"):
+            for role in ROLES:
                 runs = getattr(pooled, role)
                 known = {(run.side.simulated, run.side.seed) for run in runs}
                 for run in getattr(series, role):
@@ -88,12 +98,15 @@ def published_references(results):
 
 
 def measurements(results):
-    """Return the value of each published metric by seed, and the texts that rest on the runs."""
+    """Return each published metric by execution and seed, and the texts that rest on the runs."""
     values = {}
     for reference in published_references(results):
         if figure := results.figure(reference):
-            by_seed = sorted((s.run.side.seed, float(f"{s.value:.5g}")) for s in figure.samples)
-            values[f"{reference.case_id}.{reference.metric}"] = dict(by_seed)
+            executions = {}
+            for sample in sorted(figure.samples, key=lambda sample: sample.run.side.seed):
+                by_seed = executions.setdefault(sample.run.execution, {})
+                by_seed[sample.run.side.seed] = sample.value
+            values[f"{reference.case_id}.{reference.metric}"] = [*executions.values()]
     return {
         "quick": [*map(plain_text, text_grid(results.suite.summary, results, 80).lines)],
         "answer": [f"**{t.text}**{plain_text(rest)}" for t, *rest in conclusion_lines(results)],
@@ -115,12 +128,32 @@ def read_stored():
     return json.loads(STORED.read_text(encoding="utf-8"))
 
 
+def stored_estimate(stored, reference):
+    """Return a published figure. Of several executions, each is one sample of its interval."""
+    metric = parse_reference(reference).metric
+    executions = [[*by_seed.values()] for by_seed in stored["values"][reference]]
+    values = [value for execution in executions for value in execution]
+    if worst := find_worst_run(base_metric(metric), values):
+        return estimate_worst(metric, values[worst.position], worst)
+    if len(stored["commands"]) > 1:
+        values = [*map(median, executions)]
+    return estimate_metric(metric, values)
+
+
+def write_stored(stored):
+    """Write the stored results, with the runs of an execution on one line, and the pages."""
+    text = json.dumps(stored, indent=1, ensure_ascii=False)
+    text = re.sub(r'\{(\s+"\d+":[^}]*)\}', lambda runs: f"{{{' '.join(runs[1].split())}}}", text)
+    STORED.write_text(text + "\n", encoding="utf-8")
+    for page, text in render_pages(stored).items():
+        page.write_text(text, encoding="utf-8")
+
+
 def render_pages(stored):
     """Return the text of the README and of the manual's figures with the stored results."""
 
     def cell(reference):
-        values = [*stored["values"].get(reference, {}).values()]
-        return str(estimate_metric(parse_reference(reference).metric, values)) if values else ""
+        return str(stored_estimate(stored, reference)) if reference in stored["values"] else ""
 
     def verdict_row(claim, verdict):
         simulated = stored["simulated_verdicts"][claim]
@@ -179,10 +212,7 @@ def main():
         FIGURE.write_text(figure_svg(plan_grid(results.suite.figure, results)), encoding="utf-8")
     else:
         stored["simulated_verdicts"] = verdicts(results)
-    text = json.dumps(stored, indent=1, ensure_ascii=False)
-    STORED.write_text(re.sub(r'\n +(?="\d+":)', " ", text) + "\n", encoding="utf-8")
-    for page, text in render_pages(stored).items():
-        page.write_text(text, encoding="utf-8")
+    write_stored(stored)
 
 
 if __name__ == "__main__":

@@ -184,7 +184,7 @@ def value_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Ite
             if _is_share(column.metric):
                 number = replace(number, text=_whole_percent(value))
                 if worst is None:
-                    shares = [sample.value for sample in figure.samples]
+                    shares = figure.independent_values
                     interval = estimate(shares, lambda share, _: _whole_percent(share)).spread
             elif row.metric:
                 number = replace(number, text=figure.text, style="strong")

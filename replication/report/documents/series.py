@@ -50,6 +50,8 @@ class Run:
     side: SideFindings
     href: str
     command: str
+    # Only if the runs of several executions are pooled: the number of this run's execution.
+    execution: int | None = None
 
     @property
     def provenance(self) -> str:
@@ -115,7 +117,19 @@ class Figure:
         known = find_metric(base_metric(self.metric))
         worst = min if known and known.better is PreferredDirection.MORE else max
         run = worst(self._middle, key=lambda sample: sample.value).run
-        return Sample(bounded_median(sample.value for sample in self.samples), run)
+        return Sample(bounded_median(self.independent_values), run)
+
+    @property
+    def independent_values(self) -> list[float]:
+        """The value of each run or, if several executions are pooled, the median of each.
+
+        The runs of one execution share the drift of the machine's speed.
+        """
+        groups: dict[int, list[float]] = {}
+        for position, sample in enumerate(self.samples):
+            execution = sample.run.execution
+            groups.setdefault(position if execution is None else execution, []).append(sample.value)
+        return [*map(bounded_median, groups.values())]
 
     @property
     def _middle(self) -> Sequence[Sample]:
@@ -143,7 +157,7 @@ class Figure:
         """The median with its confidence interval, or the worst value with its frequency."""
         if self.worst is not None:
             return estimate_worst(self.metric, self.shown.value, self.worst)
-        return estimate_metric(self.metric, [sample.value for sample in self.samples])
+        return estimate_metric(self.metric, self.independent_values)
 
     def number(self) -> Span:
         """Return the value as a link to its run."""

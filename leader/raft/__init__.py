@@ -87,7 +87,7 @@ backend = Backend(
     unused=RaftSettings.unused,
     refusals=lambda settings: {"split": ""},
     preferred_leaders=lambda settings: settings.preferred,
-    create=create,
+    create=RaftCore,
     consistencies=frozenset(
         {
             storage_pb2.CONSISTENCY_LINEARIZABLE,

@@ -73,8 +73,10 @@ class RaftCore:
         self._compaction = Compaction(self.replica)
         self._settings = settings
         self._rng = rng
+        rank = settings.rank(self.replica.node)
+        self._first_delay_ns = rank * HEAD_START_TIMEOUTS * settings.election_timeout_min_ns
         # No node waits for the first leader, whose failure is the reason for the next election.
-        self._failover_rank = max(settings.rank(self.replica.node) - 1, 0)
+        self._failover_rank = max(rank - 1, 0)
         self._now_ns = 0
         # At most one of the two is set; with neither the node is a follower.
         self.leader: Leader | None = None
@@ -121,11 +123,9 @@ class RaftCore:
         else:
             # This node has never heard of a leader that it could disturb, so a new cluster need not
             # wait for a full timeout. The waits still differ (Raft §5.2).
-            timeout_ns = self._settings.election_timeout_min_ns
-            spread_ns = timeout_ns - self._settings.heartbeat_ns
-            later_ns = HEAD_START_TIMEOUTS * timeout_ns * self._settings.rank(self.replica.node)
-            wait_ns = self._settings.heartbeat_ns + later_ns + self._rng.randrange(spread_ns)
-            self._election_due_ns = self._now_ns + wait_ns
+            spread_ns = self._settings.election_timeout_min_ns - self._settings.heartbeat_ns
+            wait_ns = self._settings.heartbeat_ns + self._rng.randrange(spread_ns)
+            self._election_due_ns = self._now_ns + self._first_delay_ns + wait_ns
         self._report_role()
         return self.replica.take_effects()
 
@@ -408,11 +408,7 @@ class RaftCore:
                 self.requests.await_successor(transfer)
             self._last_contact_ns = self._now_ns  # itself
         if self.candidacy is not None and not self.candidacy.pre_vote:
-            # A candidate that loses waits out the timeout that began with its election (Raft §5.2
-            # and figure 2, dissertation §3.4). Rivals learn of a split vote at the same moment, so
-            # a restart would resynchronize their timers. LogCabin's stepDown keeps the timer too.
-            # etcd/raft's stepCandidate restarts it, but its timeouts always span a factor of two.
-            self._draw_election_timeout()
+            self._on_election_lost()
         elif self.leader is not None or self.candidacy is not None:
             self._restart_election_timer()
         self.leader = self.candidacy = None
@@ -424,6 +420,13 @@ class RaftCore:
                 self._leader_heard_ns = self._now_ns
                 self.requests.on_new_leader(leader)
         self._report_role()
+
+    def _on_election_lost(self) -> None:
+        # A candidate that loses waits out the timeout that began with its election (Raft §5.2 and
+        # figure 2, dissertation §3.4). Rivals learn of a split vote at the same moment, so a
+        # restart would resynchronize their timers. LogCabin's stepDown keeps the timer too.
+        # etcd/raft's stepCandidate restarts it, but its timeouts always span a factor of two.
+        self._draw_election_timeout()
 
     def _campaign(self, pre_vote: bool, transfer: bool = False) -> None:
         replica = self.replica

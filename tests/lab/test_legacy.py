@@ -20,6 +20,7 @@ from tests.support.released_runs import DIGESTS, digest
     "async-loses-writes:sync leader 4 11",
     "sloppy-stale:strict leaderless 3 12",
     "wan-three-regions leaderless 4 11",
+    "wan-three-regions leader 3 12",  # its first election is a split vote
     "majority-lost:available leaderless 4 11",
     "leader-crash:blind-writes leader 5 11",
     "sloppy-stale:strict leaderless 5 11",

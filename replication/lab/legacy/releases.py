@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
+from random import Random
 from typing import Any
 
 import msgspec
@@ -20,7 +21,7 @@ from replication.plan.model import PlannedClient
 from replication.plan.plan import Plan
 from replication.plan.regions import longest_round_trip_ns
 from replication.promises import Promises
-from replication.protocol import Family
+from replication.protocol import Family, Membership
 from replication.runner.load import session_factory
 from replication.simulation.network import VirtualLink
 
@@ -86,6 +87,7 @@ def substitutes(plan: Plan) -> list[tuple[object, object]]:
     nodes: list[tuple[object, object]] = [
         (RequestQueue, UnboundedTurnQueue),
         (with_default_costs, with_earlier_costs),
+        (_RaftCore, _LegacyRaftCore),
     ]
     if plan.lab_format == UNBOUNDED_TURNS_RELEASE:
         return nodes
@@ -129,6 +131,20 @@ class _StopAndWaitLink(VirtualLink):
 
 # This package knows protocols only through the registry, so their classes have no static type.
 _DynamoCore: Any = load_backend("dynamo").create
+_RaftCore: Any = load_backend("raft").create
+
+
+class _LegacyRaftCore(_RaftCore):  # type: ignore[misc]
+    """A candidate that loses restarts its timer, and every name in ``priority`` delays others."""
+
+    def __init__(self, membership: Membership, settings: Any, rng: Random) -> None:
+        super().__init__(membership, settings, rng)
+        self._failover_rank = settings.rank(self.replica.node)
+        spread_ns = settings.election_timeout_min_ns - settings.heartbeat_ns
+        self._first_delay_ns = self._failover_rank * spread_ns
+
+    def _on_election_lost(self) -> None:
+        self._restart_election_timer()
 
 
 class _SingleAttemptForwarder(_DynamoCore.forwarder_type):  # type: ignore[misc]

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Sequence
 from replication.plan.plan import NOT_APPLICABLE
 from replication.plan.validation.notes import plan_notes
 from replication.report.pages.caveats import queueing_warning, self_reported_power_loss_warning
-from replication.report.pages.notes import system_notes, variant_notes
+from replication.report.pages.notes import figure_notes, system_notes, variant_notes
 from replication.suite.cases import Case, Request, unused_override_notes
 from replication.suite.charts import metrics_shown
 from replication.suite.results import Results
@@ -36,9 +36,8 @@ def suite_notes(results: Results) -> list[Note]:
         runs = sorted(results.findings.get(case_id, ()), key=lambda run: run.again)
         if runs:
             sides = (side for run in runs for side in run.sides.values())
-            by_case[case_id] = _applicable(
-                [*variant_notes(runs), *system_notes(sides)], case.family
-            )
+            own = [*variant_notes(runs), *system_notes(sides), *figure_notes(runs)]
+            by_case[case_id] = _applicable(own, case.family)
     return distinct_notes([*notes, *merge_notes(by_case)])
 
 

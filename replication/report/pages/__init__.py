@@ -23,6 +23,7 @@ Their sections:
 Single sentences and commands:
 
     verdicts          whether the guarantees and expectations held
+    quoted            the metrics that a summary quotes, which decide the priority of some notes
     notes             the list of all notes, which these modules find:
     caveats, scope    how far the results can be trusted, and which question they answer
     explanations, clients, closed_loop, recovery   the causes of figures that could mislead

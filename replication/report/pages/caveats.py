@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.headline.template import timing_warnings
 from replication.history import CPU_SHARE_MAX, SEND_LAG_NS_P99_MAX, WAITED_SHARE_MAX, MachineReport
+from replication.report.pages.checks import has_own_section
 from replication.wording.amounts import (
     format_count,
     format_duration_ns,
@@ -136,8 +137,8 @@ def _describe_method(side: SideFindings) -> Iterator[str]:
             "visible."
         )
     for finding in side.findings.values():
-        for note in finding.coverage.notes:
-            yield f"{finding.title}: {note}"
+        if not has_own_section(finding):
+            yield from (f"{finding.title}: {note}" for note in finding.coverage.notes)
     warmup_ns = side.measure_start_ns - side.load_start_ns
     if warmup_ns > 0:
         warmup = format_exact_duration(warmup_ns)

@@ -80,11 +80,16 @@ def _mark(finding: Finding, detail: str = "") -> Span:
     return Span(verdict_mark(finding.verdict, finding.promised) + detail, style)
 
 
+def has_own_section(finding: Finding) -> bool:
+    """Return whether a check found a violation, or could not decide on a guarantee."""
+    is_undecided = finding.verdict is Verdict.UNKNOWN and finding.promised
+    return finding.verdict is Verdict.VIOLATED or is_undecided
+
+
 def violation_blocks(run: RunFindings) -> Iterator[Block]:
     """Yield each check that found a violation, or could not decide on a guarantee."""
     for side, finding in by_importance(run):
-        is_undecided = finding.verdict is Verdict.UNKNOWN and finding.promised
-        if finding.verdict is not Verdict.VIOLATED and not is_undecided:
+        if not has_own_section(finding):
             continue
         title = f" {side.title}: {finding.title}{'' if finding.promised else ' (not guaranteed)'}"
         yield Heading([_mark(finding), Span(title)], 3)

@@ -3,7 +3,6 @@
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
 from replication.analysis.findings import RunFindings, SideFindings
-from replication.analysis.metrics.control import headline_metrics
 from replication.backends.models import load_models
 from replication.backends.registry import LIKE
 from replication.plan.validation.model_coverage import coverage_note
@@ -19,6 +18,7 @@ from replication.report.pages.clients import client_notes
 from replication.report.pages.closed_loop import closed_loop_notes
 from replication.report.pages.explanations import explain_figures
 from replication.report.pages.hosts import describe_hosts
+from replication.report.pages.quoted import quoted_metrics
 from replication.report.pages.recovery import exclusion_notes, recovery_notes
 from replication.report.pages.scope import scope_warnings
 from replication.report.pages.sharing import describe_sharing
@@ -70,11 +70,9 @@ def collect_notes(runs: Sequence[RunFindings]) -> list[Note]:
         *merge_notes(by_variant),
         *system_notes(sides),
         *scope_warnings(runs),
-        *explain_figures(runs),
+        *figure_notes(runs),
         *client_notes(runs),
-        *closed_loop_notes(runs),
-        *recovery_notes(runs),
-        *_environment_notes(runs[0], sides),
+        *_environment_notes(runs, sides),
     ]
     if len(runs) == 1:
         notes += method_notes(runs[0])
@@ -92,6 +90,11 @@ def variant_notes(runs: Sequence[RunFindings]) -> list[Note]:
             notes += leader_placement_notes(side)
             notes += fault_notes(side)
     return [*notes, *exclusion_notes(runs)]
+
+
+def figure_notes(runs: Sequence[RunFindings]) -> list[Note]:
+    """Return the notes on figures that could mislead."""
+    return [*explain_figures(runs), *closed_loop_notes(runs), *recovery_notes(runs)]
 
 
 def _scenario_notes(run: RunFindings) -> Iterator[Note]:
@@ -117,14 +120,14 @@ def system_notes(sides: Iterable[SideFindings]) -> Iterator[Note]:
             yield coverage_note(side.conditions, side.family)
 
 
-def _environment_notes(run: RunFindings, sides: Sequence[SideFindings]) -> Iterator[Note]:
+def _environment_notes(
+    runs: Sequence[RunFindings], sides: Sequence[SideFindings]
+) -> Iterator[Note]:
     if hosts := describe_hosts(sides):
         yield Note("hosts", hosts, Priority.EXPLANATION)
     if sharing := describe_sharing(sides):
-        metrics = headline_metrics(run.answer_form, run.measures)
-        is_about_speed = not metrics or any(
-            metric.is_latency or metric.name == "throughput" for metric in metrics
-        )
+        metrics = quoted_metrics(runs)
+        is_about_speed = any(metric.is_latency or metric.name == "throughput" for metric in metrics)
         priority = Priority.EXPLANATION if is_about_speed else Priority.DETAIL
         yield Note("shared-machine", sharing, priority)
 

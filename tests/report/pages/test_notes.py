@@ -9,6 +9,7 @@ from rich.console import Console
 
 from replication.analysis.findings import RunFindings, findings_from_json, findings_to_json
 from replication.analysis.records.service import Leadership
+from replication.checker.findings import Verdict
 from replication.history import MachineReport
 from replication.plan import client_policy
 from replication.report import outputs
@@ -117,3 +118,17 @@ def test_only_some_differences_of_clients_are_summarised(subject: str, priority:
     for family, side in run.sides.items():
         side.client_policy = {subject: family}
     assert priorities(run, "client-policy") == [priority]
+
+
+def test_a_shared_machine_is_summarised_if_the_table_has_a_latency() -> None:
+    run = replace(sample.leader_crash(), measures=["write-outage", "write-p50"])
+    run.sides["leader"].machine.concurrent_with = ["Dynamo"]
+    assert priorities(run, "shared-machine") == [Priority.EXPLANATION]
+
+
+@pytest.mark.parametrize("verdict", Verdict)
+def test_the_note_of_a_check_is_in_the_full_output_once(verdict: Verdict) -> None:
+    run = sample.leader_crash()
+    finding = run.sides["leader"].findings["linearizability"]
+    finding.verdict, finding.coverage.notes = verdict, ["marker"]
+    assert printed([run], full=True).count("marker") == 1

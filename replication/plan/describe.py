@@ -65,7 +65,7 @@ def describe(plan: Plan) -> list[str]:
         *map(describe_note, plan_notes(plan)),
         f"At {duration_text(plan.timing.duration_ns)} the load ends: all faults are healed, the "
         f"replicas have up to {duration_text(plan.timing.settle_ns)} to converge, and every "
-        "key is read back.",
+        "used key is read back.",
         *(
             f"Expected on the {expectation.side} side: {describe_expectation(expectation)}."
             for expectation in plan.expectations
@@ -185,8 +185,10 @@ def _describe_keys(workload: GeneratedWorkload) -> str:
     keys = workload.keys
     text = pluralize(keys.count, "key")
     match keys.pick:
-        case KeyDistribution.ZIPFIAN | KeyDistribution.SCRAMBLED_ZIPFIAN:
-            return f"{text}, {keys.pick} (theta {keys.theta:g}), most often k0001"
+        case KeyDistribution.ZIPFIAN:
+            return f"{text}, zipfian (theta {keys.theta:g}), most often k0001"
+        case KeyDistribution.SCRAMBLED_ZIPFIAN:
+            return f"{text}, scrambled zipfian (theta {keys.theta:g})"
         case KeyDistribution.LATEST if workload.insert_fraction:
             return f"{text} and the inserted ones, most often the newest"
         case KeyDistribution.LATEST:

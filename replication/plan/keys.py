@@ -35,7 +35,7 @@ class KeyDistribution(StrEnum):
 class KeySpace:
     """The number of keys before any insert, and the distribution from which they are chosen.
 
-    Except with ``latest``, k0001 is the most popular key of a skewed distribution.
+    Except with ``latest``, k0001 gets the most popular rank of a skewed distribution.
     """
 
     count: int

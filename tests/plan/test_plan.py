@@ -306,7 +306,7 @@ def test_a_plan_can_be_described(path: Path) -> None:
         "nodes; for a partial partition, let sides overlap.",
         "expect[4] is not evaluated: its `when` condition does not match.",
         "At 6s the load ends: all faults are healed, the replicas have up to 5s to converge, "
-        "and every key is read back.",
+        "and every used key is read back.",
         "Expected on the leader side: durability is valid.",
         "Expected on the leaderless side: durability is valid.",
         "Expected on the leader side: write outage after the fault is above 10ns and below 1.5s.",

@@ -95,7 +95,7 @@ def _explain_repair(run: RunFindings, side: SideFindings) -> Iterator[tuple[str,
         waited = format_duration_ns(side.settle_end_ns - side.load_end_ns)
         note = (
             f"{pluralize(settling[-1], 'key')} of {side.title} still differed {waited} after the "
-            "load. The figures at the end include the repairs during our final read of every key."
+            "load. The figures at the end include the repairs during our final reads."
         )
         yield "final-read-repair", note
 

@@ -62,6 +62,7 @@ def text_grid(
     lines += compact
     is_waiting = not pending.isdisjoint(results.suite.case_ids(chart.selectors))
     final_count, is_final, group, lacks_value = 0, True, "", False
+    has_worst_runs = False
     for (written, _), row in zip(listed, rows, strict=True):
         case_ids = written.case_ids(len(columns))
         waits = [is_waiting if row.covers_column else each in pending for each in case_ids]
@@ -73,7 +74,8 @@ def text_grid(
         heading = _wrapped(row.group, width, "note") if row.group != group else []
         first, *rest = _row_lines(row, values, widths)
         if any(anomalies):
-            rest += _frequency_lines(row, anomalies, widths)
+            rest += _frequency_lines(anomalies, widths)
+            has_worst_runs |= not row.covers_column
         group = row.group
         compact += [*heading, first]
         lines += [*heading, first, *rest]
@@ -82,7 +84,10 @@ def text_grid(
     caption_start = len(lines)
     if is_final:
         ran = [series for row in rows for series in row.series if series and series.runs]
-        notes = [source_note(ran), describe_repetitions(ran), plain_label(chart.caption, results)]
+        notes = [source_note(ran), describe_repetitions(ran)]
+        if has_worst_runs:
+            notes.append("Anomalies show the worst run.")
+        notes.append(plain_label(chart.caption, results))
         notes += [f"{NO_VALUE}: no result; the report says why."] if lacks_value else []
         lines += _wrapped(" ".join(filter(None, notes)), width, "note")
         final_count = len(lines)
@@ -165,13 +170,10 @@ def _row_lines(row: Row, values: Sequence[Span], widths: Sequence[int]) -> Itera
     yield from ([Span(text)] for text in labels[1:])
 
 
-def _frequency_lines(
-    row: Row, anomalies: Sequence[WorstRun | None], widths: Sequence[int]
-) -> Iterator[Line]:
+def _frequency_lines(anomalies: Sequence[WorstRun | None], widths: Sequence[int]) -> Iterator[Line]:
     """Yield the line below a row of anomalies, with the number of runs that had any."""
-    label = "  total; runs with any" if row.covers_column else "  worst run; runs with any"
     cells = [Span(f"{each.affected}/{each.runs}" if each else "", "note") for each in anomalies]
-    return _row_lines(Row(label, ()), cells, widths)
+    return _row_lines(Row("  runs with any", ()), cells, widths)
 
 
 def _label(label: str, note: str) -> str:

@@ -315,10 +315,12 @@ def format_metric(name: str, value: float | None, digits: int | None = None) -> 
     if refused := describe_refused(value):
         return format_metric(name, with_refused_share(value, 0), digits) + refused
     if isinstance(value, LowerBound):
-        return f"{AT_LEAST} {format_metric(name, float(value))}"
+        return f"{AT_LEAST} {format_metric(name, float(value), amounts.DIGITS)}"
     if is_no_outage(name, value):
         return NO_OUTAGE
     metric = find_metric(name)
+    if digits is None and metric is not None:
+        digits = metric.digits
     if unit := unit_ns(name):
         return amounts.format_duration_ns(value * unit, digits)
     if metric is None:

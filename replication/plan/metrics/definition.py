@@ -96,6 +96,7 @@ class Metric:
     operation: str = ""  # READ or WRITE, if it is about only one of them
     # It is a number or a fraction of lost, stale, resurrected, duplicated or inconsistent data.
     counts_anomalies: bool = False
+    digits: int | None = None  # significant digits, if it rests on too few requests for three
     denominator: Denominator | None = None
     phrase: CountPhrase | None = None
     absence: Absence | None = None
@@ -144,7 +145,7 @@ class Metric:
     @property
     def has_coarse_steps(self) -> bool:
         """Whether one request more or less visibly changes the value, however well runs agree."""
-        return self.unit is Unit.SHARE or self.is_outage or self.subject is MetricGroup.SERVICE
+        return self.unit is Unit.SHARE or self.is_outage or self.digits is not None
 
     @property
     def is_data_metric(self) -> bool:

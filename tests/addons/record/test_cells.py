@@ -24,7 +24,7 @@ def text(row, runs):
 def test_cell_adds_up_at_least_three_valid_runs():
     assert text(LOSSY, failures(LOSSY, 4, 5)) == DASH
     assert text(LOSSY, failures(LOSSY, 4, 5, 6, doubt="n1 exited")) == DASH
-    assert text(LOSSY, failures(LOSSY, 4, 0, 6)) == "**10 of 300**"
+    assert text(LOSSY, failures(LOSSY, 4, 0, 6)) == "**10 of 300** (2 of 3 runs)"
 
 
 @pytest.mark.parametrize(

@@ -6,6 +6,7 @@ from random import Random
 
 import pytest
 
+from replication.analysis.metrics.lookup import format_metric
 from replication.report.documents.series import estimate_metric
 
 # For each metric: the exponents of its values, and the size of each printed unit in stored units.
@@ -54,6 +55,11 @@ def test_a_median_and_its_interval_are_rounded_once(metric: str) -> None:
             continue
         for text, end in zip(estimate.spread.split(" to "), (low, high), strict=True):
             assert_rounded_once(text, end, digits, metric, unit)
+
+
+def test_the_downtime_of_a_few_requests_has_two_digits_in_a_single_run_too() -> None:
+    assert format_metric("fault-client-downtime", 42.86e6) == "43 ms"
+    assert estimate_metric("fault-client-downtime", [42.86e6] * 5).value == "43 ms"
 
 
 @pytest.mark.parametrize(

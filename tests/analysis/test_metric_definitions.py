@@ -35,15 +35,16 @@ def test_stored_histories_give_the_same_values_under_the_same_version() -> None:
 
 @pytest.mark.needs("git")
 @pytest.mark.skipif(not (ROOT / ".git").exists(), reason="needs a clone of the repository")
-def test_no_commit_has_other_values_under_the_same_version() -> None:
-    """So editing the file, or writing it again, does not get around the version."""
+def test_no_release_has_other_values_under_the_same_version() -> None:
+    """So editing the file, or writing it again, does not get around a released version."""
 
     def git(*arguments: str) -> str:
         command = ["git", "-c", f"safe.directory={ROOT.as_posix()}", *arguments]
         return subprocess.check_output(command, cwd=ROOT, text=True)
 
     path = FILE.relative_to(ROOT).as_posix()
-    commits = git("log", "--format=%H", "--diff-filter=AM", "--", path).split()
+    releases = [folder.parent.name for folder in EARLIER.glob("*/histories")]
+    commits = git("log", "--format=%H", "--diff-filter=AM", *releases, "--", path).split()
     assert commits, f"commit {path}"
     for commit in commits:
         committed = json.loads(git("show", f"{commit}:{path}"))

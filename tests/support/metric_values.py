@@ -4,7 +4,8 @@ The command updates ``tests/earlier/metric_values.json``. It adds new metrics an
 changes a value only after ``METRIC_DEFINITIONS`` has been raised.
 
 The histories are in ``tests/earlier/COMMIT``, and were written by that commit. Each
-``histories/closed-loop`` comes from ``simulate closed-loop.toml --side leaderless --seed 1``.
+``histories/closed-loop`` comes from ``simulate closed-loop.toml --side leaderless --seed 1``,
+and ``histories/refused`` from ``simulate refused.toml --seed 1``.
 """
 
 import json

@@ -14,7 +14,7 @@ milliseconds. ``plan.metrics`` defines short names for common paths, and the hea
 
 A record names its durations that a timeout or the end of the run cut off in its field
 ``lower_bounds``. Their values are of the type ``LowerBound``, which is formatted as "at least
-7.00 s". A latency carries the ``refused_share`` of its record: "3.10 ms (8.00 % refused)".
+7.00 s". A latency carries the ``refused_share`` of its record: "3.10 ms (8.0 % refused)".
 """
 
 import re
@@ -329,9 +329,9 @@ def format_metric(name: str, value: float | None, digits: int | None = None) -> 
 
 
 def describe_refused(value: float) -> str:
-    """Return the words that follow a latency, such as " (8.00 % refused)"; "" if few were."""
+    """Return the words that follow a latency, such as " (8.0 % refused)"; "" if few were."""
     share = refused_share(value)
-    return f" ({amounts.format_percentage(share)} refused)" if share > REFUSED_SHARE_MAX else ""
+    return f" ({amounts.format_percentage(share, 2)} refused)" if share > REFUSED_SHARE_MAX else ""
 
 
 def have_mixed_disks(sides: Iterable[SideFindings]) -> bool:

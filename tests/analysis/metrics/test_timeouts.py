@@ -15,6 +15,7 @@ from replication.analysis.metrics.lookup import (
     metric_value,
     metrics_row,
 )
+from replication.lab.legacy.metrics import value_without_timeouts
 from replication.plan.quantity import LowerBound, refused_share
 from replication.report.documents.series import Series
 from replication.report.pages.notes import collect_notes
@@ -113,6 +114,16 @@ def test_an_update_whose_read_failed_shares_its_fate(read, is_timeout):
         assert (value, isinstance(value, LowerBound), refused_share(value)) == expected
 
 
+def test_earlier_lab_answers_have_the_latency_of_the_acknowledged_requests():
+    script = Script(load_ms=1_000)
+    script.fault("delay", ["n1"], 0, 1_000)
+    script.write("c1", "k", 0, 3)
+    script.write("c2", "k", 0, 900, **TIMEOUTS[0])
+    side = analyse(script.history)
+    assert value_without_timeouts("fault-write-p99", side, script.history) == 3
+    assert value_without_timeouts("fault-writes-acknowledged", side, script.history) == 0.5
+
+
 def test_a_request_that_never_ended_waited_until_the_end_of_the_load():
     script = Script(load_ms=1_000)
     script.write("c1", "k", 400, None, outcome=UNKNOWN)
@@ -126,8 +137,8 @@ def test_a_request_that_never_ended_waited_until_the_end_of_the_load():
         ((99, 1, 0), "2.00 ms"),
         ((98, 2, 0), "at least 900 ms"),
         ((99, 0, 1), "2.00 ms"),
-        ((92, 0, 8), "2.00 ms (8.00 % refused)"),
-        ((40, 10, 50), "at least 900 ms (50.0 % refused)"),
+        ((92, 0, 8), "2.00 ms (8.0 % refused)"),
+        ((40, 10, 50), "at least 900 ms (50 % refused)"),
     ],
 )
 def test_a_latency_is_shown_with_what_it_does_not_know(counts, text):

@@ -91,6 +91,18 @@ class SystemObservations:
     sync_ns_p99: int | None = None
 
 
+@dataclass(slots=True)
+class ResourceUsage:
+    """Counters of what a cluster has used so far. A field is empty if it is not measured."""
+
+    node_cpu_s: dict[NodeId, float] = field(default_factory=dict)  # of nodes with a CPU limit
+    node_cores: float = 1.0  # that limit
+    syncs: dict[NodeId, float] = field(default_factory=dict)  # the number of disk syncs
+    sync_s: dict[NodeId, float] = field(default_factory=dict)  # their total duration
+    proxy_cpu_s: float = 0.0  # of a process of ours that requests pass through
+    idle_s: float | None = None  # mean idle time of the cores, if the nodes run on this machine
+
+
 class Clock(Protocol):
     """The clock that timestamps a run's history, in nanoseconds since the system was created.
 
@@ -260,6 +272,14 @@ class TriggerSource(Protocol):
         ``accepts`` receives a node and whether it is a leader, and returns whether its event
         counts. Returns the node and a function that lets it continue, which must be called.
         """
+
+
+@runtime_checkable
+class UsageSource(Protocol):
+    """A ``System`` that can say which of its resources limits its capacity."""
+
+    async def resource_usage(self) -> ResourceUsage:
+        """Return the counters of the nodes that are up."""
 
 
 class BackendSystem(System, Protocol):

@@ -31,6 +31,7 @@ from replication.analysis.metrics.background import (
     member_changes,
     snapshots,
 )
+from replication.analysis.metrics.capacity import measure_capacity
 from replication.analysis.metrics.clients import effective_policy, explain_unmasked_faults
 from replication.analysis.metrics.conflicts import build_conflict_report
 from replication.analysis.metrics.consensus import measure_consensus
@@ -158,6 +159,7 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         ladder=consistency_hierarchy(findings),
         pbs=analyse_pbs(view),
         throughput_per_s=throughput_per_s(view),
+        capacity=measure_capacity(view),
         operations={outcome.value: load[outcome] for outcome in Outcome},
         messages_per_operation=_ratio_or_none(history.links.messages, sent),
         messages_per_s=messages_per_s(view),
@@ -356,6 +358,8 @@ def _is_within_bounds(expectation: Expectation, value: float) -> bool | None:
 def _describe_longer_run(expectation: Expectation, side: SideFindings, value: LowerBound) -> str:
     """Return why a lower bound decides nothing, and the setting that would decide it."""
     name = expectation.measure or ""
+    if metric_path(name).startswith("capacity."):
+        return "because the system under test was not the limit"
     limit = max(filter(None, (expectation.below, expectation.above, expectation.equals)), default=0)
     if is_request_latency(side, name):
         limit_text = duration_text(round(limit * unit_ns(name)))

@@ -9,6 +9,7 @@ import json
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
+from replication.analysis.records.capacity import Capacity
 from replication.analysis.records.data import (
     ConflictReport,
     ConvergenceReport,
@@ -109,6 +110,7 @@ class SideFindings:
     ladder: ConsistencyLevels = field(default_factory=ConsistencyLevels)
     pbs: PbsReport | None = None
     throughput_per_s: float = 0.0  # acknowledged operations per second, excluding warm-up
+    capacity: Capacity | None = field(default=None, kw_only=True)  # None: the load had no steps
     operations: dict[str, int] = field(default_factory=dict)  # load-phase operations by outcome
     messages_per_operation: float | None = None  # messages between nodes per operation sent
     messages_per_s: float | None = None  # messages between nodes per second of the run

@@ -57,7 +57,7 @@ def estimate_demand(plan: Plan, family: Family) -> Resources:
     memory_mb = PROCESS_MB + nodes * (engine.package.memory_mb if engine else PROCESS_MB)
     if plan.cpu_share < 1 and not engine:
         return Resources(nodes * plan.cpu_share + LIMITED_DRIVER_CORES, memory_mb)
-    if plan.closed_loop and not all(client.think_ns for client in plan.clients):
+    if plan.steps or (plan.closed_loop and not all(client.think_ns for client in plan.clients)):
         return Resources(inf, memory_mb)
     # The cost of a third-party library is unknown. With delayed messages, raftos saturates itself.
     if backend.hosted:

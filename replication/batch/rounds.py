@@ -16,6 +16,7 @@ from replication.protocol import SECOND_NS, Family
 
 Sources = Mapping[Hashable, PlannedRun]  # see ``runs.target_sources``
 _OVERHEAD_S = 2.0  # of a round: starting built-in nodes, final reads and analysis
+_TYPICAL_STEPS = 18  # of a load in steps, with the time between them
 _STATED_NODES = 3  # the size for which a database states its startup time
 
 
@@ -164,7 +165,8 @@ def seconds_left(rounds: Sequence[Round], waiting: Container[PlannedRun]) -> flo
 
 
 def _run_s(side: Side, running: Container[Hashable]) -> float:
-    seconds = side.plan.timing.duration_ns / SECOND_NS + _OVERHEAD_S
+    periods = _TYPICAL_STEPS if side.plan.steps else 1
+    seconds = periods * side.plan.timing.duration_ns / SECOND_NS + _OVERHEAD_S
     if side.starts_database and (engine := side.backend.engine):
         startup_s = engine.package.start_s * len(side.plan.nodes) / _STATED_NODES
         if side.cluster_identity not in running:

@@ -111,4 +111,16 @@ class Side:
 
 
 def sides_of(run: PlannedRun) -> list[Side]:
-    return [Side(run, family) for family in run.scenario.plan.sides(run.families)]
+    """Return the sides of a run in the order in which they take turns."""
+    plan = run.scenario.plan
+    sides = [Side(run, family) for family in plan.sides(run.families)]
+    return sides[::-1] if is_leaderless_first(plan, run.seed) else sides
+
+
+def is_leaderless_first(plan: Plan, seed: int | None) -> bool:
+    """Return whether the usual order is reversed, so that a machine's drift favours no capacity.
+
+    With faults, the leader-based side has to choose their nodes first.
+    """
+    is_even = (plan.seed if seed is None else seed) % 2 == 0
+    return plan.steps is not None and not plan.faults and is_even

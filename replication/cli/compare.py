@@ -107,9 +107,9 @@ def compare_command(**options: Any) -> None:
     """Compare a leader-based and a leaderless cluster on real processes.
 
     Without an argument, it runs the whole comparison and writes one report. SUITE is `quick`,
-    `failover`, `conflicts` or a suite file. SCENARIO is a name (see `replication scenarios`) or a
-    file; several scenarios also give one report. Both sides get the same operations and the same
-    faults. The reports and histories are written to runs/.
+    `failover`, `conflicts`, `capacity` or a suite file. SCENARIO is a name (see `replication
+    scenarios`) or a file; several scenarios also give one report. Both sides get the same
+    operations and the same faults. The reports and histories are written to runs/.
 
     SYSTEM is a protocol, database or model (see `replication systems`). It replaces Raft or Dynamo,
     according to its family. Several systems of one family are compared with each other in one

@@ -10,13 +10,17 @@ from rich.live import Live
 
 from replication.backends.registry import load_backend
 from replication.batch.runs import PlannedRun
+from replication.history.load_steps import LoadStep
 from replication.protocol import Family
 from replication.report.documents.cells import align_left
-from replication.report.documents.model import Line, Span
+from replication.report.documents.model import Line, Span, Style
 from replication.report.documents.terminal import render_lines
+from replication.report.pages.capacity import describe_step
 from replication.runner.execute import Progress, ProgressCallback, Stage
 
 _REDRAW_INTERVAL_S = 0.25
+_STEPS_SHOWN = 4  # on a line of 80 columns
+_STEP_MARKS: dict[bool, tuple[str, Style]] = {True: ("✔", "held"), False: ("✘", "failed")}
 
 
 class StatusArea:
@@ -64,10 +68,21 @@ def cluster_lines(clusters: Sequence[tuple[str, Progress]]) -> Iterator[Line]:
         state = Span(progress.stage.value, "note")
         if progress.fault:
             state = Span(progress.fault, "failed")
-        elif progress.stage is Stage.LOADING:
+        elif progress.stage is Stage.LOADING and progress.steps is None:
             times = f"{progress.elapsed_ns / 1e9:.1f} of {progress.total_ns / 1e9:g} s"
             state = Span(f"no fault, {times}", "note")
         yield [Span(align_left(name, name_width), "strong"), Span(f" {counts}  "), state]
+        if progress.steps:
+            yield _steps_line(progress.steps)
+
+
+def _steps_line(steps: Sequence[LoadStep]) -> Line:
+    """Return the latest steps of a load, each with its rate and its latency."""
+    line = []
+    for step in steps[-_STEPS_SHOWN:]:
+        mark, style = _STEP_MARKS[step.is_met]
+        line.append(Span(f"  {mark} {describe_step(step)}", style))
+    return line
 
 
 @contextmanager

@@ -40,6 +40,7 @@ SUITE_QUESTIONS = {
     "comparison": "How do leader-based and leaderless replication differ?",
     "failover": "How much downtime and data loss does each fault cause?",
     "conflicts": "What happens to concurrent writes to the same key?",
+    "capacity": "Which rate does each design serve within a latency objective?",
 }
 # The scenarios that `replication scenarios` shows without --all, by topic.
 FEATURED_SCENARIOS = {

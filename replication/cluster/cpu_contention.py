@@ -15,6 +15,7 @@ POLL_INTERVAL_S = 0.1  # poll interval; a killed node's wait time since the last
 # The positions of user, nice, system, irq and softirq in the first line of /proc/stat. The other
 # fields are idle time, and time used by other virtual machines.
 BUSY_FIELDS = (1, 2, 3, 6, 7)
+IDLE_FIELDS = (4, 5)  # idle, and idle while a process waits for the disk
 
 
 @dataclass(slots=True)
@@ -111,6 +112,17 @@ def other_processes_cpu_s() -> float:
     fields = Path("/proc/stat").read_text().partition("\n")[0].split()
     busy_s = sum(int(fields[position]) for position in BUSY_FIELDS) / os.sysconf("SC_CLK_TCK")
     return busy_s - sum(map(process_cpu_s, process_tree(os.getpid())))
+
+
+def idle_core_s() -> float:
+    """Return the mean time for which the cores that this process may use have been idle."""
+    usable = {f"cpu{number}" for number in os.sched_getaffinity(0)}
+    ticks = []
+    for line in Path("/proc/stat").read_text().splitlines():
+        fields = line.split()
+        if fields[0] in usable:
+            ticks.append(sum(int(fields[position]) for position in IDLE_FIELDS))
+    return sum(ticks) / max(len(ticks), 1) / os.sysconf("SC_CLK_TCK")
 
 
 def process_tree(pid: int) -> Iterator[int]:

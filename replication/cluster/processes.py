@@ -19,7 +19,7 @@ from replication.backends.registry import load_backend
 from replication.client.attempts import AttemptSink
 from replication.client.grpc_client import Pipelines
 from replication.cluster.control import ControlCallFailed, ControlClient
-from replication.cluster.cpu_contention import CpuContentionMonitor
+from replication.cluster.cpu_contention import CpuContentionMonitor, idle_core_s
 from replication.cluster.launcher import Cluster, ClusterSpec
 from replication.cluster.links import AttemptTransport, ClientLink, ClientLinks, LinkFaults
 from replication.cluster.machine import LocalMachine, Machine
@@ -42,6 +42,7 @@ from replication.system import (
     Evidence,
     Link,
     NoAnswer,
+    ResourceUsage,
     SystemObservations,
     not_serving_reason,
 )
@@ -426,6 +427,15 @@ class ProcessSystem:
 
     async def measure_cpu_contention(self, until_ns: int) -> None:
         await self._contention.measure_until(until_ns + self.clock.zero_ns)
+
+    async def resource_usage(self) -> ResourceUsage:
+        idle_s = idle_core_s() if self._is_local else None
+        usage = ResourceUsage(node_cores=self._spec.cpu_share, idle_s=idle_s)
+        up = [node for node in self._spec.all_nodes if self.is_up(node)]
+        for node, answer in (await self._control.statuses(up, timeout_s=1.0)).items():
+            usage.node_cpu_s[node] = answer.host.cpu_seconds
+            usage.syncs[node], usage.sync_s[node] = answer.host.syncs, answer.host.sync_seconds
+        return usage
 
     def _zeros_ns(self) -> Mapping[NodeId, int]:
         """Return what the monotonic clock of each node's machine read when ``clock`` read 0."""

@@ -1,9 +1,10 @@
 """The recorded history of a run.
 
-record   operations, node events and faults on one clock
-files    the on-disk format
-delays   one-way message delays
-steps    optional trace of a simulated run: which message caused which
+record      operations, node events and faults on one clock
+files       the on-disk format
+load_steps  the steps of a search for the capacity
+delays      one-way message delays
+steps       optional trace of a simulated run: which message caused which
 """
 
 from replication.history.record import (

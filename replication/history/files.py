@@ -58,6 +58,8 @@ def _history_records(history: History) -> Iterator[dict[str, Any]]:
     header = {field.name: getattr(history, field.name) for field in fields(history)}
     for name in ("operations", "faults", "events"):
         del header[name]
+    if history.capacity_search is None:
+        del header["capacity_search"]
     yield {"type": "header", "format": FORMAT, **header}
     for operation in history.operations:
         yield {"type": "operation", **_without_defaults(operation)}

@@ -154,6 +154,7 @@ class DiskThread:
         self._on_error = on_error
         self._requests: SimpleQueue[object] = SimpleQueue()
         self.syncs = 0
+        self.syncing_ns = 0  # their total duration
         self.compactions = 0
         self._compactions_requested = 0
         self._last_sync_ns = 0
@@ -176,6 +177,7 @@ class DiskThread:
         sequence = self._store.sync()
         self._last_sync_ns = monotonic_ns() - begin_ns
         self.syncs += 1
+        self.syncing_ns += self._last_sync_ns
         return sequence
 
     def request_sync(self) -> None:

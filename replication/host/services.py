@@ -342,6 +342,7 @@ class ControlService(control_pb2_grpc.ControlServiceServicer):
             store_bytes=node.store.stored_bytes,
             links=[link.status() for link in node.links.values()],
             cpu_seconds=time.process_time(),
+            sync_seconds=node.disk.syncing_ns / 1e9,
         )
         return control_pb2.StatusResponse(status=node.core.status(), host=host)
 

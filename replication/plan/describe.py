@@ -39,10 +39,11 @@ from replication.plan.workload import (
     GeneratedWorkload,
     OpenArrival,
     Spacing,
+    SteppedArrival,
 )
 from replication.protocol import Family
 from replication.wording.notes import Note
-from replication.wording.phrases import pluralize
+from replication.wording.phrases import describe_objective, pluralize
 
 
 @with_callable_module
@@ -63,7 +64,7 @@ def describe(plan: Plan) -> list[str]:
         *(_describe_consistency_levels(plan, family) for family in plan.families),
         *(_describe_fault(fault, plan) for fault in plan.faults),
         *map(describe_note, plan_notes(plan)),
-        f"At {duration_text(plan.timing.duration_ns)} the load ends: all faults are healed, the "
+        f"{_describe_end(plan)} the load ends: all faults are healed, the "
         f"replicas have up to {duration_text(plan.timing.settle_ns)} to converge, and every "
         "used key is read back.",
         *(
@@ -72,6 +73,10 @@ def describe(plan: Plan) -> list[str]:
         ),
     ]
     return [sentence for sentence in sentences if sentence]
+
+
+def _describe_end(plan: Plan) -> str:
+    return "After the last step" if plan.steps else f"At {duration_text(plan.timing.duration_ns)}"
 
 
 def _describe_cluster(plan: Plan) -> str:
@@ -151,6 +156,11 @@ def _describe_workload(plan: Plan) -> list[str]:
         case OpenArrival(rate_per_s=rate, spacing=spacing):
             gaps = "at random times (Poisson)" if spacing is Spacing.POISSON else "evenly spaced"
             load += f" they start {rate:g} operations/s in total, {gaps}"
+        case SteppedArrival(rate_per_s=rate, objective=objective):
+            load += (
+                f" at a time they offer one rate, from {rate:g} operations/s up to the highest "
+                f"with {describe_objective(objective)}"
+            )
         case ClosedArrival(think_ns=think_ns):
             pause = f"{duration_text(think_ns)} after" if think_ns else "as soon as"
             load += f" each client starts an operation {pause} its previous one has ended"

@@ -7,6 +7,7 @@ from itertools import cycle, groupby
 from math import ceil
 
 from replication.history import OperationKind
+from replication.history.load_steps import LatencyObjective
 from replication.node.message_kinds import normalize_message_kind
 from replication.plan.faults import ALL_TARGETS, parse_target
 from replication.plan.hardware import (
@@ -56,6 +57,7 @@ from replication.plan.workload import (
     GeneratedWorkload,
     OpenArrival,
     Spacing,
+    SteppedArrival,
     Workload,
     WorkloadKind,
 )
@@ -64,6 +66,10 @@ from replication.protocol import MILLISECOND_NS, SECOND_NS, Family
 
 DEFAULT_CLIENT_COUNT = 10  # default if the workload has no arrival rate
 ANSWERS_PER_TIMEOUT = 4  # clients are provisioned for a latency of the timeout divided by this
+DEFAULT_LOWEST_RATE = 100.0  # of a load in steps
+DEFAULT_OBJECTIVE = LatencyObjective(99, 50 * MILLISECOND_NS)
+STEPS_AT_HIGHEST_RATE = 10  # all steps together have about as many operations as this many
+VALUES_BYTES_MAX = 1_000_000_000  # read and written in a run; each node may keep a copy of its part
 DEFAULT_HOLD_NS = 5_000_000  # default ``hold`` of duplicate and reorder faults
 DEFAULT_MIX: Mapping[str, float] = {OperationKind.GET: 0.5, OperationKind.PUT: 0.5}
 ADD_OPERATION = "add"  # in the mix of a workload that updates
@@ -114,6 +120,14 @@ def spare_names(document: Document) -> tuple[str, ...]:
     return tuple(f"n{members + number + 1}" for number in range(spares))
 
 
+def first_rate(document: Document) -> float | None:
+    """Return the rate of an open loop or of the first step; None if the workload has no rate."""
+    arrival = document.workload.arrival
+    if arrival is None:
+        return None
+    return arrival.rate or (DEFAULT_LOWEST_RATE if arrival.kind == "steps" else None)
+
+
 def required_client_count(document: Document) -> int | None:
     """Return how many clients are needed to sustain the arrival rate, or None if no rate is set.
 
@@ -121,14 +135,14 @@ def required_client_count(document: Document) -> int | None:
     timeout, or within the latency expected between the regions if that is longer. With fewer
     clients, the clients rather than the cluster limit throughput.
     """
-    arrival = document.workload.arrival
-    if arrival is None or arrival.rate is None:
+    arrival, rate = document.workload.arrival, first_rate(document)
+    if arrival is None or rate is None:
         return None
     answer_ns = max(
         document.run.operation_timeout // ANSWERS_PER_TIMEOUT,
         ROUND_TRIPS_PER_OPERATION_MAX * _longest_region_round_trip_ns(document),
     )
-    needed = ceil(arrival.rate * (answer_ns + (arrival.think or 0)) / SECOND_NS)
+    needed = ceil(rate * (answer_ns + (arrival.think or 0)) / SECOND_NS)
     return min(max(needed, document.cluster.nodes), CLIENTS_MAX)
 
 
@@ -138,7 +152,7 @@ def adds_clients(document: Document) -> bool:
     By default it does not if each client has its own key, which would then have several writers.
     """
     workload = document.workload
-    if workload.clients or workload.arrival is None or workload.arrival.rate is None:
+    if workload.clients or first_rate(document) is None:
         return False
     return bool(workload.initial_clients) or workload.keys.pick is not KeyDistribution.OWN
 
@@ -324,8 +338,28 @@ def _build_arrival(document: Document) -> Arrival:
     assert arrival is not None
     if arrival.kind == "closed":
         return ClosedArrival(arrival.think or 0)
+    if arrival.kind == "steps":
+        return build_stepped_arrival(document)
     assert arrival.rate is not None
     return OpenArrival(arrival.rate, arrival.spacing or Spacing.POISSON)
+
+
+def build_stepped_arrival(document: Document) -> SteppedArrival:
+    """Return the steps of a scenario. Their highest rate keeps the run within its size limits."""
+    arrival, run = document.workload.arrival, document.run
+    assert arrival is not None
+    operations = min(run.operations_max, VALUES_BYTES_MAX // max(value_size_bytes(document), 1))
+    fitting = operations * SECOND_NS // (STEPS_AT_HIGHEST_RATE * run.duration)
+    objective = LatencyObjective(
+        arrival.percentile or DEFAULT_OBJECTIVE.percentile,
+        arrival.bound or DEFAULT_OBJECTIVE.bound_ns,
+    )
+    return SteppedArrival(
+        arrival.rate or DEFAULT_LOWEST_RATE,
+        min(arrival.rate_max or fitting, fitting),
+        objective,
+        arrival.spacing or Spacing.POISSON,
+    )
 
 
 def _explicit_operations(document: Document) -> Iterator[PlannedOperation]:

@@ -23,7 +23,13 @@ from replication.plan.model import (
     Update,
 )
 from replication.plan.regions import RoundTrips, assign_regions, region_delay_rules
-from replication.plan.workload import ClosedArrival, GeneratedWorkload, Workload, named_rng
+from replication.plan.workload import (
+    ClosedArrival,
+    GeneratedWorkload,
+    SteppedArrival,
+    Workload,
+    named_rng,
+)
 from replication.promises import Promises
 from replication.protocol import Family, NodeId
 from replication.wording.notes import Note, Priority
@@ -139,6 +145,12 @@ class Plan:
     def closed_loop(self) -> bool:
         """Whether each request follows the previous response instead of a planned time."""
         return isinstance(getattr(self.workload, "arrival", None), ClosedArrival)
+
+    @property
+    def steps(self) -> SteppedArrival | None:
+        """The arrival, if the load rises in steps. ``timing`` is then that of one step."""
+        arrival = getattr(self.workload, "arrival", None)
+        return arrival if isinstance(arrival, SteppedArrival) else None
 
     def reads_before_writes(self, family: Family) -> bool:
         """Return whether the clients of the side ``family`` read a key before every write to it."""

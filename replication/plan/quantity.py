@@ -7,7 +7,7 @@ from math import inf
 from statistics import median
 
 from replication.plan.metrics import Unit, metric_unit, unit_ns
-from replication.plan.units import parse_duration_ns, parse_percentage
+from replication.plan.units import parse_duration_ns, parse_percentage, parse_rate
 
 COMPARISONS: Mapping[str, Callable[[float, float], bool]] = {
     "<": operator.lt,
@@ -82,11 +82,13 @@ class Quantity:
 
     @classmethod
     def parse(cls, text: str, unit: Unit) -> "Quantity":
-        """Parse "100ms" or "99%"; raise ValueError if the text does not fit ``unit``."""
+        """Parse "100ms", "99%" or "500/s"; raise ValueError if the text does not fit ``unit``."""
         if unit is Unit.SHARE:
             return cls(parse_percentage(text), unit)
         if unit is Unit.DURATION:
             return cls(parse_duration_ns(text), unit)
+        if unit is Unit.RATE:
+            return cls(parse_rate(text), unit)
         raise ValueError(f'"{text}" is text, expected a number')
 
     def satisfies(self, comparison: str, other: "Quantity", factor: float = 1) -> bool | None:

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from replication.backends.registry import load_backend
+from replication.history.load_steps import LatencyObjective
 from replication.plan import parts
 from replication.plan.model import Timing
 from replication.plan.plan import Plan
@@ -19,6 +20,7 @@ from replication.plan.transfer_clients import recommended_transfer_clients
 from replication.plan.update_methods import update_kinds
 from replication.plan.validation.expectations import read_expectations
 from replication.plan.validation.faults import check_faults
+from replication.plan.validation.load_steps import check_load_steps
 from replication.plan.validation.notes import omission_notes, plan_notes, setup_notes
 from replication.plan.validation.problems import Problems
 from replication.plan.validation.run_size import (
@@ -41,6 +43,7 @@ from replication.plan.validation.unused_settings import (
 )
 from replication.protocol import Family
 from replication.wording.notes import Note, distinct_notes
+from replication.wording.phrases import describe_objective
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,6 +125,7 @@ def read_scenario(
     backends = read_backends(document, problems, find)
     check_workload(document, problems, backends)
     check_faults(document, problems)
+    check_load_steps(document, problems)
     check_triggers(document, problems, backends)
     if not is_stored:
         check_run_size(document, problems, backends)
@@ -188,8 +192,19 @@ def read_scenario(
         lab_format=run.lab_format,
     )
     plan = plan.with_notes(*setup_notes(plan, document, backends), *omission_notes(plan, document))
+    if plan.steps is not None:
+        plan = _with_capacity_first(plan, plan.steps.objective)
     if run.control:
         plan = plan.as_control()
     apart = tuple(table.name for table in document.variant if table.apart)
     variants = tuple(variant for variant in names if variant not in apart)
     return Scenario(name, plan, variants, apart)
+
+
+def _with_capacity_first(plan: Plan, objective: LatencyObjective) -> Plan:
+    """Return the plan with the capacity as its first metric, and in its answer."""
+    measures = tuple(dict.fromkeys(("capacity", *plan.measures)))
+    if "{capacity}" in plan.answer:
+        return replace(plan, measures=measures)
+    answer = f"With {describe_objective(objective)}, [{{system}} served {{capacity}}]."
+    return replace(plan, measures=measures, answer=f"{answer} {plan.answer}".strip())

@@ -32,7 +32,9 @@ def stretch_factor(document: ScenarioDocument, leader: SelectedBackend) -> int:
     For a model of a database, the factor stretches ``FAILOVER_NS`` to the model's longest failover.
     For a real database, it stretches each fault to last at least as long as a failover.
     """
-    if not document.run.stretch:
+    arrival = document.workload.arrival
+    # A load in steps waits for the failover.
+    if not document.run.stretch or (arrival is not None and arrival.kind == "steps"):
         return 1
     election = leader.promises.election
     if leader.backend.model is not None and election is not None:

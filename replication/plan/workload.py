@@ -18,6 +18,7 @@ from random import Random
 from typing import TypeAlias
 
 from replication.history import OperationKind
+from replication.history.load_steps import LatencyObjective
 from replication.plan.keys import KeyDistribution, KeySpace, key_name, zipfian_rank
 from replication.plan.model import PlannedOperation, Update
 from replication.protocol import SECOND_NS
@@ -75,7 +76,17 @@ class ClosedArrival:
     think_ns: int = 0
 
 
-Arrival: TypeAlias = OpenArrival | ClosedArrival
+@dataclass(frozen=True, slots=True)
+class SteppedArrival:
+    """Open-loop arrivals whose rate rises in steps, until it misses a latency objective."""
+
+    rate_per_s: float  # of the first step
+    rate_per_s_max: float
+    objective: LatencyObjective
+    spacing: Spacing = Spacing.POISSON
+
+
+Arrival: TypeAlias = OpenArrival | ClosedArrival | SteppedArrival
 
 
 @dataclass(frozen=True, slots=True)
@@ -178,7 +189,8 @@ class GeneratedWorkload:
         """Yield (due time, kind, key) for each arrival of one client."""
         is_latest = self.keys.pick is KeyDistribution.LATEST
         scheduled: tuple[Sequence[int], Sequence[int]] = (), ()
-        if is_latest and isinstance(self.arrival, OpenArrival):
+        is_scheduled = isinstance(self.arrival, OpenArrival)
+        if is_latest and is_scheduled:
             scheduled = _scheduled_write_order(self, seed, duration_ns)
         finished = [] if self.write_order is None else self.write_order
         for due_ns, kind, draw, next_rank in self._arrivals(seed, client, duration_ns):
@@ -186,14 +198,14 @@ class GeneratedWorkload:
                 rank = next_rank
             elif not is_latest:
                 rank = self.keys.choose_rank(draw, client)
-            elif due_ns is None:
+            elif due_ns is None or not is_scheduled:
                 rank = self._recent_rank(draw, finished, len(finished))
             else:
                 times_ns, ranks = scheduled
                 rank = self._recent_rank(draw, ranks, bisect_left(times_ns, due_ns))
             yield due_ns, kind, key_name(rank)
             # A client of a closed loop asks for its next operation when this one has ended.
-            if is_latest and due_ns is None and next_rank is not None:
+            if is_latest and not is_scheduled and next_rank is not None:
                 finished.append(next_rank)
 
     def _recent_rank(self, draw: float, order: Sequence[int], written: int) -> int:
@@ -246,11 +258,15 @@ def due_times_ns(
     """Yield the scheduled start time of each operation of one client.
 
     In a closed-loop workload it yields None forever, which means "after the previous operation".
+    In steps it yields 0 forever, since only the run decides the rates.
     """
     match arrival:
         case ClosedArrival():
             while True:
                 yield None
+        case SteppedArrival():
+            while True:
+                yield 0
         case OpenArrival(rate_per_s=rate, spacing=Spacing.CONSTANT):
             # The clients take turns, so that all operations together are evenly spaced.
             for turn in count():

@@ -22,6 +22,7 @@ from replication.compat import old_names
 from replication.errors import ReplicationError
 from replication.history import History, Outcome, Phase
 from replication.history.delays import delays_outside_windows, excluded_windows
+from replication.history.load_steps import LoadStep
 from replication.plan.client_policy import client_policy
 from replication.plan.configuration import configuration
 from replication.plan.guarantees import describe_excess_drift, effective_guarantees
@@ -45,10 +46,12 @@ from replication.runner.lag import replication_lag_samples
 from replication.runner.load import (
     LoadDriver,
     LoadWindow,
+    PrepareClient,
     Work,
     garbage_collector_disabled,
     session_factory,
 )
+from replication.runner.load_steps import SteppedLoad
 from replication.runner.lockstep import Lockstep
 from replication.runner.nemesis import Nemesis
 from replication.runner.preload import preload
@@ -80,12 +83,14 @@ class Progress:
     fail: int = 0
     unknown: int = 0
     fault: str = ""  # description of the active faults
+    steps: tuple[LoadStep, ...] | None = None  # the finished ones, if the load rises in steps
 
 
 PROGRESS_INTERVAL_S = 0.1
 HEAL_TIMEOUT_S = 2.0
 REGION_RULES_ID = 0  # key of the inter-region link rules; the other keys are fault numbers
 READ_REPAIR_NS_MAX = 1_000_000_000  # for repairs that the final reads have begun
+PREFETCHED_MAX = 300_000  # operations of an open loop, which take about 100 MB and 2 s
 COMPARED_KEYS_MAX = 1_000  # during the load; more would cost more than the load itself
 
 ProgressCallback = Callable[[Progress], None]
@@ -215,7 +220,7 @@ class SideRun:
         try:
             # Entering is slow, so do it before the start time is set.
             with garbage_collector_disabled():
-                await self._run_load(contexts)
+                await (self._run_steps if self._plan.steps else self._run_load)(contexts)
         finally:
             if watching is not None:
                 watching.cancel()
@@ -235,16 +240,11 @@ class SideRun:
         return contexts
 
     async def _run_load(self, contexts: dict[str, CausalContext]) -> None:
-        history, timing = self.history, self._plan.timing
+        history = self.history
         # Preparing many clients takes long, so the window's times are set afterwards.
         window = LoadWindow(0, None, Phase.LOAD)
         load = self._prepare_load(contexts, window)
-        if self._lockstep is None:
-            history.load_start_ns = self._clock.earliest_start_ns()
-        else:
-            history.load_start_ns = await self._lockstep.agree_on_start_ns(self._clock)
-        history.measure_start_ns = history.load_start_ns + timing.warmup_ns
-        history.load_end_ns = history.load_start_ns + timing.duration_ns
+        await self._set_load_times()
         window.start_ns, window.end_ns = history.load_start_ns, history.load_end_ns
         window.measure_start_ns = history.measure_start_ns
         faults = asyncio.create_task(self.nemesis.run(history.load_start_ns))
@@ -258,13 +258,50 @@ class SideRun:
             faults.cancel()
             await asyncio.wait((faults,))
 
+    async def _run_steps(self, contexts: dict[str, CausalContext]) -> None:
+        plan, history = self._plan.with_shared_write_order(), self.history
+        prepare = self._client_preparation(contexts)
+        load = SteppedLoad(plan, self._family, self._system, self.driver, history, prepare)
+        await self._set_load_times()
+        faults = asyncio.create_task(self.nemesis.run(history.load_start_ns))
+        # Later steps are meant to saturate the machine, so only the first shows whether it is busy.
+        watching = asyncio.create_task(self._system.measure_cpu_contention(history.load_end_ns))
+        self._enter_stage(Stage.LOADING)
+        try:
+            steps = load.run(faults, history.promises.serving_limit_ns(0))
+            await _run_unless_background_fails(faults, steps)
+            await self.nemesis.heal_lasting_faults()
+        finally:
+            faults.cancel()
+            watching.cancel()
+            await asyncio.wait((faults, watching))
+
+    async def _set_load_times(self) -> None:
+        history, timing = self.history, self._plan.timing
+        if self._lockstep is None:
+            history.load_start_ns = self._clock.earliest_start_ns()
+        else:
+            history.load_start_ns = await self._lockstep.agree_on_start_ns(self._clock)
+        history.measure_start_ns = history.load_start_ns + timing.warmup_ns
+        history.load_end_ns = history.load_start_ns + timing.duration_ns
+
     def _prepare_load(
         self, contexts: dict[str, CausalContext], window: LoadWindow
     ) -> Callable[[], Coroutine[Any, Any, None]]:
         """Return a function that runs the workload; ``contexts`` are those of preloaded keys."""
         plan = self._plan.with_shared_write_order()
-        family, promises = self._family, self.history.promises
-        create_session = implementation(plan, session_factory)(plan, family, promises)
+        family, prepare = self._family, self._client_preparation(contexts)
+        clients = plan.clients_of(family, self.history.promises)
+        # A closed loop's operations may depend on the run so far.
+        count = 1 if plan.closed_loop or self._system.simulated else PREFETCHED_MAX // len(clients)
+        planned = [(c, _prefetch(plan.operations(c.name, family), count)) for c in clients]
+        if plan.adds_clients:
+            return self.driver.with_extra_clients(planned, prepare, window)
+        return partial(self.driver.run, [prepare(*each) for each in planned], window)
+
+    def _client_preparation(self, contexts: dict[str, CausalContext]) -> PrepareClient:
+        plan, family = self._plan, self._family
+        create_session = implementation(plan, session_factory)(plan, family, self.history.promises)
 
         def prepare(client: PlannedClient, operations: Iterator[PlannedOperation]) -> Work:
             session = create_session(client)
@@ -272,11 +309,7 @@ class SideRun:
                 session.recorder.inherit_contexts(contexts)
             return session, with_conflict_retries(plan, family, client.name, operations)
 
-        clients = plan.clients_of(family, promises)
-        planned = [(client, _prefetch(plan.operations(client.name, family))) for client in clients]
-        if plan.adds_clients:
-            return self.driver.with_extra_clients(planned, prepare, window)
-        return partial(self.driver.run, [prepare(*each) for each in planned], window)
+        return prepare
 
     @contextmanager
     def _measure_cpu_during_load(self) -> Iterator[None]:
@@ -440,7 +473,7 @@ class SideRun:
         if self._on_progress is None:
             return
         start_ns = self.history.load_start_ns if self._stage is Stage.LOADING else 0
-        counts = self.driver.counts
+        counts, search = self.driver.counts, self.history.capacity_search
         self._on_progress(
             Progress(
                 family=self._family,
@@ -451,13 +484,14 @@ class SideRun:
                 fail=counts[Outcome.FAIL],
                 unknown=counts[Outcome.UNKNOWN],
                 fault=self.nemesis.describe_active_faults(),
+                steps=None if search is None else tuple(search.steps),
             )
         )
 
 
-def _prefetch(operations: Iterator[PlannedOperation]) -> Iterator[PlannedOperation]:
-    """Generate the first operation now, which also seeds the client's random streams."""
-    return chain([*islice(operations, 1)], operations)
+def _prefetch(operations: Iterator[PlannedOperation], count: int) -> Iterator[PlannedOperation]:
+    """Generate the first operations now, so that they cost no CPU time during the load."""
+    return chain([*islice(operations, count)], operations)
 
 
 async def _run_unless_background_fails(

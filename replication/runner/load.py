@@ -117,7 +117,7 @@ class LoadDriver:
         self.queue_times_ns = array("q")  # of operations that waited for their busy client
         self.extra_clients = 0
         self._sent_before = 0  # operations that ``report`` leaves out
-        self._clients: Sequence[_Client | _ClientPool] = ()
+        self._clients: Sequence[_Client | ClientPool] = ()
         self._idle = asyncio.Event()
 
     async def run(self, work: Iterable[Work], window: LoadWindow) -> None:
@@ -140,10 +140,17 @@ class LoadDriver:
         The planned clients are created now, since thousands of them would delay the first requests.
         """
         size_max = CLIENTS_MAX // len(planned)
-        pools = [_ClientPool(self, *each, prepare, window, size_max) for each in planned]
-        return partial(self._run, pools, window)
+        pools = []
+        for client, operations in planned:
+            pools.append(ClientPool(self, client, prepare, window, size_max))
+            pools[-1].assign(operations)
+        return partial(self.run_pools, pools, window)
 
-    async def _run(self, clients: "Sequence[_Client | _ClientPool]", window: LoadWindow) -> None:
+    async def run_pools(self, pools: "Sequence[ClientPool]", window: LoadWindow) -> None:
+        """Like ``run``, for the operations that were assigned to ``pools``."""
+        await self._run(pools, window)
+
+    async def _run(self, clients: "Sequence[_Client | ClientPool]", window: LoadWindow) -> None:
         self.schedule = ArrivalSchedule(self.clock, window.end_ns)
         self._clients = clients
         self._idle.clear()
@@ -168,6 +175,11 @@ class LoadDriver:
         """Reset the counters behind ``counts`` and ``report``, keeping the recorded operations."""
         self.counts = dict.fromkeys(Outcome, 0)
         self._sent_before = self.sent
+
+    def reset_report(self) -> None:
+        """Let ``report`` cover only the operations that start from now on."""
+        self._sent_before = self.sent
+        self.send_lags_ns, self.queue_times_ns = array("q"), array("q")
 
     def mark_client_finished(self) -> None:
         self.active_clients -= 1
@@ -204,21 +216,20 @@ class LoadDriver:
         )
 
 
-class _ClientPool:
+class ClientPool:
     """Assigns each arrival of one planned client to that client, or else to an extra one."""
 
     def __init__(
         self,
         driver: LoadDriver,
         client: PlannedClient,
-        planned: Iterator[PlannedOperation],
         prepare: PrepareClient,
         window: LoadWindow,
         size_max: int,
     ) -> None:
         self._driver = driver
         self._client = client
-        self._arrivals = split_arrivals(planned)
+        self._arrivals: Iterator[tuple[int, list[PlannedOperation]]] = iter(())
         self._prepare = prepare
         self._window = window
         self._size_max = size_max
@@ -226,7 +237,12 @@ class _ClientPool:
         self._stopped = False
         self._add_member(client)
 
+    def assign(self, planned: Iterator[PlannedOperation]) -> None:
+        """Set the operations of the next run. The clients keep their sessions between runs."""
+        self._arrivals = split_arrivals(planned)
+
     def start(self) -> None:
+        self._stopped = False
         self._schedule_next_arrival()
 
     def stop(self) -> None:

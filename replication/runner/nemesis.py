@@ -126,12 +126,15 @@ class Nemesis:
     async def run(self, load_start_ns: int) -> None:
         """Inject and heal all planned faults on schedule, and return when the last is healed.
 
-        Raises NodeFailed if a node fails to restart.
+        The faults of a load in steps stay until ``heal_lasting_faults``. Raises NodeFailed if a
+        node fails to restart.
         """
         self._load_start_ns = load_start_ns
         # Steps that are due at the same time keep their order in the schedule.
         steps = [(self._due_ns(step), step) for step in schedule(self._plan, self._family)]
         steps.sort(key=lambda timed_step: timed_step[0])
+        if self._plan.steps is not None:
+            steps = [(at_ns, step) for at_ns, step in steps if step.action is Action.INJECT]
         injected: dict[int, asyncio.Task[None]] = {}
         try:
             async with asyncio.TaskGroup() as tasks:
@@ -146,6 +149,10 @@ class Nemesis:
                         tasks.create_task(self.heal_after_injection(injected[number], number))
         except ExceptionGroup as errors:
             raise errors.exceptions[0] from None
+
+    async def heal_lasting_faults(self) -> None:
+        """Heal the faults that ``run`` has left active."""
+        await gather_to_completion(self._heal(number) for number in sorted(self._active))
 
     def active_faults(self) -> list[ResolvedFault]:
         return [active.resolved for active in self._active.values()]

@@ -27,6 +27,7 @@ from replication.system import (
     Link,
     NoAnswer,
     NodeFailed,
+    ResourceUsage,
     SystemObservations,
     not_serving_reason,
 )
@@ -213,6 +214,15 @@ class VirtualCluster:
 
     async def measure_cpu_contention(self, until_ns: int) -> None:
         """Do nothing: virtual nodes never wait for a real CPU."""
+
+    async def resource_usage(self) -> ResourceUsage:
+        usage = ResourceUsage(node_cores=self.world.settings.processor.cpu_share)
+        for name, node in self.world.nodes.items():
+            if self.is_up(name):
+                durations_ns = node.disk.sync_durations_ns
+                usage.node_cpu_s[name] = node.busy_ns / 1e9
+                usage.syncs[name], usage.sync_s[name] = len(durations_ns), sum(durations_ns) / 1e9
+        return usage
 
     def observations(self) -> SystemObservations:
         world = self.world

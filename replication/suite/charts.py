@@ -10,6 +10,7 @@ from replication.report.charts.products import products_chart
 from replication.report.documents.model import Chart, plain_text
 from replication.report.documents.series import RANDOM_NODE, Series
 from replication.report.documents.tables import metric_label
+from replication.report.pages.capacity import CAPACITY, capacity_chart
 from replication.report.pages.failover_report import phases_chart
 from replication.suite.results import Results
 from replication.suite.schema import ChartTable, RowTable
@@ -31,6 +32,8 @@ def _draw(chart: ChartTable, title: str, all_series: list[Series]) -> Chart | No
     match chart.kind:
         case "nodes":
             return metric_charts.nodes_chart(title, all_series, chart.metric)
+        case "capacity":
+            return capacity_chart(title, all_series)
         case "read-latency" | "write-latency":
             return metric_charts.latency_chart(title, all_series, chart.kind.partition("-")[0])
         case "writes":
@@ -133,6 +136,8 @@ def metrics_shown(chart: ChartTable, results: Results) -> Iterator[tuple[Series,
                         metric = row.metric or column.metric or chart.metric
                         prefix = RANDOM_NODE if row.random_node else ""
                         yield results.series[case_id], prefix + metric
+        case "capacity":
+            yield from ((series, CAPACITY) for series in all_series)
         case "availability":
             yield from (result[1:] for result in metric_charts.availability_results(all_series))
         case "read-latency" | "write-latency":

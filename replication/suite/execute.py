@@ -27,6 +27,7 @@ from replication.batch.runs import (
     target_sources,
 )
 from replication.batch.saving import Outcome, is_evidence
+from replication.batch.sides import is_leaderless_first
 from replication.batch.workers import WorkerSpec
 from replication.checker.findings import Verdict
 from replication.portability import interrupts_postponed
@@ -222,7 +223,9 @@ class Execution:
                 for case in chosen
             }
             for (seed, choice), turn in product(sorted({*chain(*seeds.values())}), turns):
-                due = (case for case in turn if (seed, choice) in seeds[case.id])
+                due = [case for case in turn if (seed, choice) in seeds[case.id]]
+                if all(c.scenario and is_leaderless_first(c.scenario.plan, seed) for c in due):
+                    due.reverse()
                 keys = tuple(_Key(case.id, real, False, seed, choice) for case in due)
                 yield from (self._plan_run(experiment, key, turn=keys) for key in keys)
             # A control run is obtained in the same way as the runs that it is compared with.

@@ -4,6 +4,7 @@ from collections.abc import Iterable, Sequence
 
 from replication.plan.plan import NOT_APPLICABLE
 from replication.plan.validation.notes import plan_notes
+from replication.report.pages.capacity import capacity_notes
 from replication.report.pages.caveats import queueing_warning, self_reported_power_loss_warning
 from replication.report.pages.notes import figure_notes, system_notes, variant_notes
 from replication.suite.cases import Case, Request, unused_override_notes
@@ -38,7 +39,10 @@ def suite_notes(results: Results) -> list[Note]:
             sides = (side for run in runs for side in run.sides.values())
             own = [*variant_notes(runs), *system_notes(sides), *figure_notes(runs)]
             by_case[case_id] = _applicable(own, case.family)
-    return distinct_notes([*notes, *merge_notes(by_case)])
+    sides_by_case = {}
+    for case_id, series in results.series.items():
+        sides_by_case[case_id] = [run.side for run in series.runs]
+    return distinct_notes([*notes, *merge_notes(by_case), *capacity_notes(sides_by_case)])
 
 
 def _applicable(notes: Iterable[Note], side: str) -> list[Note]:

@@ -164,7 +164,8 @@ class ChartTable(Section):
     """``[[section.chart]]`` or ``[figure]``: a chart of some variants."""
 
     kind: Literal[
-        "bars", "grid", "nodes", "read-latency", "write-latency", "writes", "conflicts",
+        "bars", "grid", "nodes", "capacity",
+        "read-latency", "write-latency", "writes", "conflicts",
         "availability", "phases", "products",
     ] = "bars"  # fmt: skip
     title: str = ""

@@ -3,15 +3,16 @@
 from replication.backends.registry import ATTACH, load_backend
 from replication.plan.plan import Plan
 from replication.plan.redundancy import redundancy
-from replication.plan.workload import GeneratedWorkload, OpenArrival
+from replication.plan.workload import GeneratedWorkload, OpenArrival, SteppedArrival
 from replication.promises import Promises
 from replication.protocol import Family
 from replication.wording.amounts import format_count, format_exact_duration
+from replication.wording.phrases import describe_objective
 
 SETUP_NAMES = (
     "system", "nodes", "copies", "conflicts", "cpu-share", "regions", "election-timeout",
     "clients", "keys", "rate", "value-bytes", "items", "think", "retries", "timeout",
-    "fault-duration", "fault-size",
+    "fault-duration", "fault-size", "objective",
 )  # fmt: skip
 
 
@@ -42,8 +43,10 @@ def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
     if isinstance(workload, GeneratedWorkload):
         counts["keys"], counts["value-bytes"] = workload.keys.count, workload.value_bytes
         counts["items"] = workload.items_max or None
-        if isinstance(workload.arrival, OpenArrival):
+        if isinstance(workload.arrival, OpenArrival | SteppedArrival):
             facts["rate"] = f"{workload.arrival.rate_per_s:,g}"
+    if plan.steps is not None:
+        facts["objective"] = describe_objective(plan.steps.objective)
     for fault in plan.faults[:1]:
         durations_ns["fault-duration"] = (fault.until_ns or plan.timing.duration_ns) - fault.at_ns
         if size_ns := fault.delay_ns or fault.jitter_ns or (fault.clock and fault.clock.offset_ns):

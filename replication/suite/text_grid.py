@@ -25,6 +25,7 @@ from replication.report.documents.cells import align_center, align_left, align_r
 from replication.report.documents.formats import NO_BREAK_SPACE, join_units
 from replication.report.documents.model import Line, Span, Style
 from replication.report.documents.tables import source_note
+from replication.report.pages.capacity import CAPACITY
 from replication.suite.charts import grid_columns, grid_rows, plain_label, row_note
 from replication.suite.results import Results
 from replication.suite.schema import ChartTable
@@ -33,6 +34,7 @@ PENDING, NO_VALUE = "...", "n/a"
 _GAP = 2
 _NARROW_VALUE, _WIDE_VALUE = len("100 %"), len(NO_OUTAGE)
 _DURATION_VALUE = len("410 ms")
+_CAPACITY_VALUE = len("at least 10,000/s")
 _LABEL_WIDTH_MIN = 16
 
 
@@ -120,6 +122,8 @@ def _widths(chart: ChartTable, results: Results, width: int) -> list[int]:
         is_outage = metric is not None and metric.is_outage
         if column.draw == "requests" and units == {Unit.DURATION} and not is_outage:
             value = _DURATION_VALUE
+        if any((row.metric or column.metric) == CAPACITY for row in rows):
+            value = _CAPACITY_VALUE
         widths.append(_GAP + max([value, *map(cell_len, column.title.split())]))
     labels = (
         _label(plain_label(row.label, results), row_note(row, results))

@@ -6,7 +6,8 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from replication.history import NodeEvent
-from replication.wording.amounts import format_duration_ns
+from replication.history.load_steps import LatencyObjective
+from replication.wording.amounts import format_duration_ns, format_exact_duration
 
 _NAMES_MAX = 6
 
@@ -33,6 +34,11 @@ def lower_first(text: str) -> str:
 def pluralize(amount: float, singular: str, many: str | None = None) -> str:
     """Return a count with its noun in singular or plural, such as "1 key" or "1,204 keys"."""
     return f"{amount:,.0f} {singular if amount == 1 else many or plural(singular)}"
+
+
+def describe_objective(objective: LatencyObjective) -> str:
+    """Return a phrase such as "a p99 under 50 ms"."""
+    return f"a {objective.percentile_name} under {format_exact_duration(objective.bound_ns)}"
 
 
 def plural(noun: str) -> str:

@@ -22,7 +22,8 @@ from tests.support.paths import ROOT
 STORED: Table = json.loads(FILE.read_bytes())
 # The first needs a system with a bug, and the second an update that gossip never delivers.
 # The third needs a removed item that returns, which no stored history has.
-ALWAYS_ZERO = {"failed-visible", "gossip-unheard", "resurrected-elements"}
+# No release could raise its load in steps.
+ALWAYS_ZERO = {"failed-visible", "gossip-unheard", "resurrected-elements", "capacity"}
 
 
 def test_stored_histories_give_the_same_values_under_the_same_version() -> None:

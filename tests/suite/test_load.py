@@ -24,7 +24,7 @@ def test_the_comparison_has_the_eight_rows_with_a_claim_for_each_side():
 
 
 def test_suites_are_not_scenarios():
-    assert set(shipped_suites()) == {"quick", "comparison", "conflicts", "failover"}
+    assert set(shipped_suites()) == {"quick", "comparison", "conflicts", "failover", "capacity"}
     assert not set(shipped_suites()) & {scenario.name for scenario in list_scenarios()}
     with pytest.raises(ConfigError, match="failover is a suite"):
         load_scenario("failover")

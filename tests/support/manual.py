@@ -60,6 +60,7 @@ PART = re.compile(r"(<!-- (generated|measured): ([\w-]+) -->\n).*?(<!-- end -->)
 SHARED_BY = 3  # an option with the same text in so many commands is explained once
 ROWS = {
     "availability": "group of operations (reads, writes, or one side of a partition)",
+    "capacity_steps": "step of a load that rose in steps",
     "conflicts_appeared": "write that took effect but was not acknowledged",
     "conflicts_conflicts": "set of siblings, and how it was resolved",
     "conflicts_pairs": "pair of concurrent writes",

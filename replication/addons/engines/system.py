@@ -30,7 +30,7 @@ from replication.addons.engines.sandbox.processes import DatabaseNode
 from replication.addons.engines.transaction import TransferMode
 from replication.backends.registry import load_backend
 from replication.client.attempts import AttemptSink
-from replication.cluster.cpu_contention import CpuContentionMonitor
+from replication.cluster.cpu_contention import CpuContentionMonitor, idle_core_s, process_cpu_s
 from replication.cluster.links import ClientLink, ClientLinks
 from replication.cluster.processes import measure_fdatasync
 from replication.compat import engine_interface
@@ -47,6 +47,7 @@ from replication.system import (
     Link,
     NoAnswer,
     NodeFailed,
+    ResourceUsage,
     SystemObservations,
     not_serving_reason,
 )
@@ -535,6 +536,14 @@ class DatabaseCluster:
     async def measure_cpu_contention(self, until_ns: int) -> None:
         """Measure how long this process and any proxy wait for a CPU, until ``until_ns``."""
         await self._cpu_wait_monitor.measure_until(until_ns + self.clock.zero_ns)
+
+    async def resource_usage(self) -> ResourceUsage:
+        """Return the use of the machine. A database's threads have no CPU limit of their own."""
+        is_local = self._backend.engine is not None and self._backend.engine.site is None
+        return ResourceUsage(
+            proxy_cpu_s=sum(map(process_cpu_s, self._proxy_pids())),
+            idle_s=idle_core_s() if is_local else None,
+        )
 
     def observations(self) -> SystemObservations:
         """Return what was observed from outside: role changes, CPU time and disk latency.

@@ -92,6 +92,8 @@ METRICS: tuple[Metric, ...] = (
         Metric("read-max", "read latency, maximum", "reads.max_ms", operation=READ),
         Metric("throughput", "throughput", "throughput_per_s", unit=Unit.RATE, better=_MORE,
                companion="update-throughput"),
+        Metric("capacity", "highest rate within the latency objective", "capacity.rate_per_s",
+               unit=Unit.RATE, better=_MORE),
         Metric("requested-writes", "writes requested", "availability.writes.due", better=_NEITHER,
                operation=WRITE),
         Metric("requested-reads", "reads requested", "availability.reads.due", better=_NEITHER,

@@ -181,12 +181,24 @@ class KeysTable(Section):
 class ArrivalTable(Section):
     """``workload.arrival``: when operations start."""
 
-    kind: Literal["open", "closed"] | None = schema_field(
-        None, "open: at a fixed rate; closed: after the client's previous operation", "open"
+    kind: Literal["open", "closed", "steps"] | None = schema_field(
+        None,
+        "open: at a fixed rate; closed: after the client's previous operation; "
+        "steps: at rising rates, each for run.duration, to find the capacity",
+        "open",
     )
-    rate: Rate | None = schema_field(None, "open: total rate of all clients", "400/s")
+    rate: Rate | None = schema_field(
+        None, "open: total rate of all clients; steps: the lowest, by default 100/s", "400/s"
+    )
     spacing: Spacing | None = schema_field(
-        None, "open: distribution of the gaps between operations", "poisson"
+        None, "open, steps: distribution of the gaps between operations", "poisson"
+    )
+    rate_max: Rate | None = schema_field(None, "steps: the highest rate to try", "5000/s")
+    percentile: float | None = schema_field(
+        None, "steps: the percentile of the latency that the objective bounds", 99, ge=50, lt=100
+    )
+    bound: Duration | None = schema_field(
+        None, "steps: the latency that this percentile must stay under", "50ms", gt=0
     )
     think: Duration | None = schema_field(
         None, "pause between two operations; open: between a read and its write", "10ms"

@@ -13,6 +13,7 @@ from replication.plan.parts import (
     adds_clients,
     affected_families,
     client_names,
+    first_rate,
     missing_preload_warnings,
     required_client_count,
 )
@@ -70,8 +71,7 @@ def _client_count_warnings(document: Document) -> Iterator[Note]:
     """Yield a warning if the scenario fixes a number of clients that is small for its rate."""
     needed, clients = required_client_count(document), len(client_names(document))
     if needed is not None and clients < needed and not adds_clients(document):
-        assert document.workload.arrival is not None
-        rate = document.workload.arrival.rate or 0
+        rate = first_rate(document) or 0
         answer = duration_text(round(clients / rate * 1000) * MILLISECOND_NS)
         yield Note(
             "few-clients",

@@ -6,7 +6,7 @@ from typing import Any
 from replication.errors import ConfigError
 from replication.plan.fault_kinds import FaultKind
 from replication.plan.model_settings import subtable
-from replication.plan.parts import client_names
+from replication.plan.parts import VALUES_BYTES_MAX, build_stepped_arrival, client_names
 from replication.plan.plan import Plan
 from replication.plan.regions import REGIONS_MAX
 from replication.plan.schema.tables import Document
@@ -16,10 +16,10 @@ from replication.plan.validation.sections import SelectedBackends
 from replication.plan.workload import GeneratedWorkload
 from replication.protocol import SECOND_NS
 
-VALUES_BYTES_MAX = 1_000_000_000  # read and written in a run; each node may keep a copy of its part
 # A closed loop has no rate, so its operations are estimated from these.
 CLOSED_LOOP_LATENCY_NS = 1_000_000
 CLOSED_LOOP_RATE_PER_S_MAX = 10_000
+FULL_STEPS = 5  # a load in steps is estimated as this many at that rate
 FAULTS_MAX = 10_000  # more than the fuzzer can draw for one seed
 VARIANTS_MAX = 200  # the most runs of one command
 # A lower bound. With the copies in messages, logs, disks and histories, simulating both sides takes
@@ -48,7 +48,8 @@ def check_list_lengths(tables: Mapping[str, Any], source: str) -> None:
 def check_memory(plan: Plan, limit_bytes: int | None, source: str) -> None:
     """Raise ConfigError if the values that an open loop writes cannot fit into ``limit_bytes``."""
     workload = plan.workload
-    if limit_bytes is None or plan.closed_loop or not isinstance(workload, GeneratedWorkload):
+    has_rate = not (plan.closed_loop or plan.steps)
+    if limit_bytes is None or not has_rate or not isinstance(workload, GeneratedWorkload):
         return
     writes = plan.estimated_operations * sum(share for kind, share in workload.mix if kind.is_write)
     value_bytes = len(workload.written_value("c1", 1)) if workload.kind == "register" else 0
@@ -92,6 +93,9 @@ def estimate_operations(document: Document) -> int:
         return len(document.workload.operation)
     if arrival.kind == "open":
         return _open_loop_operations(document)
+    if arrival.kind == "steps":
+        rate = min(build_stepped_arrival(document).rate_per_s_max, CLOSED_LOOP_RATE_PER_S_MAX)
+        return int(FULL_STEPS * rate * document.run.duration / SECOND_NS)
     cycle_ns = (arrival.think or 0) + CLOSED_LOOP_LATENCY_NS
     rate = min(len(client_names(document)) * SECOND_NS / cycle_ns, CLOSED_LOOP_RATE_PER_S_MAX)
     return int(rate * document.run.duration / SECOND_NS)
@@ -107,7 +111,7 @@ def _operation_counts(
 ) -> Iterator[tuple[Path, int, str]]:
     """Yield (path, count, description) for the workload, heartbeats and repeating faults."""
     arrival = document.workload.arrival
-    if arrival is not None and problems.is_valid("workload"):
+    if arrival is not None and arrival.kind != "steps" and problems.is_valid("workload"):
         count = estimate_operations(document)
         if arrival.kind == "open":
             yield ("workload", "arrival", "rate"), count, f"this rate gives {count:,} operations"

@@ -212,7 +212,7 @@ def _check_generated_workload(document: Document, here: Problems) -> None:
         for key in ("rate", "spacing"):
             if key in arrival.model_fields_set:
                 arrival_problems.add(key, 'applies only to kind = "open"')
-    else:
+    elif arrival.kind == "open":
         if arrival.think is not None and workload.kind not in UPDATE_BY_WORKLOAD:
             message = 'applies only to kind = "closed" and to read-modify-write workloads'
             arrival_problems.add("think", message)

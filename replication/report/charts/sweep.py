@@ -12,10 +12,11 @@ from math import isfinite
 from markupsafe import Markup
 
 from replication.analysis.metrics.lookup import format_metric
-from replication.plan.metrics import Metric, Unit
-from replication.plan.units import parse_duration_ns
+from replication.plan.metrics import READ, WRITE, Metric, Unit
+from replication.plan.units import parse_duration_ns, parse_rate
 from replication.protocol import Family
 from replication.report.charts import plot
+from replication.report.charts.load_curve import LoadCurve, LoadPoint, draw_load_curves
 from replication.report.charts.metric_charts import bar_chart, line_styles
 from replication.report.charts.svg import LinearScale, LogScale
 from replication.report.documents.model import Chart
@@ -23,6 +24,7 @@ from replication.report.documents.series import Series
 from replication.report.documents.tables import source_note
 from replication.wording.phrases import upper_first
 
+_RATE = "workload.arrival.rate"
 _LINES_PER_FAMILY_MAX = 3  # solid, dashed and dotted
 _LOGARITHMIC_RATIO_MIN = 20
 _HEADROOM = 1.12  # for the label above the highest point
@@ -67,12 +69,40 @@ def metric_chart(metric: Metric, variants: Sequence[Variant]) -> Chart | None:
     return Chart(title, html, bars.data, caption)
 
 
+def rate_charts(variants: Sequence[Variant]) -> dict[str, Chart]:
+    """Return latency against the offered rate for reads and for writes, if the rate was varied."""
+    charts = {}
+    for operation in WRITE, READ:
+        median, tail = f"{operation}-p50", f"{operation}-p99"
+        present = [variant for variant in variants if variant.series.figure(tail)]
+        curves = []
+        for curve in _curves_over(_RATE, present):
+            points = [
+                LoadPoint(rate, _median_of(variant, median), _median_of(variant, tail))
+                for rate, variant in curve.points
+            ]
+            curves.append(LoadCurve(curve.name, curve.family, points))
+        if curves:
+            title = f"{upper_first(operation)} latency against the offered rate"
+            caption = source_note(variant.series for variant in present)
+            charts[operation] = Chart(title, draw_load_curves(curves, "p99"), caption=caption)
+    return charts
+
+
+def _median_of(variant: Variant, metric: str) -> float:
+    figure = variant.series.figure(metric)
+    assert figure is not None, "a run has all percentiles of an operation, or none"
+    return figure.median.value
+
+
 def _number(text: str) -> float | None:
-    """Return the value of a setting that is a number or a duration."""
+    """Return the value of a setting that is a number, a duration or a rate."""
     with suppress(ValueError):
         return number if isfinite(number := float(text)) else None
     with suppress(ValueError):
         return parse_duration_ns(text)
+    with suppress(ValueError):
+        return parse_rate(text)
     return None
 
 

@@ -58,7 +58,8 @@ def machine_notes(runs: Sequence[RunFindings]) -> Iterator[Note]:
             # A headline begins with the first problem of each side.
             is_in_headline = index == 0 and bool(runs[0].answer)
             yield _side_note("problem", side, f"Problem: {problem}", is_warning=not is_in_headline)
-        yield from _driver_notes(side)
+        if side.capacity is None:  # otherwise its limit says so
+            yield from _driver_notes(side)
 
 
 def method_notes(run: RunFindings) -> Iterator[Note]:

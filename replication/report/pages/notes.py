@@ -8,6 +8,7 @@ from replication.backends.registry import LIKE
 from replication.plan.validation.model_coverage import coverage_note
 from replication.report.documents.formats import sanitize_prose
 from replication.report.documents.model import Block, Bullets, Details, Paragraph
+from replication.report.pages.capacity import capacity_notes
 from replication.report.pages.caveats import (
     fault_notes,
     leader_placement_notes,
@@ -69,6 +70,7 @@ def collect_notes(runs: Sequence[RunFindings]) -> list[Note]:
         *machine_notes(runs),
         *merge_notes(by_variant),
         *system_notes(sides),
+        *limit_notes(runs),
         *scope_warnings(runs),
         *figure_notes(runs),
         *client_notes(runs),
@@ -95,6 +97,14 @@ def variant_notes(runs: Sequence[RunFindings]) -> list[Note]:
 def figure_notes(runs: Sequence[RunFindings]) -> list[Note]:
     """Return the notes on figures that could mislead."""
     return [*explain_figures(runs), *closed_loop_notes(runs), *recovery_notes(runs)]
+
+
+def limit_notes(runs: Sequence[RunFindings]) -> list[Note]:
+    """Return what limited each capacity."""
+    by_variant = {}
+    for name, own in group_by_variant(split_controls(runs)[0]).items():
+        by_variant[name] = [side for run in own for side in run.sides.values()]
+    return capacity_notes(by_variant)
 
 
 def _scenario_notes(run: RunFindings) -> Iterator[Note]:
@@ -127,7 +137,9 @@ def _environment_notes(
         yield Note("hosts", hosts, Priority.EXPLANATION)
     if sharing := describe_sharing(sides):
         metrics = quoted_metrics(runs)
-        is_about_speed = any(metric.is_latency or metric.name == "throughput" for metric in metrics)
+        is_about_speed = any(
+            metric.is_latency or metric.name in ("throughput", "capacity") for metric in metrics
+        )
         priority = Priority.EXPLANATION if is_about_speed else Priority.DETAIL
         yield Note("shared-machine", sharing, priority)
 

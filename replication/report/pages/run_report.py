@@ -33,6 +33,7 @@ from replication.report.documents.model import (
     join_lines,
 )
 from replication.report.pages import checks, details, rows, summary, visibility
+from replication.report.pages.capacity import capacity_chart, steps_table
 from replication.report.pages.hosts import hosts_table
 from replication.report.pages.notes import collapsed_notes, collect_notes, note_paragraphs
 from replication.report.pages.topic_reports import had_conflict, had_failover
@@ -73,8 +74,7 @@ def run_report(run: RunFindings, trace: Trace | None = None) -> Document:
         Paragraph(Span("Step by step: the anomaly", href="#trace"))
         if traced and not is_answer
         else None,
-        *_latency_charts(run),
-        run_timelines.outcomes_chart(run),
+        *_main_charts(run),
         summary.main_table([run]),
         *summary.note_blocks([run], notes),
         *summary.command_blocks([run]),
@@ -91,6 +91,7 @@ def all_results(run: RunFindings) -> Iterator[Block]:
     yield from summary.headline_blocks([run])
     yield from note_paragraphs(notes, Priority.WARNING)
     yield from _guarantees(run)
+    yield from filter(None, map(steps_table, run.sides.values()))
     yield from _metric_tables(run)
     yield from fault_window_tables(run)
     yield from checks.violation_blocks(run)
@@ -106,6 +107,14 @@ def _source(run: RunFindings) -> Paragraph:
     if any(map(had_conflict, run.sides.values())):
         parts.append(Span("Conflict report", href="conflicts.html"))
     return Paragraph(join_lines(parts, " \N{MIDDLE DOT} "))
+
+
+def _main_charts(run: RunFindings) -> Iterator[Block | None]:
+    if any(side.capacity for side in run.sides.values()):
+        yield capacity_chart("", [series_of([run], family, href="#steps") for family in run.sides])
+    else:
+        yield from _latency_charts(run)
+        yield run_timelines.outcomes_chart(run)
 
 
 def _latency_charts(run: RunFindings) -> Iterator[Block]:
@@ -129,6 +138,7 @@ def _details(run: RunFindings, notes: Sequence[Note]) -> Iterator[Details]:
     def section(anchor: str, title: str, *blocks: Block | None) -> Details:
         return Details(title, [*filter(None, blocks)], anchor)
 
+    yield section("steps", "Steps of the load", *map(steps_table, run.sides.values()))
     yield section("windows", "Before, during and after each fault", *fault_window_tables(run))
     timeline = run_timelines.timeline_chart(run)
     yield section("timeline", "Latency and the role of each node over time", timeline)

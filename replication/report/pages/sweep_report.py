@@ -1,6 +1,6 @@
 """The report that compares several runs of a scenario, and links to each run's own report."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from replication.analysis.findings import RunFindings
 from replication.analysis.metrics.control import headline_metrics
@@ -11,6 +11,7 @@ from replication.report.documents.formats import sanitize_prose
 from replication.report.documents.model import (
     Block,
     Cell,
+    Chart,
     Document,
     Heading,
     Paragraph,
@@ -19,6 +20,7 @@ from replication.report.documents.model import (
     join_lines,
 )
 from replication.report.pages import summary
+from replication.report.pages.capacity import capacity_chart
 from replication.report.pages.changes import DEFAULT, changed_settings
 from replication.report.pages.notes import collapsed_notes, collect_notes, note_paragraphs
 from replication.report.pages.variants import columns_of, group_by_variant, report_link
@@ -43,7 +45,8 @@ def sweep_report(runs: Sequence[RunFindings]) -> Document:
     source = f"{summary.describe_source(runs)} {pluralize(len(runs), 'run')}."
     blocks += [Paragraph(source, "small"), *summary.command_blocks(runs)]
     metrics = _main_metrics(runs)
-    blocks += filter(None, (sweep.metric_chart(metric, variants) for metric in metrics))
+    blocks += filter(None, [capacity_chart("", [c.series for c in columns if not c.is_control])])
+    blocks += _metric_charts(metrics, variants)
     blocks += [Heading("Results"), summary.main_table(runs), *summary.note_blocks(runs, notes)]
     blocks += [Heading("Variants and runs"), _runs_table(groups, changes)]
     with_writes = [c.series for c in columns if all("writes" in s.availability for s in c.sides)]
@@ -52,6 +55,16 @@ def sweep_report(runs: Sequence[RunFindings]) -> Document:
         blocks += [Heading("Writes over time"), chart]
     blocks.append(collapsed_notes(note for note in notes if note.is_detail))
     return Document(sanitize_prose(runs[0].question or runs[0].title), blocks)
+
+
+def _metric_charts(metrics: Sequence[Metric], variants: Sequence[sweep.Variant]) -> Iterator[Chart]:
+    """Yield a chart for each metric. In a sweep over the rate, the curves of latency come first."""
+    by_operation = sweep.rate_charts(variants)
+    yield from by_operation.values()
+    shown = {f"{operation}-{name}" for operation in by_operation for name in ("p50", "p99")}
+    for metric in metrics:
+        if metric.name not in shown and (chart := sweep.metric_chart(metric, variants)):
+            yield chart
 
 
 def _main_metrics(runs: Sequence[RunFindings]) -> list[Metric]:

@@ -10,6 +10,7 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import ConsistencyLevelResult, RunFindings, Verdict
+from replication.analysis.records.capacity import Capacity, Limit
 from replication.analysis.records.data import KeyAtomicity, StaleRead, UnacknowledgedWrite
 from replication.analysis.records.service import (
     Gossip,
@@ -26,6 +27,7 @@ from replication.analysis.records.service import (
 )
 from replication.errors import ConfigError
 from replication.history import HostReport
+from replication.history.load_steps import LatencyObjective, LoadStep
 from replication.plan.metrics import METRICS
 from replication.report.storage import results_db
 from replication.report.storage.results_db import SCHEMA_VERSION
@@ -71,6 +73,8 @@ def run_with_all_records() -> RunFindings:
     )
     run.scenario_notes.append(Note("short-timeout", "A timeout is short.", side="leader"))
     leader.machine.hosts.append(HostReport("vm1", "192.0.2.1", 4, ["n1"]))
+    step = LoadStep(100, 0, 9, 90, 0, 2, 5, 5, is_met=True)
+    leader.capacity = Capacity(LatencyObjective(99, 50), 100, Limit.RATE_MAX, [step])
     leader.standbys.append(StandbyEvent("n1", 5, "n2 lags behind"))
     leader.leases.append(LeasePeriod("n2", 2, origin_ns + 5_000_000))
     leader.snapshots.append(SnapshotInstall(0, 9, 9, during, before, "n3", "n2", 40, 1000, 1200))

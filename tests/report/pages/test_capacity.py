@@ -1,0 +1,63 @@
+"""What the terminal and the reports show of a capacity, and of a sweep over the rate."""
+
+import csv
+import json
+
+import pytest
+from click.testing import CliRunner
+
+from replication.cli import main
+
+SLOW_NODES = "simulation.processor={request='16ms',message='0s',turn='0s',entry='0s'}"
+STEPS = [
+    *("expect=[]", "cluster.nodes=3", "run.duration=1200ms", "run.warmup=100ms", SLOW_NODES),
+    *("workload.arrival.kind=steps", "workload.arrival.rate=20/s", "workload.keys.count=5"),
+    *("workload.arrival.percentile=90", "workload.arrival.bound=70ms"),
+]
+
+
+def simulate(folder, name, settings, *words):
+    options = [word for setting in settings for word in ("--set", setting)]
+    result = CliRunner().invoke(main, ["simulate", name, "--out", str(folder), *options, *words])
+    assert result.exception is None or isinstance(result.exception, SystemExit)
+    return result, (folder / "latest" / "report.html").read_text(encoding="utf-8")
+
+
+def test_run_shows_its_capacity_and_its_curves(tmp_path):
+    result, page = simulate(tmp_path, "steady", STEPS, "--side", "leader")
+    findings = json.loads((tmp_path / "latest" / "findings.json").read_text(encoding="utf-8"))
+    capacity = findings["sides"]["leader"]["capacity"]
+    assert result.exit_code == 0
+    assert f"{capacity['rate_per_s']:g}" in result.stdout
+    assert "the leader's CPU" in " ".join(result.stdout.split())
+    assert 'class="line objective"' in page
+    assert 'id="steps"' in page
+
+
+@pytest.mark.parametrize(
+    ("bound", "verdict"), [("above='25/s'", "valid"), ("below='40/s'", "unknown")]
+)
+def test_lower_bound_decides_only_a_lower_limit(tmp_path, bound, verdict):
+    expectation = f"expect=[{{side='leader',measure='capacity',{bound}}}]"
+    settings = [*STEPS, "workload.arrival.rate_max=30/s", "workload.arrival.bound=1s", expectation]
+    result, _ = simulate(tmp_path, "steady", settings, "--side", "leader", "--format", "csv")
+    [row] = csv.DictReader(result.stdout.splitlines())
+    assert (float(row["capacity"]), row["lower-bounds"]) == (30, "capacity")
+    findings = json.loads((tmp_path / "latest" / "findings.json").read_text(encoding="utf-8"))
+    assert [each["verdict"] for each in findings["expectations"]] == [verdict]
+
+
+@pytest.mark.long
+def test_suite_has_a_row_and_a_curve_for_each_workload(tmp_path):
+    settings = [*STEPS, "workload.arrival.rate_max=60/s"]
+    result, page = simulate(tmp_path, "capacity", settings, "--workers", "1")
+    assert result.exit_code == 0
+    assert result.stdout.count("/s") >= 6
+    assert page.count("objective: 70") == 3
+
+
+@pytest.mark.long
+def test_sweep_over_the_rate_has_the_same_curves(tmp_path):
+    settings = ["expect=[]", "run.duration=1100ms", "run.warmup=100ms", "rate=20/s,40/s,80/s"]
+    _, page = simulate(tmp_path, "steady", settings, "--side", "leader", "--workers", "1")
+    assert page.count("offered requests per second") == 4  # two panels for writes, two for reads

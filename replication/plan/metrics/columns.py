@@ -4,7 +4,7 @@ from replication.plan.metrics.catalogue import METRICS
 
 LOWER_BOUNDS = "lower-bounds"  # the column that names the metrics which are only lower bounds
 
-# Never reorder these. A release appends the metrics that it adds.
+# Never reorder these. Metrics that are not listed follow them; append those before a release.
 _FIXED = (
     "write-outage", "read-outage", "write-outage-resolution", "read-outage-resolution",
     "writes-acknowledged", "reads-acknowledged", "write-p50", "write-p50-by-region", "write-p90",
@@ -41,7 +41,8 @@ _FIXED = (
     "baseline-failed-or-slow", "after-failed-or-slow", "fault-client-downtime",
     "fault-lasting-failed-or-slow", "lost-or-discarded", "fault-stale-share",
     "resurrected-elements", "write-mean", "read-mean", "fault-write-mean", "fault-read-mean",
-    LOWER_BOUNDS,
+    LOWER_BOUNDS, "writes-refused", "reads-refused", "fault-writes-refused", "fault-reads-refused",
+    "update-throughput", "fault-failed", "fault-slow",
 )  # fmt: skip
 
 CSV_COLUMNS = (*_FIXED, *(metric.name for metric in METRICS if metric.name not in _FIXED))

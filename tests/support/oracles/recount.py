@@ -104,8 +104,9 @@ def lww_discarded(run: Recorded) -> int:
 def fault_writes_acknowledged(run: Recorded) -> float:
     """Return the fraction of the writes due during any fault that were acknowledged.
 
-    A write that a crash, pause or partition held back until it had ended does not count. It was
-    held back if it took more than 1.5 times the 90th percentile before the first fault.
+    A write that completed after a crash, pause or partition had ended does not count. If it took at
+    most 1.5 times the 90th percentile before the first fault, the writes due from then on are left
+    out.
     """
     header, writes = run.header, _writes_with_due_time(run)
     first_ns = min(fault["injected_ns"] for fault in run.faults)
@@ -125,16 +126,26 @@ def fault_writes_acknowledged(run: Recorded) -> float:
 
     blocking = [fault for fault in run.faults if fault["kind"] in ("kill", "pause", "partition")]
 
-    def held_back(due_ns: int, done_ns: int) -> bool:
+    def healed_ns(due_ns: int) -> float:
+        """Return the end of the blocking faults that a write was due in; infinite if none."""
         until_ns = due_ns
         while ends := in_force(until_ns, blocking):
             until_ns = max(ends)
-        return due_ns < until_ns < done_ns and done_ns - due_ns > normal_ns
+        return until_ns if until_ns > due_ns else math.inf
 
-    due = sum(bool(in_force(due_ns, run.faults)) for due_ns, _ in writes)
-    served = sum(
-        bool(in_force(due_ns, run.faults)) and not held_back(due_ns, done_ns)
+    too_close = [
+        due_ns
         for due_ns, done_ns in acknowledged
+        if done_ns > healed_ns(due_ns) and done_ns - due_ns <= normal_ns
+    ]
+
+    def counts(due_ns: int) -> bool:
+        is_undecided = any(at_ns <= due_ns < healed_ns(at_ns) for at_ns in too_close)
+        return bool(in_force(due_ns, run.faults)) and not is_undecided
+
+    due = sum(counts(due_ns) for due_ns, _ in writes)
+    served = sum(
+        counts(due_ns) and done_ns <= healed_ns(due_ns) for due_ns, done_ns in acknowledged
     )
     return served / due
 

@@ -114,7 +114,7 @@ def test_a_short_fault_causes_a_failover_only_if_it_is_stretched(tmp_path: Path)
     ]
     short, long = (Batch(None, 1).execute_one(PlannedRun(scenario)) for scenario in scenarios)
     assert [run.expectations[0].verdict for run in (short, long)] == ["valid", "violated"]
-    assert "shorter than the failure detection timeout of like:mongodb (10s)" in short.notes[0].text
+    assert "shorter than the failure detection timeout of like:mongodb (10s)" in short.remark
     notice = stretch_notice([long.stretch])
     assert notice
     assert notice not in markdown([short], full=True)

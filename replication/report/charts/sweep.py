@@ -130,7 +130,8 @@ def _curves_over(path: str, variants: Sequence[Variant]) -> list[Curve]:
             if len({x for x, _ in line}) < len(line) or (len(line) == 1) != is_constant:
                 return []
             curves.append(Curve(name, family, line, is_constant))
-    crowded = max(Counter(curve.family for curve in curves).values()) > _LINES_PER_FAMILY_MAX
+    lines_per_family = Counter(curve.family for curve in curves).values()
+    crowded = max(lines_per_family, default=0) > _LINES_PER_FAMILY_MAX
     return [] if crowded or all(curve.is_constant for curve in curves) else curves
 
 

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 from markupsafe import Markup
 
+from replication.analysis.metrics.lookup import describe_refused
 from replication.plan.quantity import LowerBound
 from replication.report.charts import plot
 from replication.report.charts.metric_charts import line_styles
@@ -76,6 +77,8 @@ def _line(
             marks.append(plot.dots(x, y, [point], "fail"))
         else:
             marks.append(plot.dot(x, y, point, family, f"{format_rate(rate)}: {ms:.3g} ms"))
+        if refused := describe_refused(ms):
+            marks.append(plot.label(x, y, point, refused.strip(), family, below=True))
     return marks
 
 

@@ -17,6 +17,7 @@ from replication.analysis.metrics.lookup import (
 )
 from replication.lab.legacy.metrics import value_without_timeouts
 from replication.plan.quantity import LowerBound, refused_share
+from replication.report.charts.load_curve import LoadCurve, LoadPoint, draw_load_curves
 from replication.report.documents.series import Series
 from replication.report.pages.notes import collect_notes
 from replication.report.pages.rows import headline_rows
@@ -147,6 +148,14 @@ def test_a_latency_is_shown_with_what_it_does_not_know(counts, text):
     assert format_metric("write-p99", metric_value(combine_seeds([side] * 3), "write-p99")) == text
     row = headline_rows([Series.of([side])], ["write-p99"])[0]
     assert "".join(span.text for span in row.cells[0]) == text
+
+
+@pytest.mark.parametrize("refused", [0, 92])
+def test_a_curve_over_the_rate_labels_the_refused_fraction(refused):
+    side = side_with(8, refused=refused)
+    point = LoadPoint(100, metric_value(side, "write-p50"), metric_value(side, "write-p99"))
+    chart = draw_load_curves([LoadCurve("Raft", "leader", [point])], "p99")
+    assert ("92 % refused" in chart) == bool(refused)
 
 
 def test_a_ratio_keeps_the_remarks_and_has_no_lower_bound_as_its_divisor():

@@ -64,7 +64,8 @@ def explain_unmasked_faults(view: View) -> list[str]:
 def _strict_quorum_cause(view: View) -> str | None:
     """Return a sentence if a strict quorum made many requests fail during the faults."""
     promises, requests = view.history.promises, view.columns
-    if not promises.strict_quorum:
+    # If every node is a replica of every key, a sloppy quorum would have no fallback either.
+    if not promises.strict_quorum or len(view.history.nodes) <= promises.n:
         return None
     during = [
         operation
@@ -74,14 +75,11 @@ def _strict_quorum_cause(view: View) -> str | None:
     failed = sum(operation.error in _QUORUM_ERRORS for operation in during)
     if failed <= QUORUM_FAILURES_MIN * len(during):
         return None
-    finding = (
+    return (
         f"{failed:,} of {pluralize(len(during), 'request')} during the fault found no quorum "
-        f"among their key's {pluralize(promises.n, 'replica')}"
+        f"among their key's {pluralize(promises.n, 'replica')}: a strict quorum, unlike a sloppy "
+        "one, uses no fallback nodes."
     )
-    if len(view.history.nodes) <= promises.n:
-        # Every node is a replica of every key, so a sloppy quorum would have no fallback either.
-        return f"{finding}."
-    return f"{finding}: a strict quorum, unlike a sloppy one, uses no fallback nodes."
 
 
 def _forwarding_cause(view: View, fault: FaultRecord) -> str | None:

@@ -8,6 +8,7 @@ from replication.plan import client_policy
 from replication.plan.metrics import MetricGroup
 from replication.wording.notes import Note, Priority, distinct_notes
 
+CAUSE = "cause"  # the kind of note on why requests were slow or failed
 # These differences can decide a comparison. The others are details.
 _HINTS_BY_POLICY = {
     client_policy.READ_MODIFY_WRITE: "Set workload.update to choose each side's method.",
@@ -69,9 +70,7 @@ def _latency_causes(runs: Sequence[RunFindings]) -> Iterator[Note]:
             is_new = side.title not in explained and _is_about_service(run)
             priority = Priority.EXPLANATION if is_new else Priority.DETAIL
             explained.add(side.title)
-            yield from (
-                Note("cause", f"{name}: {cause}", priority, family) for cause in side.causes
-            )
+            yield from (Note(CAUSE, f"{name}: {cause}", priority, family) for cause in side.causes)
 
 
 def _is_about_service(run: RunFindings) -> bool:

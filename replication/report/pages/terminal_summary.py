@@ -1,7 +1,7 @@
 """Selects the part of the summary of one scenario that fits a terminal or a notebook cell.
 
-The headline, the verdict with its reasons, the first metrics and the first note of each kind are
-always shown. Further metrics and notes are added, the most important first, while the summary fits.
+The headline, the verdict with its reasons, the first metrics and the first warning of each kind
+are always shown. Further metrics and notes are added, the most important first, while they fit.
 With several seeds, the differences in these metrics come on top.
 """
 
@@ -29,6 +29,7 @@ from replication.report.documents.model import (
 from replication.report.documents.terminal import blocks_to_text
 from replication.report.pages import rows, summary, verdicts
 from replication.report.pages.caveats import LOAD
+from replication.report.pages.clients import CAUSE
 from replication.report.pages.differences import difference_blocks
 from replication.report.pages.notes import note_paragraphs
 from replication.report.pages.variants import split_controls
@@ -100,10 +101,11 @@ def short_summary(
     additions: list[Note | dict[str, Any]] = [
         *(note for note in notes if note.is_warning),
         {"metrics": 2},
-        *(note for note in notes if not note.is_warning),
+        *(note for note in notes if note.kind != CAUSE),
         {"each_headline": True},
         *({"metrics": count} for count in (3, 4)),
         {"settings": 1},
+        *(note for note in notes if note.kind == CAUSE),
         {"settings": len(columns)},
         *({"metrics": count} for count in range(5, len(groups) + 1)),
     ]
@@ -130,10 +132,11 @@ def _summary_notes(runs: Sequence[RunFindings], notes: Sequence[Note]) -> list[N
 
 
 def _essential_notes(notes: Sequence[Note]) -> frozenset[Note]:
-    """Return the first note of each kind for each side, and the warning of every model."""
+    """Return the first warning of each kind for each side, and that of every model."""
     first: dict[tuple[str, str], Note] = {}
     for note in notes:
-        first.setdefault((note.kind, note.side), note)
+        if note.is_warning:
+            first.setdefault((note.kind, note.side), note)
     return frozenset([*first.values(), *(note for note in notes if note.kind == MODEL_COVERAGE)])
 
 

@@ -59,18 +59,15 @@ def test_equal_clients_get_no_remark(tmp_path: Path, overrides: list[str]) -> No
     ],
 )
 def test_difference_is_named(tmp_path: Path, override: str, expected: str) -> None:
-    remark, *causes = note_texts(client_notes([run(tmp_path, override)]))
+    [remark] = note_texts(client_notes([run(tmp_path, override)]))
     assert expected in remark
-    assert len(causes) == (override == NO_QUORUM)
 
 
 @pytest.mark.parametrize("nodes", [3, 4])
 def test_a_strict_quorum_is_blamed_only_if_a_fallback_exists(tmp_path: Path, nodes: int) -> None:
     findings = run(tmp_path, NO_QUORUM, "workload.route=pinned", f"cluster.nodes={nodes}")
-    (remark,) = note_texts(client_notes([findings]))
-    assert remark.startswith("Dynamo: ")
-    assert "found no quorum" in remark
-    assert ("a strict quorum" in remark) == (nodes > 3)
+    causes = [note.side for note in client_notes([findings]) if note.kind == "cause"]
+    assert causes == (["leaderless"] if nodes > 3 else [])
 
 
 def test_read_modify_write_method_appears_in_every_output(tmp_path: Path) -> None:

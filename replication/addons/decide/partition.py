@@ -71,7 +71,7 @@ def _count(run: Trial, metric: str) -> int:
 def _side_availability(needs: Needs, run: Trial, *, isolated: bool) -> SideAvailability:
     node = rank_leaders(needs)[0]
     for group in run.side.availability.values():
-        if group.operation != WRITE or not group.partition_side:
+        if group.request_type != WRITE or not group.partition_side:
             continue
         if (node in group.partition_side) == isolated and group.longest_outage_ns is not None:
             outage_ns = outage_or_infinity(group.longest_outage_ns, partition_ms(needs))

@@ -264,13 +264,13 @@ def availability(view: View) -> dict[str, Availability]:
             on_side = during & columns.client_mask(_side_clients(view, fault, side))
             suffix = f" of {title} during fault {fault.number}"
             groups.append((suffix, on_side, start_ns, end_ns))
-            sides[suffix] = list(side)
+            sides[suffix] = [name for name in side if name not in history.clients]
     results = {}
     for suffix, among, start_ns, end_ns in groups:
         for operation, mask in ((READ, ~columns.write), (WRITE, columns.write)):
             name = f"{operation}s{suffix}"
             group = results[name] = _group_availability(view, name, mask & among, start_ns, end_ns)
-            group.operation, group.partition_side = operation, sides.get(suffix, [])
+            group.request_type, group.partition_side = operation, sides.get(suffix, [])
     return results
 
 

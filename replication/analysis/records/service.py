@@ -124,8 +124,8 @@ class Availability:
     other_failures: int | None = None  # all other requests that were not acknowledged
     failure_cause: str = ""  # the most frequent cause of the unserved requests, as text
     lower_bounds: list[str] = field(default_factory=list)  # durations that the run's end cut off
-    operation: str = ""  # type of the group's requests: "read" or "write"
-    partition_side: list[str] = field(default_factory=list)  # nodes and clients of the group's side
+    request_type: str = ""  # type of the group's requests: "read" or "write"
+    partition_side: list[str] = field(default_factory=list)  # the nodes on the group's side
 
 
 @dataclass(slots=True)

@@ -16,7 +16,11 @@ from replication.history import History, Outcome
 from replication.plan.model import FaultKind
 from replication.plan.scenario import Scenario, read_scenario
 from replication.plan.settings import setting_names
-from replication.plan.validation.model_coverage import coverage_warning, uncovered_parts
+from replication.plan.validation.model_coverage import (
+    coverage_note,
+    coverage_warning,
+    uncovered_parts,
+)
 from replication.protocol import SECOND_NS, Family, level_name
 from replication.simulation.execute import simulate
 from tests.support.harness.model_pairs import leader_fault, writes_of_other_nodes
@@ -226,7 +230,7 @@ def test_the_suggested_command_asks_the_database_the_same_question(
 def test_the_warning_is_in_the_terminal_and_in_the_report(tmp_path: Path) -> None:
     chosen = scenario("rds", 3, duration_s=3)
     findings = api.simulate(chosen, runs=tmp_path, families=[Family.LEADER])
-    warning = coverage_warning(chosen.plan, Family.LEADER)
+    warning = coverage_note(coverage_warning(chosen.plan, Family.LEADER), "leader").text
     assert warning
     assert not findings.sides["leader"].is_external
     assert warning in (tmp_path / "latest" / "report.html").read_text(encoding="utf-8")

@@ -86,9 +86,9 @@ def test_a_repeated_region_counts_once(path: Path) -> None:
 
 
 def test_errors_beyond_the_limit_are_only_counted(path: Path) -> None:
-    regions = toml_value([f"r{number}" for number in range(12)])  # 66 pairs without a round trip
-    *listed, last = refusals(path, f"cluster.regions={regions}")
-    assert listed == ["cluster.round_trips"] * MESSAGES_MAX
+    homes = toml_value([f"x{number}" for number in range(66)])
+    *listed, last = refusals(path, f"workload.placement={homes}")
+    assert listed == [f"workload.placement[{number + 1}]" for number in range(MESSAGES_MAX)]
     assert re.findall(r"\d+", last) == [str(66 - MESSAGES_MAX)]
 
 

@@ -194,5 +194,5 @@ SHARDED = "cluster.leader=sharded", "leader.sharded.replicas=2"
     ],
 )
 def test_a_fault_that_does_less_than_expected_gets_a_warning(settings, advice):
-    warnings = note_texts(load("leader", settings).notes, "weak-fault")
+    warnings = note_texts(load("leader", ["answer=''", *settings]).notes, "weak-fault")
     assert [advice in warning for warning in warnings] == ([True] if advice else [])

@@ -24,7 +24,6 @@ from replication.system import ResourceUsage, System, UsageSource
 
 WARMUP_STEPS_MIN = 2  # at the lowest rate, before it counts as missed
 WARMUP_NS_MIN = 3 * SECOND_NS
-OVERLOAD_UTILISATION = 0.9
 
 
 class SteppedLoad:
@@ -72,7 +71,8 @@ class SteppedLoad:
         try:
             rate = next(search)
             while True:
-                rate = search.send(_outcome(await self._run_step(rate)))
+                step = await self._run_step(rate)
+                rate = search.send(_outcome(step, self._search.objective.bound_ns))
         except StopIteration as end:
             return float(end.value)
 
@@ -167,12 +167,11 @@ class SteppedLoad:
             self._history.load_end_ns = step.end_ns
 
 
-def _outcome(step: LoadStep) -> StepOutcome:
+def _outcome(step: LoadStep, bound_ns: int) -> StepOutcome:
     if step.is_met:
         return StepOutcome.MET
-    usage = step.usage
-    cpus = usage.generator_cores, usage.machine_utilisation or 0, *usage.node_utilisation.values()
-    return StepOutcome.OVERLOADED if max(cpus) >= OVERLOAD_UTILISATION else StepOutcome.MISSED
+    is_overloaded = step.usage.postponed or step.p50_ns is None or step.p50_ns >= bound_ns
+    return StepOutcome.OVERLOADED if is_overloaded else StepOutcome.MISSED
 
 
 def usage_between(before: ResourceUsage, after: ResourceUsage, seconds: float) -> StepUsage:

@@ -19,7 +19,7 @@ REPEATED_RATIO_MIN = 1.5
 class StepOutcome(Enum):
     MET = auto()
     MISSED = auto()
-    OVERLOADED = auto()  # missed with a resource fully used, which is no mere stall
+    OVERLOADED = auto()  # missed throughout the step, which is no mere stall
 
 
 Search: TypeAlias = Generator[float, StepOutcome, float]

@@ -112,3 +112,16 @@ def test_saturated_real_nodes_stay_within_their_share_and_leave_no_process(tmp_p
     # The start of a node is not limited. Without any limit, a node would use over 0.4 of a core.
     assert max(history.node_cpu_seconds.values()) < 0.15 + 0.05 * elapsed_s
     assert {*process_tree(os.getpid())} <= before
+
+
+@pytest.mark.long
+@pytest.mark.processes
+def test_steps_on_real_nodes_record_the_use_of_each_resource(tmp_path):
+    arrival = 'workload.arrival={kind="steps",rate="50/s",rate_max="100/s",bound="3s"}'
+    scenario = api.load_scenario("write-throughput:3-nodes", [*SMALL, arrival])
+    capacity = api.run(scenario, ["leader"], 1, tmp_path).sides["leader"].capacity
+    assert [step.rate_per_s for step in capacity.steps] == [50, 100]
+    for usage in (step.usage for step in capacity.steps):
+        assert usage.node_utilisation.keys() == {"n1", "n2", "n3"}
+        assert 0 < min(usage.node_utilisation.values()) <= max(usage.node_utilisation.values()) < 2
+        assert min(usage.generator_cores, usage.machine_utilisation, usage.sync_ns) > 0

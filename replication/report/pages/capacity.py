@@ -137,10 +137,11 @@ def _describe_limits(sides: Iterable[SideFindings]) -> str:
 
 
 def _points(capacity: Capacity) -> list[LoadPoint]:
-    """Return the last step of each rate. A failed percentile is drawn above all latencies."""
+    """Return the last step of each rate that was offered. A failure is drawn at the top."""
     latencies_ns = [ns for step in capacity.steps for ns in (step.p50_ns, step.percentile_ns) if ns]
     failed_ms = LowerBound(max([*latencies_ns, 2 * capacity.objective.bound_ns]) / 1e6)
-    by_rate = {step.rate_per_s: step for step in capacity.steps}
+    offered = [step for step in capacity.steps if not step.usage.postponed]
+    by_rate = {step.rate_per_s: step for step in offered or capacity.steps}
     points = []
     for rate, step in sorted(by_rate.items()):
         median_ms = failed_ms if step.p50_ns is None else step.p50_ns / 1e6

@@ -61,16 +61,18 @@ def find_limit(missed: LoadStep, objective: LatencyObjective, leaders: Collectio
     """Return the saturated resource of a missed step. In doubt, that is the load generator."""
     usage = missed.usage
     busiest = max(usage.node_utilisation.values(), default=0)
-    if usage.postponed or usage.generator_cores >= max(CPU_SHARE_MAX, busiest):
+    # A database's nodes have no utilisation that could clear its driver.
+    generator_cores_max = max(CPU_SHARE_MAX, busiest) if usage.node_utilisation else QUEUEING_MIN
+    if usage.postponed or usage.generator_cores >= generator_cores_max:
         return Limit.GENERATOR
     if (usage.sync_ns or 0) * SYNCS_PER_BOUND >= objective.bound_ns:
         return Limit.DISK
     if busiest >= SATURATION:
         return _busy_nodes(usage, leaders)
-    if (usage.machine_utilisation or 0) >= SATURATION:
-        return Limit.MACHINE
     if 2 * usage.send_lag_ns_p99 >= objective.bound_ns:
         return Limit.GENERATOR
+    if (usage.machine_utilisation or 0) >= SATURATION:
+        return Limit.MACHINE
     if usage.queued > missed.requests * (1 - objective.percentile / 100):
         return Limit.CLIENTS
     return Limit.UNKNOWN

@@ -15,9 +15,10 @@ BUSY_LEADER = {**IDLE_NODES, "n1": 0.95}
     [
         (StepUsage(0.8, node_utilisation=IDLE_NODES, machine_utilisation=0.9), Limit.GENERATOR),
         (StepUsage(0.3, postponed=True, machine_utilisation=0.99), Limit.GENERATOR),
-        (StepUsage(0.3, send_lag_ns_p99=40_000_000, machine_utilisation=0.3), Limit.GENERATOR),
+        (StepUsage(0.3, send_lag_ns_p99=40_000_000, machine_utilisation=0.9), Limit.GENERATOR),
         # A database has no utilisation of its own, so a busy driver is the limit.
-        (StepUsage(0.65, machine_utilisation=0.99), Limit.GENERATOR),
+        (StepUsage(0.5, machine_utilisation=0.9), Limit.GENERATOR),
+        (StepUsage(0.2, machine_utilisation=0.9), Limit.MACHINE),
         (StepUsage(0.3, node_utilisation=IDLE_NODES, machine_utilisation=0.9), Limit.MACHINE),
         (StepUsage(0.65, node_utilisation=BUSY_LEADER), Limit.LEADER_CPU),
         (StepUsage(0.3, node_utilisation=IDLE_NODES, sync_ns=20_000_000), Limit.DISK),

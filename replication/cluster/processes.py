@@ -429,7 +429,8 @@ class ProcessSystem:
         await self._contention.measure_until(until_ns + self.clock.zero_ns)
 
     async def resource_usage(self) -> ResourceUsage:
-        idle_s = idle_core_s() if self._is_local else None
+        # With CPU shares, busy loops keep the cores from going idle (see ``cores``).
+        idle_s = idle_core_s() if self._is_local and self._spec.cpu_share == 1 else None
         usage = ResourceUsage(node_cores=self._spec.cpu_share, idle_s=idle_s)
         up = [node for node in self._spec.all_nodes if self.is_up(node)]
         for node, answer in (await self._control.statuses(up, timeout_s=1.0)).items():

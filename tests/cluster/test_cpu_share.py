@@ -124,4 +124,4 @@ def test_steps_on_real_nodes_record_the_use_of_each_resource(tmp_path):
     for usage in (step.usage for step in capacity.steps):
         assert usage.node_utilisation.keys() == {"n1", "n2", "n3"}
         assert 0 < min(usage.node_utilisation.values()) <= max(usage.node_utilisation.values()) < 2
-        assert min(usage.generator_cores, usage.machine_utilisation, usage.sync_ns) > 0
+        assert min(usage.generator_cores, usage.sync_ns) > 0

@@ -153,7 +153,7 @@ def _simulated_baselines(suite: Suite, cases: Sequence[Case]) -> set[str]:
 def _needs_no_cpu_shares(cases: Sequence[Case], request: Request) -> bool:
     """Return whether an experiment's CPU shares only imitate machines that ``request`` provides.
 
-    That is so if it measures the throughput of saturated clusters, and the largest of them fits.
+    That is so if it saturates its clusters, and the largest of them fits.
     """
     plans = [case.scenario.plan for case in cases if case.scenario and case.runs]
     is_chosen = any("cpu_share" in override.partition("=")[0] for override in request.overrides)
@@ -161,7 +161,8 @@ def _needs_no_cpu_shares(cases: Sequence[Case], request: Request) -> bool:
         bool(plans)
         and not is_chosen
         and all(case.measure for case in cases if case.runs)
-        and all(plan.cpu_share < 1 and plan.closed_loop and not plan.faults for plan in plans)
+        and all(plan.cpu_share < 1 and not plan.faults for plan in plans)
+        and all(plan.closed_loop or plan.steps for plan in plans)
         and all(len(plan.nodes) <= len(request.workers) for plan in plans)
     )
 

@@ -20,7 +20,7 @@ from replication.report.documents.model import (
     Table,
 )
 from replication.report.documents.terminal import WIDTH_MAX, print_blocks, print_lines
-from replication.report.pages.capacity import CAPACITY_LIMIT
+from replication.report.pages.capacity import CAPACITY, CAPACITY_LIMIT
 from replication.report.pages.hosts import describe_hosts
 from replication.suite.charts import draw_chart
 from replication.suite.claims import Outcome
@@ -137,8 +137,10 @@ def _caveats(results: Results, notes: Sequence[Note]) -> Iterator[Block]:
         more = f"The report has {len(warnings) - _WARNINGS_MAX} more warnings."
         warnings[_WARNINGS_MAX:] = [Paragraph(more, "warning")]
     yield from warnings
-    if limits := [note.text for note in notes if note.kind == CAPACITY_LIMIT]:
-        yield Bullets(limits)
+    figure = results.suite.figure
+    if figure is None or figure.metric == CAPACITY:
+        limits = [note.text for note in notes if note.kind == CAPACITY_LIMIT]
+        yield from [Bullets(limits)] if limits else ()
     if place := describe_hosts(results.measured_sides()):
         yield Paragraph([Span(place, "note")])
     if skipped := skipped_sections(results):

@@ -114,7 +114,9 @@ def test_every_claim_has_a_counter_experiment_and_a_setting_that_changes_its_ver
 def test_a_setting_changes_the_verdict(claim, start, tmp_path):
     published = read_stored()["simulated_verdicts"][claim.text]
     needed = [r.case_id for text in claim.holds for r in parse_condition(text).references]
-    results = run_suite(part_of_suite("comparison", needed), tmp_path, OTHER_VERDICT[start], [1])
+    # By default, a capacity has too few repetitions for a verdict.
+    seeds = [1, 2, 3, 4, 5] if needed[0].startswith("scaling.") else [1]
+    results = run_suite(part_of_suite("comparison", needed), tmp_path, OTHER_VERDICT[start], seeds)
     outcome = judge_claim(claim.model_copy(update={"counter": []}), results).outcome
     assert outcome is (Outcome.HELD if "Did not hold" in published else Outcome.DID_NOT_HOLD)
 

@@ -35,8 +35,8 @@ ROLES = "measured", "simulated", "controls"
 MINORITY = "windows.during_minority_side.writes.ok_share"
 # A label, a metric, and the variants of Raft and of Dynamo.
 ROWS = (
-    ("Write bottleneck: throughput with 7 nodes, relative to 3",
-     "ratio.throughput", "scaling.leader7", "scaling.leaderless7"),
+    ("Write bottleneck: capacity with 7 nodes, relative to 3",
+     "ratio.capacity", "scaling.leader7", "scaling.leaderless7"),
     ("Read performance: latency of reading one copy, relative to a majority",
      "ratio.read-p50", "reads.local", "reads.one"),
     ("Consistency: stale reads in a partition, if a read asks one copy",
@@ -60,7 +60,7 @@ SCALING = (
     ("Dynamo, one hot key", "limits.hot"),
     ("Dynamo, N = nodes", "limits.everywhere"),
 )
-SCALING_COLUMNS = "3.throughput", "7.throughput", "7.ratio.throughput"
+SCALING_COLUMNS = "3.capacity", "7.capacity", "7.ratio.capacity", "3.write-p50", "7.write-p50"
 
 
 def pool(executions):
@@ -174,7 +174,7 @@ def render_pages(stored):
             (verdict_row(*item) for item in stored["verdicts"].items()),
         ),
         "scaling": table(
-            ("system", "writes with 3 nodes", "with 7 nodes", "gain"),
+            ("system", "3 nodes", "7 nodes", "gain", "median latency, 3 nodes", "7 nodes"),
             (row for row in scaling if all(row)),
         ),
     }

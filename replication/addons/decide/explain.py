@@ -90,7 +90,8 @@ def cautions(advice: Advice) -> Iterator[str]:
     if (rate := _tested_rate(advice)) < work.rate:
         yield (
             f"Your throughput was not tested: the rate was scaled down to {rate:,} of your "
-            f"{work.rate:,.15g} operations per second."
+            f"{work.rate:,.15g} operations per second. `replication compare capacity` measures "
+            "what each design can serve."
         )
     if trial_keys(work) < work.keys:
         yield f"In the runs, the keys were capped at {trial_keys(work):,} of your {work.keys:,}."

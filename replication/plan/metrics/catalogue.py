@@ -356,6 +356,8 @@ METRICS: tuple[Metric, ...] = (
                "handoffs.*.during.p90_ms"),
         Metric("handoff-p99", "latency during hinted handoff, 99th percentile",
                "handoffs.*.during.p99_ms"),
+        Metric("handoff-max", "latency during hinted handoff, maximum",
+               "handoffs.*.during.max_ms"),
         Metric("hints-refused", "hints refused for an unavailable node", "handoffs.*.refused_count",
                builtin_only=True),
         Metric("merkle-keys", "keys repaired by anti-entropy (Merkle trees)",

@@ -42,7 +42,7 @@ _FIXED = (
     "fault-lasting-failed-or-slow", "lost-or-discarded", "fault-stale-share",
     "resurrected-elements", "write-mean", "read-mean", "fault-write-mean", "fault-read-mean",
     LOWER_BOUNDS, "writes-refused", "reads-refused", "fault-writes-refused", "fault-reads-refused",
-    "update-throughput", "fault-failed", "fault-slow", "capacity",
+    "update-throughput", "fault-failed", "fault-slow", "capacity", "handoff-max",
 )  # fmt: skip
 
 CSV_COLUMNS = (*_FIXED, *(metric.name for metric in METRICS if metric.name not in _FIXED))

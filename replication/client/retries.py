@@ -100,7 +100,7 @@ class Call:
     def withdraw_if_throttled(self) -> bool:
         """Return whether the first attempt must not be sent, and the call has ended with it."""
         detector = self._router.detectors[self.node]
-        if self._router.throttle.allows(self.node, detector.in_flight):
+        if self._router.throttle.admit(self.node, detector.in_flight):
             return False
         self._is_outstanding = False
         detector.record_cancellation()
@@ -196,7 +196,7 @@ class Call:
             case Overloaded(stopping=True):
                 self._router.detectors[self.node].record_stopping(now_ns)
                 return self._on_node_down(now_ns)
-            case Overloaded() if not self._may_retry_overload():
+            case Overloaded() if not self._may_retry_overload(now_ns):
                 return None
             case Overloaded() if self._router.is_leaderless:
                 return self._try_next_node(now_ns)
@@ -207,9 +207,8 @@ class Call:
                 return self._try_next_node(now_ns)
         return None
 
-    def _may_retry_overload(self) -> bool:
-        in_flight = self._router.detectors[self.node].in_flight
-        return self._router.throttle.record_refusal(self.node, in_flight)
+    def _may_retry_overload(self, now_ns: int) -> bool:
+        return self._router.throttle.record_refusal(now_ns, self.node, self.attempt_start_ns)
 
     def _on_redirect(self, now_ns: int, hint: NotLeader) -> NextStep:
         self.redirects += 1

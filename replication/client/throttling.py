@@ -6,9 +6,13 @@ refusals. As in gRPC's retry throttling (gRFC A6), successes earn the tokens tha
 If those are used up, the overload is not a burst. Refusing five requests for each one that it
 serves would still cost a node half of its time. So the requests in flight to that node are then
 limited too, and the others fail in the client (Beyer et al., "Site Reliability Engineering",
-chapter 21, calls this client-side throttling).
+chapter 21, calls this client-side throttling). A node that has stalled refuses its whole queue at
+once. As with the congestion window of TCP (RFC 5681), one round trip lowers the limit only to a
+fraction. Otherwise the node would be idle while the limit grows again.
 """
 
+from collections import defaultdict
+from dataclasses import dataclass
 from math import inf
 
 from replication.protocol import NodeId
@@ -17,6 +21,19 @@ SUCCESSES_PER_RETRY = 10
 RETRIES_MAX = 500  # in a burst, such as the requests that a leadership transfer refuses
 # A refusal lowers the limit by one, so a node gets about one excess request for two that it serves.
 LIMIT_PER_SUCCESS = 0.5
+FLOOR_FRACTION = 0.25
+
+
+@dataclass(slots=True)
+class _Window:
+    """The requests in flight to one node."""
+
+    limit: float = inf
+    # Answers come in batches, so the present number says little about the node's load.
+    peak: int = 0
+    # The lowest limit that refusals of requests from before ``floor_ns`` can cause.
+    floor: float = 1
+    floor_ns: int = 0
 
 
 class Throttle:
@@ -24,27 +41,31 @@ class Throttle:
 
     def __init__(self) -> None:
         self._tokens = RETRIES_MAX * SUCCESSES_PER_RETRY
-        self._in_flight_max: dict[NodeId, float] = {}
+        self._windows: defaultdict[NodeId, _Window] = defaultdict(_Window)
 
     def record_success(self, node: NodeId) -> None:
         if self._tokens < RETRIES_MAX * SUCCESSES_PER_RETRY:
             self._tokens += 1
-            if node in self._in_flight_max:
-                self._in_flight_max[node] += LIMIT_PER_SUCCESS
-        elif self._in_flight_max:
-            self._in_flight_max.clear()
+            self._windows[node].limit += LIMIT_PER_SUCCESS
+            if self._tokens == RETRIES_MAX * SUCCESSES_PER_RETRY:
+                self._windows.clear()
 
-    def record_refusal(self, node: NodeId, in_flight: int) -> bool:
-        """Record that ``node`` was overloaded, and return whether the request may be retried.
-
-        ``in_flight`` is the number of other requests that wait for that node.
-        """
+    def record_refusal(self, now_ns: int, node: NodeId, sent_ns: int) -> bool:
+        """Record that ``node`` was overloaded, and return whether the request may be retried."""
         if self._tokens >= SUCCESSES_PER_RETRY:
             self._tokens -= SUCCESSES_PER_RETRY
             return True
-        self._in_flight_max[node] = max(1, min(self._in_flight_max.get(node, inf) - 1, in_flight))
+        window = self._windows[node]
+        if sent_ns >= window.floor_ns:
+            window.limit = min(window.limit, max(window.floor, window.peak))
+            window.peak = 0
+            window.floor, window.floor_ns = max(1, window.limit * FLOOR_FRACTION), now_ns
+        window.limit = max(window.floor, window.limit - 1)
         return False
 
-    def allows(self, node: NodeId, in_flight: int) -> bool:
-        """Return whether ``node`` may have ``in_flight`` requests of these clients."""
-        return in_flight <= self._in_flight_max.get(node, inf)
+    def admit(self, node: NodeId, in_flight: int) -> bool:
+        """Return whether a request may be sent, with which ``node`` has ``in_flight`` requests."""
+        window = self._windows[node]
+        if in_flight > window.peak:
+            window.peak = in_flight
+        return in_flight <= window.limit

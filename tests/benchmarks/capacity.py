@@ -32,8 +32,8 @@ from tests.benchmarks.open_load import FIRST_RATE
 from tests.support.paths import ROOT
 
 PARTS = ("capacity", "etcd", "unbatched", "cpu", "idle", "overload")
-# The load generator cannot offer five times the capacity of unlimited nodes.
-OVERLOAD_SHARE = 0.07
+# By the factor of the overload: a node's share of a core at which the generator can offer that.
+OVERLOAD_SHARES = {2: 0.12, 5: 0.07}
 
 
 def measure(sources, *words):
@@ -98,12 +98,12 @@ class Benchmark:
             print(f"etcd: capacity, puts/s\n  {summary(etcd, ',.0f')}")
 
 
-def peak_rate(system, limit):
-    """Return the highest throughput on the way to saturation. The capacity is never higher.
+def peak_rate(system, limit, rate):
+    """Return the highest throughput from ``rate`` to saturation. The capacity is never higher.
 
     The search ends after two steps in a row without a gain, since one stall can explain one.
     """
-    peak, rate, steps_without_gain = 0, FIRST_RATE / 2, 0
+    peak, steps_without_gain = 0, 0
     while steps_without_gain < 2:
         acknowledged = measure(ROOT, "step", system, f"rate={rate}", limit)["acknowledged"]
         steps_without_gain = 0 if acknowledged > 1.05 * peak else steps_without_gain + 1
@@ -112,24 +112,24 @@ def peak_rate(system, limit):
     return peak
 
 
-def print_overload(system, share, rounds):
+def print_overload(system, factor, share, rounds):
     limit, figures = f"cluster.cpu_share={share}", defaultdict(list)
+    peak = FIRST_RATE
     for _ in range(rounds):
-        peak = peak_rate(system, limit)
+        peak = peak_rate(system, limit, 0.7 * peak)
         later_rate = peak / 5
         figures["peak, puts/s"].append(peak)
         normal = measure(ROOT, "step", system, f"rate={later_rate}", limit)
         figures["p99 at a fifth of it, ms"].append(normal["p99"])
-        for factor in 2, 5:
-            rates = f"rate={factor * peak}", f"later_rate={later_rate}"
-            result = measure(ROOT, "overload", system, *rates, limit)
-            figures[f"{factor} times: offered / peak"].append(result["offered"] / peak)
-            figures[f"{factor} times: acknowledged / peak"].append(result["acknowledged"] / peak)
-            figures[f"{factor} times: attempts per request"].append(result["attempts"])
-            figures[f"{factor} times: p99 2 s after the drop, ms"].append(result["later_p99"])
-    print(f"{system}: overload at {share:.0%} of a core")
+        rates = f"rate={factor * peak}", f"later_rate={later_rate}"
+        result = measure(ROOT, "overload", system, *rates, limit)
+        figures["offered / peak"].append(result["offered"] / peak)
+        figures["acknowledged / peak"].append(result["acknowledged"] / peak)
+        figures["attempts per request"].append(result["attempts"])
+        figures["p99 2 s after the drop, ms"].append(result["later_p99"])
+    print(f"{system}: {factor} times the peak rate, at {share:.1%} of a core")
     for name, values in figures.items():
-        print(f"  {name} {summary(values, '.2f')}")
+        print(f"  {name} {summary(values, '.2f')}", flush=True)
 
 
 def main():
@@ -138,7 +138,8 @@ def main():
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--only", nargs="+", choices=PARTS, default=PARTS)
     parser.add_argument("--systems", nargs="+", default=["raft", "dynamo"])
-    parser.add_argument("--share", type=float, default=OVERLOAD_SHARE, help="for the overload")
+    parser.add_argument("--factors", nargs="+", type=int, choices=OVERLOAD_SHARES, default=[2, 5])
+    parser.add_argument("--share", type=float, help="for the overload; default: by the factor")
     options = parser.parse_args()
     with TemporaryDirectory() as name:
         earlier = Path(name) / "earlier"
@@ -150,7 +151,8 @@ def main():
             benchmark.run_round(number, options.only, client)
         benchmark.print_figures()
     for system in options.systems * ("overload" in options.only):
-        print_overload(system, options.share, options.rounds)
+        for factor in options.factors:
+            print_overload(system, factor, options.share or OVERLOAD_SHARES[factor], options.rounds)
 
 
 if __name__ == "__main__":

@@ -126,15 +126,35 @@ def test_retries_after_overload_are_limited_to_a_fraction_of_the_successes() -> 
     assert isinstance(session.on_result(10, Overloaded(stopping=True)), Attempt)
 
 
-def test_a_lasting_overload_limits_the_requests_in_flight_until_it_ends() -> None:
+def overloaded_throttle(in_flight):
+    """Return a throttle without a retry budget, which has sent these requests to n1 at time 0."""
     throttle = Throttle()
-    while throttle.record_refusal("n1", in_flight=50):
-        assert throttle.allows("n1", 1_000)
-    assert [throttle.allows("n1", count) for count in (50, 51)] == [True, False]
-    assert throttle.allows("n2", 1_000)
+    for _ in range(RETRIES_MAX):
+        assert throttle.record_refusal(0, "n1", sent_ns=0)
+        assert throttle.admit("n1", in_flight)
+    return throttle
+
+
+def has_limit(throttle, limit):
+    return throttle.admit("n1", limit) and not throttle.admit("n1", limit + 1)
+
+
+def test_a_lasting_overload_limits_the_requests_in_flight_until_it_ends() -> None:
+    throttle = overloaded_throttle(in_flight=51)
+    assert not throttle.record_refusal(1, "n1", sent_ns=0)
+    assert has_limit(throttle, 50)
+    assert throttle.admit("n2", 1_000)
     for _ in range(20):
         throttle.record_success("n1")
-    assert [throttle.allows("n1", count) for count in (60, 61)] == [True, False]
+    assert has_limit(throttle, 60)
     for _ in range(RETRIES_MAX * SUCCESSES_PER_RETRY):
         throttle.record_success("n2")
-    assert throttle.allows("n1", 1_000)
+    assert throttle.admit("n1", 1_000)
+
+
+def test_the_limit_is_at_most_quartered_in_one_round_trip() -> None:
+    throttle = overloaded_throttle(in_flight=400)
+    for sent_ns, limit in (0, 100), (1, 25):
+        for _ in range(4 * limit):
+            throttle.record_refusal(sent_ns + 1, "n1", sent_ns)
+        assert has_limit(throttle, limit)

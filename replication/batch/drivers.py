@@ -75,7 +75,9 @@ class Drivers:
         ``is_interrupted`` and end the runs early. A side that had not begun then has no outcome.
         """
         first, *others = sides
-        if first.needs_this_process or not (others or first.starts_database or self._clusters):
+        # Receiving the long history of a load in steps from a driver process would take seconds.
+        may_reuse = self._clusters and not first.plan.steps
+        if first.needs_this_process or not (others or first.starts_database or may_reuse):
             return {first: self._execute_here(first, *sides[first], earlier)}
         wanted = Counter(side.cluster_identity for side in upcoming if self._clusters)
         del wanted[None]

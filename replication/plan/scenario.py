@@ -207,4 +207,7 @@ def _with_capacity_first(plan: Plan, objective: LatencyObjective) -> Plan:
     if "{capacity}" in plan.answer:
         return replace(plan, measures=measures)
     answer = f"With {describe_objective(objective)}, [{{system}} served {{capacity}}]."
-    return replace(plan, measures=measures, answer=f"{answer} {plan.answer}".strip())
+    # The throughput of the last step would only repeat the capacity, under another claim.
+    if "{throughput}" not in plan.answer:
+        answer = f"{answer} {plan.answer}".strip()
+    return replace(plan, measures=measures, answer=answer)

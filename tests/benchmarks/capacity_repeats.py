@@ -29,16 +29,17 @@ def main():
     suite = tomllib.loads((ROOT / "scenarios" / "capacity.toml").read_text(encoding="utf-8"))
     writes = suite["experiment"][0]
     settings = [*writes["set"], *options.set]
+    # In steps the clients take turns. In an open loop a request would wait for its busy client.
+    unlimited = [each.replace(".clients=", ".initial_clients=") for each in settings]
     with TemporaryDirectory() as folder:
 
-        def run(seed, *changes):
-            scenario = load_scenario(writes["scenario"], [*settings, *changes])
-            return compare(scenario, seed, folder).sides
+        def run(seed, *overrides):
+            return compare(load_scenario(writes["scenario"], overrides), seed, folder).sides
 
         capacities = {side: [] for side in SIDES}
         for seed in range(1, options.seeds + 1):
             began_s = time.monotonic()
-            for name, side in run(seed).items():
+            for name, side in run(seed, *settings).items():
                 capacities[name].append(metric_value(side, "capacity"))
                 rate = format_metric("capacity", capacities[name][-1])
                 print(f"{side.title} {rate} ({side.capacity.limit})", end=", ")
@@ -50,7 +51,7 @@ def main():
             for factor in 0.8, 1.5:
                 arrival = f'workload.arrival={{kind="open",rate="{factor * middle:.0f}/s"}}'
                 timing = "run.duration=20s", "run.warmup=1s"
-                side = run(1, arrival, *timing, f"run.side={name}")[name]
+                side = run(1, *unlimited, arrival, *timing, f"run.side={name}")[name]
                 failed = 1 - metric_value(side, "writes-acknowledged")
                 ratio = metric_value(side, "write-p99") / BOUND_MS
                 print(f"  at {factor} times: p99 / bound {ratio:.2f}, failed {failed:.1%}", end="")

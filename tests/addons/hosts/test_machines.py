@@ -174,6 +174,20 @@ def assert_strangers_are_refused(config):
         assert answers.read()[4:] == b"wrong cluster secret"
 
 
+@pytest.mark.extended
+@run_isolated
+def test_a_load_in_steps_reads_the_usage_of_remote_nodes(tmp_path):
+    scenario = write_scenario(tmp_path, nodes=3, duration="1s")
+    arrival = 'workload.arrival={kind="steps",rate="40/s",rate_max="80/s",bound="1s"}'
+    with machines(tmp_path, 3):
+        result = invoke("run", "raft", scenario, "--set", arrival, *HOSTS, "--out", tmp_path)
+    [side] = read_findings(tmp_path / "latest").sides.values()
+    assert side.capacity.rate_per_s == 80, result.output
+    for step in side.capacity.steps:
+        assert step.usage.node_utilisation.keys() == {"n1", "n2", "n3"}
+        assert step.usage.machine_utilisation is None
+
+
 @pytest.mark.long
 @pytest.mark.core_cases("worker")
 @pytest.mark.parametrize("victim", ["command", "worker", "scheduler", "network", "interrupt"])

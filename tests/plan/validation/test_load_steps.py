@@ -16,6 +16,7 @@ def test_one_setting_turns_an_open_or_a_closed_loop_into_steps(name):
     assert (plan.steps.objective.percentile, plan.steps.objective.bound_ns) == (99, 50_000_000)
     assert plan.measures[0] == "capacity"
     assert "{capacity}" in plan.answer
+    assert "{throughput}" not in plan.answer
     assert not plan.closed_loop
 
 

@@ -15,11 +15,17 @@ from replication.addons.record.experiments import (
     TOTAL,
     Experiment,
 )
-from replication.addons.record.page import PAGE, describe_release, prose, published_blocks
+from replication.addons.record.page import (
+    PAGE,
+    count_runs_by_tool,
+    describe_release,
+    prose,
+    published_blocks,
+)
 from replication.addons.record.runs import Run
 from replication.report.documents.model import Block, Bullets, Command, Document, Heading, Paragraph
 from replication.wording.amounts import format_duration_ns, format_exact_duration
-from replication.wording.phrases import upper_first
+from replication.wording.phrases import join_names, pluralize, upper_first
 
 _STALE_READ_CAUSES = {
     recount.STALE_AT_ISOLATED: "were served by an isolated node",
@@ -32,8 +38,11 @@ def database_page(database: Database, results: Results) -> Document:
     version, day, support = describe_release(database, results)
     components = results.database_runs(database)[0].components
     releases = ",".join(f"{name}={number}" for name, number in reversed(components.items()))
+    counts = count_runs_by_tool(database, results)
+    tools = [f"{tool} for {pluralize(number, 'run')}" for tool, number in counts.items()]
     tested = (
         f"Version {version}, tested on {day}: {support}. "
+        f"Measured with replication {join_names(tools, None)}. "
         f"[Database results](../{PAGE}) compares all databases and explains the experiments."
     )
     parts: list[Block] = [Paragraph(prose(tested)), Paragraph(prose(database.introduction.strip()))]

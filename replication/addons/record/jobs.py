@@ -17,6 +17,7 @@ from replication.batch.execute import Batch
 from replication.batch.runs import PlannedRun, load_scenario
 from replication.errors import ReplicationError
 from replication.plan.plan import Plan
+from replication.version import describe_version
 
 ATTEMPTS_MAX = 2  # attempts at a run with incomplete results, for example on an overloaded machine
 FAILOVER_MARGIN_NS = 500_000_000  # an outage that ends this close to the end of the load is cut off
@@ -47,7 +48,14 @@ class Job:
     def empty_result(self, doubt: str = "") -> Run:
         """Return a result without metrics; ``doubt`` says why the run failed."""
         version, date = next(iter(self.components.values())), datetime.now(UTC).date().isoformat()
-        return Run(*self.key, version, date, doubt=doubt, components=dict(self.components))
+        return Run(
+            *self.key,
+            version,
+            date,
+            doubt=doubt,
+            components=dict(self.components),
+            measured_with=describe_version(),
+        )
 
 
 def newer_result(

@@ -1,5 +1,6 @@
 """Renders the main page of the database results: the headline, three tables and the method."""
 
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import date
 
@@ -24,6 +25,7 @@ from replication.wording.amounts import format_exact_duration
 from replication.wording.phrases import join_names, pluralize
 
 PAGE, FOLDER = "record.md", "record"
+_UNRECORDED_VERSION = "0.4.0 or earlier"  # those releases did not store their version
 READING = f"""\
 Each database ran with three nodes on one machine, unless its row says otherwise. Its first row has
 its default timeouts and, apart from its label, its default replication settings. The rows below
@@ -98,7 +100,8 @@ def summary_page(results: Results) -> Document:
     client = {"Recommended client": _transfer_client}
     published = [f"**{_link(d)}.** {d.published[0]}" for d in results.databases if d.published]
     versions: list[list[Cell]] = [
-        [prose(_link(d)), *describe_release(d, results)] for d in results.databases
+        [prose(_link(d)), *describe_release(d, results), _tool_versions(d, results)]
+        for d in results.databases
     ]
     hidden = (
         f"`record.json` also has {pluralize(results.hidden_runs, 'run')} of older releases or "
@@ -116,7 +119,7 @@ def summary_page(results: Results) -> Document:
         _table(results, client, experiments.TRANSFER_COLUMNS, TRANSFERS),
         *published_blocks(published),
         Heading("Versions"),
-        Table(["", "version", "tested", "support"], versions),
+        Table(["", "version", "tested", "support", "measured with replication"], versions),
         *(Paragraph(prose(note)) for note in notes),
     ]
     return Document("Database results", blocks)
@@ -227,3 +230,15 @@ def describe_release(database: Database, results: Results) -> tuple[str, str, st
     day = date.fromisoformat(last.date)
     notes = (support_note(name, version, day) for name, version in last.components.items())
     return last.version + others, last.date, "; ".join(filter(None, notes)) or "supported"
+
+
+def count_runs_by_tool(database: Database, results: Results) -> Counter[str]:
+    """Return how many runs of ``database`` each version and commit of this tool measured."""
+    runs = sorted(results.database_runs(database), key=lambda run: (run.date, run.measured_with))
+    return Counter(run.measured_with or _UNRECORDED_VERSION for run in runs)
+
+
+def _tool_versions(database: Database, results: Results) -> str:
+    """Return the versions of this tool that measured ``database``, without their commits."""
+    versions = (tool.partition(" (")[0] for tool in count_runs_by_tool(database, results))
+    return ", ".join(dict.fromkeys(versions))

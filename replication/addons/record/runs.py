@@ -16,7 +16,7 @@ from replication.errors import ConfigError, check_format
 from replication.nesting import parse_json
 from replication.ownership import write_atomically
 
-FORMAT = 3
+FORMAT = 4
 FILE = "record.json"
 
 RunKey = tuple[str, str, int]  # row name, scenario and seed
@@ -42,6 +42,7 @@ class Run:
     components: dict[str, str] = field(default_factory=dict)  # version of each program
     settings: list[str] = field(default_factory=list)  # the non-default settings
     recount: dict[str, int] = field(default_factory=dict)  # see the module ``recount``
+    measured_with: str = ""  # this tool's version and commit; empty before format 4
 
     @property
     def key(self) -> RunKey:

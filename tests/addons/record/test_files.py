@@ -1,6 +1,7 @@
 """The pages of the database results, and the files that must be left alone."""
 
 import shutil
+from dataclasses import replace
 
 import pytest
 
@@ -94,3 +95,12 @@ def test_published_pages_are_those_of_the_published_runs(tmp_path):
         return {path.name: path.read_text(encoding="utf-8") for path in paths}
 
     assert pages(tmp_path) == pages(ROOT / "docs")
+
+
+def test_the_pages_name_each_version_of_the_tool_that_measured_a_database(tmp_path):
+    old, *new = failures(LOSSY, 0, 0, 0)
+    tool = "9.1.0 (commit 0123456789ab)"
+    runs.write_runs(tmp_path, [old, *(replace(run, measured_with=tool) for run in new)])
+    main = files.write_pages(tmp_path, [REDIS])
+    assert "| 0.4.0 or earlier, 9.1.0 |" in main.read_text(encoding="utf-8")
+    assert f"{tool} for 2 runs" in (tmp_path / "record" / REDIS.page).read_text(encoding="utf-8")

@@ -20,7 +20,7 @@ def test_stored_runs_round_trip(tmp_path):
         runs.read_runs(tmp_path)
 
 
-@pytest.mark.parametrize("number", [1, 2, 3])
+@pytest.mark.parametrize("number", [1, 2, 3, 4])
 def test_runs_in_every_format_are_kept_when_a_run_is_added(number, tmp_path):
     shutil.copy(ROOT / "tests" / "earlier" / f"record-{number}.json", tmp_path / runs.FILE)
     [stored] = runs.read_runs(tmp_path)

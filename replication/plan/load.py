@@ -116,6 +116,9 @@ def _expand_path(path: str, keys: Sequence[str]) -> str:
             raise ValueError(f'unknown key; did you mean "{deeper}"?')
         return path
     matches = dict.fromkeys(_candidate_paths(path, keys))
+    # If the system on a side has no settings, ``keys`` lacks that side's table.
+    if len(matches) > 1 and table in tuple(Family) and table != path:
+        return path
     if len(matches) > 1:
         raise ValueError(f"ambiguous key, expected {format_alternatives(matches)}")
     if not matches:

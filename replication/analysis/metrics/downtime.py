@@ -1,4 +1,4 @@
-"""The downtime per client: what a fault costs once, until cluster and clients have adapted.
+"""The disruption per client: what a fault costs once, until cluster and clients have adapted.
 
 It covers the first *burst* of failed or slow requests in a window. The burst ends when all requests
 have been served in time for ``QUIET_NS``, and at least ``QUIET_REQUESTS`` of them. Later failures,

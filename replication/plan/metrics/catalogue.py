@@ -440,7 +440,7 @@ METRICS: tuple[Metric, ...] = (
         Metric("after-failed-or-slow", f"requests that {SLOW_REQUEST} after the fault",
                "windows.after.failed_or_slow_share",
                denominator=Denominator("of {} requests", ("windows.after.requests",))),
-        Metric("fault-client-downtime", "downtime per client {window}",
+        Metric("fault-client-downtime", "disruption per client {window}",
                "windows.during.client_downtime_ns", digits=2, companion="fault-failed"),
         Metric("fault-lasting-failed-or-slow",
                f"requests that {SLOW_REQUEST} {{window}}, second half",

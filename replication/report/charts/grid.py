@@ -11,7 +11,7 @@ from replication.analysis.intervals import SAMPLES_MIN
 from replication.analysis.metrics.lookup import find_worst_run, format_metric, metric_value
 from replication.analysis.worst_run import WORST_RUN_NOTE, WorstRun
 from replication.checker.findings import Verdict, worst_verdict
-from replication.plan.metrics import Unit, find_metric
+from replication.plan.metrics import Unit, metric_unit
 from replication.report.charts import plot
 from replication.report.charts.requests import load_axis, request_legend, request_marks
 from replication.report.charts.svg import LinearScale
@@ -41,6 +41,14 @@ _VERDICTS = {
     Verdict.UNKNOWN: Span("unknown", "unclear"),
     Verdict.VIOLATED: Span("violated", "failed"),
 }
+# What makes a history non-linearizable, by the metric that counts it. The worst comes first.
+_NONLINEARIZABLE_CAUSES = {
+    "stale-reads": "stale reads",
+    "lost-writes": "lost writes",
+    "sibling-sets": "siblings",
+}
+_OTHER_CAUSE = "read order"  # reads saw concurrent writes in contradictory orders
+CAUSE_WIDTH = max(map(len, [*_NONLINEARIZABLE_CAUSES.values(), _OTHER_CAUSE]))
 _HEIGHTS = {"bar": 12, "requests": 50}
 
 
@@ -92,6 +100,7 @@ class GridCell:
     interval: str = ""  # the value's confidence interval or why it has none, or its frequency
     is_no_outage: bool = False  # ``value`` says so, and goes on to count the failed requests
     anomaly: WorstRun | None = None  # if the value is an anomaly that some of several runs had
+    causes: Sequence[str] = ()  # of a violation
 
     @property
     def is_missing(self) -> bool:
@@ -156,9 +165,11 @@ def _draws_requests(columns: Sequence[Column], rows: Sequence[Row]) -> bool:
 
 def _has_only_zeros(columns: Sequence[Column], row: Row) -> bool:
     """Return whether a row is left out. One with its own metric or drawing never is."""
-    return not (row.metric or row.draw) and all(
+    if row.metric or row.draw:
+        return False
+    return all(
         series is None or (column.draw != "guarantee" and is_zero(series, column.metric))
-        for column, series in zip(columns, row.series, strict=True)
+        for column, series in zip(row.apply_to(columns), row.series, strict=True)
     )
 
 
@@ -219,8 +230,20 @@ def _covering_cell(column: Column, runs: Sequence[Run]) -> GridCell:
         run = checked[verdicts.index(worst)]
         verdict = replace(_VERDICTS[worst], href=run.href, tooltip=run.command)
         is_guaranteed = run.side.findings[column.metric].promised
-        return GridCell(verdict if is_guaranteed else replace(verdict, style="strong"))
+        verdict = verdict if is_guaranteed else replace(verdict, style="strong")
+        causes = _nonlinearizable_causes(checked) if column.metric == "linearizability" else []
+        return GridCell(verdict, interval=", ".join(causes), causes=causes)
     return GridCell(Span("does not apply" if runs else "not run", "note"))
+
+
+def _nonlinearizable_causes(runs: Sequence[Run]) -> list[str]:
+    """Return the worst anomaly of each run that violated linearizability, without repetitions."""
+    causes = []
+    for run in runs:
+        if run.side.findings["linearizability"].verdict is Verdict.VIOLATED:
+            metrics = [name for name in _NONLINEARIZABLE_CAUSES if metric_value(run.side, name)]
+            causes.append(_NONLINEARIZABLE_CAUSES[metrics[0]] if metrics else _OTHER_CAUSE)
+    return [*dict.fromkeys(causes)]
 
 
 def _drawn_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Iterator[GridCell]:
@@ -239,8 +262,7 @@ def _drawn_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> It
 
 
 def _is_share(metric: str) -> bool:
-    known = None if metric.startswith(RATIO) else find_metric(base_metric(metric))
-    return known is not None and known.unit is Unit.SHARE
+    return not metric.startswith(RATIO) and metric_unit(base_metric(metric)) is Unit.SHARE
 
 
 def _whole_percent(share: float) -> str:

@@ -6,7 +6,14 @@ from collections.abc import Iterable, Sequence
 from replication.analysis.worst_run import WORST_RUN_NOTE
 from replication.plan.metrics import find_metric, metric_path
 from replication.report.documents.model import Cell, Span, Table
-from replication.report.documents.series import RANDOM_NODE, RATIO, Figure, Series, comparable
+from replication.report.documents.series import (
+    RANDOM_NODE,
+    RATIO,
+    Figure,
+    Series,
+    base_metric,
+    comparable,
+)
 from replication.wording.phrases import lower_first, upper_first
 
 LabelledMetric = tuple[str, str]  # the label to print, and the name or path of the metric
@@ -83,9 +90,9 @@ def source_note(all_series: Iterable[Series]) -> str:
 
 
 def is_zero(series: Series, metric: str) -> bool:
-    """Return whether a metric is 0 or missing in all runs of a series."""
+    """Return whether a series has a metric, and it is 0 in every run that has it."""
     figure = series.figure(metric)
-    return figure is None or not any(sample.value for sample in figure.samples)
+    return figure is not None and not any(sample.value for sample in figure.samples)
 
 
 def describe_zero_rows(labels: Iterable[str]) -> str:
@@ -117,7 +124,7 @@ def _table_of_values(
 ) -> Table:
     """Return a table without its empty rows. Rows of zeros are named in its note instead."""
     present = [row for row in rows if any(series.figure(metric) for series, metric in row[1])]
-    zeros = [label for label, cells in present if all(is_zero(*cell) for cell in cells)]
+    zeros = [label for label, cells in present if all(_is_zero_or_absent(*c) for c in cells)]
     shown: list[list[Cell]] = [
         [label, *(_cell_with_frequency(*cell) for cell in cells)]
         for label, cells in present
@@ -128,6 +135,11 @@ def _table_of_values(
     if zeros:
         notes.append(describe_zero_rows(zeros))
     return Table(columns, shown, note=" ".join(filter(None, notes)), content="numbers")
+
+
+def _is_zero_or_absent(series: Series, metric: str) -> bool:
+    """Return whether a metric is 0 or does not apply. An undefined ratio is neither."""
+    return is_zero(series, metric) or series.figure(base_metric(metric)) is None
 
 
 def ranges_table(results: Iterable[tuple[Series, str]]) -> Table:

@@ -1,4 +1,4 @@
-"""The downtime per client is paid once, so it does not grow with the length of the fault."""
+"""The disruption per client is paid once, so it does not grow with the length of the fault."""
 
 from random import Random
 

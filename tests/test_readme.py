@@ -104,5 +104,8 @@ def test_the_published_results_have_the_current_wording_of_the_suites() -> None:
         [(topic, conclusion)] = (item for item in conclusions.items() if line.startswith(item[0]))
         clauses = "".join(f"( {pattern(clause.text)})?" for clause in conclusion.clause)
         assert re.fullmatch(f" {pattern(conclusion.text)}{clauses}", line.removeprefix(topic)), line
-    caption = " ".join(shipped_suite("quick").figure.caption.split())
-    assert " ".join(stored["quick"]).endswith(caption)
+    quick, printed = shipped_suite("quick"), " ".join(" ".join(stored["quick"]).split())
+    expected = [row.label for row in quick.figure.row] + [quick.figure.caption]
+    for conclusion in quick.conclusion:
+        expected += [f"{conclusion.topic} {conclusion.text}", *(c.text for c in conclusion.clause)]
+    assert re.search(".*".join(map(pattern, expected)) + "$", printed)

@@ -14,12 +14,20 @@ from replication.plan.load import keeps_times
 from replication.plan.plan import Plan
 from replication.plan.redundancy import redundancy
 from replication.plan.scenario import Scenario, unused_setting_notes
+from replication.plan.validation.unused_settings import SettingPath
 from replication.promises import Promises
 from replication.protocol import Backend, Family
 from replication.simulation.execute import require_simulatable
 from replication.suite.needs import overrides_for, skip_reason, unmet_reason
 from replication.suite.references import parse_condition
-from replication.suite.schema import Design, ExperimentTable, NeedsTable, Suite, VariantTable
+from replication.suite.schema import (
+    ChartTable,
+    Design,
+    ExperimentTable,
+    NeedsTable,
+    Suite,
+    VariantTable,
+)
 from replication.wording.notes import Note
 
 RUNS_MAX = 1_500  # not counting repeats on real processes
@@ -121,9 +129,8 @@ def plan_cases(suite: Suite, request: Request, place: str = "") -> list[Case]:
         raise ConfigError([f"{place}no experiment can run: {cases[0].unavailable}"])
     titles = {case.family: case.system for case in cases if case.system and not case.fixed_system}
     baselines = _simulated_baselines(suite, cases)
-    in_summary, in_figure = (
-        suite.case_ids(chart.selectors) if chart else [] for chart in (suite.summary, suite.figure)
-    )
+    in_summary = _shown_cases(suite, suite.summary, cases)
+    in_figure = _shown_cases(suite, suite.figure, cases)
     return [
         replace(
             case,
@@ -135,10 +142,31 @@ def plan_cases(suite: Suite, request: Request, place: str = "") -> list[Case]:
     ]
 
 
+def _shown_cases(suite: Suite, chart: ChartTable | None, cases: Sequence[Case]) -> set[str]:
+    """Return the ids of a chart's cases, and of those that they are relative to."""
+    shown = {*suite.case_ids(chart.selectors if chart else [])}
+    return shown | {case.relative_to for case in cases if case.id in shown}
+
+
 def unused_override_notes(request: Request, cases: Sequence[Case]) -> list[Note]:
     """Return a warning for the user's overrides that no experiment uses."""
-    scenarios = [case.scenario for case in cases if case.scenario and not case.fixed_system]
+    scenarios = []
+    for case in cases:
+        if case.scenario and not case.fixed_system:
+            # A suite has settings for several systems, of which only the chosen ones run.
+            unused = {}
+            for path, reason in case.scenario.unused.items():
+                is_in_suite = _is_set_by(case.scenario.overrides, path)
+                if _is_set_by(request.overrides, path) or not is_in_suite:
+                    unused[path] = reason
+            scenarios.append(replace(case.scenario, unused=unused))
     return unused_setting_notes(scenarios) if request.overrides else []
+
+
+def _is_set_by(overrides: Sequence[str], path: SettingPath) -> bool:
+    """Return whether an override names a setting or its table, in full or abbreviated."""
+    keys = (override.partition("=")[0].strip() for override in overrides)
+    return any(f".{key}." in f".{path.family}.{path.system}.{path.name}." for key in keys)
 
 
 def _simulated_baselines(suite: Suite, cases: Sequence[Case]) -> set[str]:

@@ -1,5 +1,6 @@
 """Draws the charts that a suite file describes, and lists the metrics that they show."""
 
+import re
 from collections.abc import Iterator
 from dataclasses import replace
 
@@ -15,6 +16,8 @@ from replication.report.pages.failover_report import phases_chart
 from replication.suite.results import Results
 from replication.suite.schema import ChartTable, RowTable
 from replication.suite.text import fill_text
+
+_SETUP_REFERENCE = re.compile(r"\{[^{}]*\.setup\.[^{}]*\}")
 
 
 def draw_chart(chart: ChartTable, results: Results) -> Chart | None:
@@ -59,9 +62,15 @@ def plan_grid(chart: ChartTable, results: Results) -> Grid:
 def grid_columns(chart: ChartTable, results: Results) -> list[Column]:
     """Return the columns of a grid, with the systems' names in their titles."""
     return [
-        Column(plain_label(c.title, results), c.metric or chart.metric, c.draw, c.group)
+        Column(_column_title(c.title, results), c.metric or chart.metric, c.draw, c.group)
         for c in chart.column
     ]
+
+
+def _column_title(title: str, results: Results) -> str:
+    """Return a title. It goes without the setup of a variant that cannot run."""
+    filled = plain_label(title, results) or plain_label(_SETUP_REFERENCE.sub("", title), results)
+    return filled.strip()
 
 
 def grid_rows(chart: ChartTable, results: Results) -> list[tuple[RowTable, Row]]:

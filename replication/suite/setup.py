@@ -10,7 +10,7 @@ from replication.wording.amounts import format_count, format_exact_duration
 from replication.wording.phrases import describe_objective
 
 SETUP_NAMES = (
-    "system", "nodes", "copies", "conflicts", "cpu-share", "regions", "election-timeout",
+    "system", "nodes", "copies", "quorums", "conflicts", "cpu-share", "regions", "election-timeout",
     "clients", "keys", "rate", "value-bytes", "items", "think", "retries", "timeout",
     "fault-duration", "fault-size", "objective",
 )  # fmt: skip
@@ -23,6 +23,7 @@ def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
     promises = backend.promises(choice.settings, len(plan.nodes))
     facts = {
         "system": backend.title,
+        "quorums": _quorum_sizes(promises),
         "conflicts": _conflict_strategy(promises),
         "cpu-share": f"{100 * plan.cpu_share:g} %",
     }
@@ -53,6 +54,13 @@ def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
             durations_ns["fault-size"] = abs(size_ns)
     facts |= {name: format_count(count) for name, count in counts.items() if count is not None}
     return facts | {name: format_exact_duration(ns) for name, ns in durations_ns.items()}
+
+
+def _quorum_sizes(promises: Promises) -> str:
+    """Return "W=R=2" or "W=3 R=1"; "" for a system without such quorums."""
+    if promises.one_order or not promises.n:
+        return ""
+    return f"W=R={promises.w}" if promises.w == promises.r else f"W={promises.w} R={promises.r}"
 
 
 def _conflict_strategy(promises: Promises) -> str:

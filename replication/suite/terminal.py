@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Iterator, Sequence, Set
 from copy import copy
 from dataclasses import replace
+from io import StringIO
 from pathlib import Path
 
 from rich.console import Console
@@ -101,20 +102,28 @@ class AnswerPrinter:
             print_blocks([*blocks, *_footer(results, page)], console)
             return
         grids = self.grids()
-        # In a terminal the main figure follows the text, so that it stays on a small screen.
-        ends_with_grid = console.is_terminal and grids and not self._printed[-1]
-        for position, grid in enumerate(grids[:-1] if ends_with_grid else grids):
-            self.print_final_lines(position, grid)
         others = [chart for chart in results.suite.main_charts if chart.kind != "grid"]
-        print_blocks(_findings(results, others), console)
-        if ends_with_grid:
-            print_lines([[], *grids[-1].lines], console)
+        findings = [*_findings(results, others)]
         notes = [note for note in suite_notes(results) if note.kind not in self.announced]
         for chart in self._charts[-1:]:
             notes += (Note("control", text) for text in control_notes(chart, results))
-        print_blocks(
-            [*repeat_blocks(results), *_caveats(results, notes), *_footer(results, page)], console
-        )
+        ending = [*repeat_blocks(results), *_caveats(results, notes), *_footer(results, page)]
+        # On a small screen the main figure follows the text, which would push it out of view.
+        ends_with_grid = False
+        if console.is_terminal and grids and not self._printed[-1]:
+            height = len(grids[-1].lines) + 1 + self._count_lines([*findings, *ending])
+            ends_with_grid = height >= console.height
+        for position, grid in enumerate(grids[:-1] if ends_with_grid else grids):
+            self.print_final_lines(position, grid)
+        print_blocks(findings, console)
+        if ends_with_grid:
+            print_lines([[], *grids[-1].lines], console)
+        print_blocks(ending, console)
+
+    def _count_lines(self, blocks: Sequence[Block]) -> int:
+        printed = StringIO()
+        print_blocks(blocks, Console(file=printed, width=self.console.width))
+        return printed.getvalue().count("\n")
 
 
 def answer_blocks(results: Results) -> list[Block]:
@@ -162,7 +171,9 @@ def _findings(results: Results, charts: Sequence[ChartTable]) -> Iterator[Block]
             lead = Span(f"{each.claim.text} Only if ")
             yield Bullets([[Span("○ ", "unclear"), lead, *reason, Span(".")]])
         elif outcome is Outcome.INCONCLUSIVE:
-            yield Bullets([[Span("? ", "unclear"), Span(f"{each.claim.text} "), *reason]])
+            # Next to a main figure, the conclusions already have the numbers.
+            shown = [] if has_figure else [Span(" "), *reason]
+            yield Bullets([[Span("? ", "unclear"), Span(each.claim.text), *shown]])
         elif outcome is Outcome.HELD_SO_FAR and not has_figure:
             text = f"{each.claim.text} {describe_undecided(each.verdict)}"
             yield Bullets([[Span("○ ", "unclear"), Span(text)]])

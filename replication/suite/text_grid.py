@@ -6,7 +6,7 @@ that is printed early is aligned with the later ones.
 
 from collections.abc import Iterator, Sequence, Set
 from dataclasses import dataclass, replace
-from itertools import groupby
+from itertools import groupby, zip_longest
 
 from rich.cells import cell_len
 
@@ -14,6 +14,7 @@ from replication.analysis.metrics.lookup import NO_OUTAGE
 from replication.analysis.worst_run import WorstRun
 from replication.plan.metrics import Unit, find_metric, metric_unit
 from replication.report.charts.grid import (
+    CAUSE_WIDTH,
     Column,
     GridCell,
     Row,
@@ -68,13 +69,15 @@ def text_grid(
     for (written, _), row in zip(listed, rows, strict=True):
         case_ids = written.case_ids(len(columns))
         waits = [is_waiting if row.covers_column else each in pending for each in case_ids]
-        values, anomalies = [], []
+        values, anomalies, causes = [], [], []
         for is_pending, cell in zip(waits, value_cells(columns, row, rows), strict=True):
             values.append(Span(PENDING, "note") if is_pending else _short(cell))
             anomalies.append(None if is_pending else cell.anomaly)
+            causes.append(() if is_pending else cell.causes)
             lacks_value |= not is_pending and cell.is_missing
         heading = _wrapped(row.group, width, "note") if row.group != group else []
         first, *rest = _row_lines(row, values, widths)
+        rest += _cause_lines(causes, widths)
         if any(anomalies):
             rest += _frequency_lines(anomalies, widths)
             has_worst_runs |= not row.covers_column
@@ -124,6 +127,8 @@ def _widths(chart: ChartTable, results: Results, width: int) -> list[int]:
             value = _DURATION_VALUE
         if any((row.metric or column.metric) == CAPACITY for row in rows):
             value = _CAPACITY_VALUE
+        if any(row.draw == "check" for row in rows):
+            value = max(value, CAUSE_WIDTH)
         widths.append(_GAP + max([value, *map(cell_len, column.title.split())]))
     labels = (
         _label(plain_label(row.label, results), row_note(row, results))
@@ -178,6 +183,13 @@ def _frequency_lines(anomalies: Sequence[WorstRun | None], widths: Sequence[int]
     """Yield the line below a row of anomalies, with the number of runs that had any."""
     cells = [Span(f"{each.affected}/{each.runs}" if each else "", "note") for each in anomalies]
     return _row_lines(Row("  runs with any", ()), cells, widths)
+
+
+def _cause_lines(causes: Sequence[Sequence[str]], widths: Sequence[int]) -> Iterator[Line]:
+    """Yield the lines below a row of verdicts, with the causes of each violation."""
+    for position, texts in enumerate(zip_longest(*causes, fillvalue="")):
+        label = "  and" if position else "  because of"
+        yield from _row_lines(Row(label, ()), [Span(text, "note") for text in texts], widths)
 
 
 def _label(label: str, note: str) -> str:

@@ -87,8 +87,12 @@ def claims_table(judged: Sequence[JudgedClaim], results: Results) -> Table:
 def _reason_lines(judged: JudgedClaim, results: Results) -> Iterator[Line]:
     verdict = judged.verdict
     if verdict.outcome is Outcome.ONLY_IF:
-        yield [*verdict_reason(judged, results), Span(".")]
-    yield _evidence(judged.claim.evidence, verdict.own, results, with_source=False)
+        # This verdict rests on the runs that refuted the claim. Its section has the others.
+        for counter, trial in verdict.conditions:
+            evidence = _evidence(counter.evidence, trial, results, with_source=False)
+            yield [Span(f"{counter.only_if}.", "strong"), Span(" "), *evidence]
+    else:
+        yield _evidence(judged.claim.evidence, verdict.own, results, with_source=False)
     if verdict.own.truth is Truth.TRUE and verdict.undecided:
         yield [Span(describe_undecided(verdict), "note")]
     if verdict.outcome is Outcome.INCONCLUSIVE and verdict.conditions:

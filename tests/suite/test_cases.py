@@ -132,7 +132,7 @@ scenario = "write-throughput:3-nodes"
 
 def test_both_sides_get_the_rate_that_a_library_can_serve():
     cases = plan_suite(part_of_suite("quick", ["steady"]), leader="raftos")
-    assert [case.scenario.plan.workload.arrival.rate_per_s for case in cases] == [20, 20]
+    assert [case.scenario.plan.workload.arrival.rate_per_s for case in cases] == [20, 20, 20]
     assert estimate_demand(cases[0].scenario.plan, cases[0].family).cores == inf, "it runs alone"
 
 

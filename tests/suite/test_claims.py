@@ -89,7 +89,8 @@ def test_the_verdict_follows_from_the_claim_and_its_counter_experiments(
 
 def test_a_verdict_has_its_condition_and_its_evidence(results):
     [judged] = judge_claims(results.suite.section, results)
-    assert plain_text(claims_table([judged], results).rows[0][2][0]) == "W < N."
+    [condition] = claims_table([judged], results).rows[0][2]
+    assert plain_text(condition).startswith("W < N. W = N acknowledged 0 %.")
     _, condition = map(plain_text, evidence_lines(judged, results))
     assert condition.startswith("Only if W < N. W = N acknowledged 0 %")
 

@@ -6,10 +6,15 @@ from replication import api
 from replication.analysis.metrics.lookup import metric_value
 from replication.cli import suites
 from replication.plan.redundancy import redundancy
-from replication.suite.cases import NEEDS_SEEDS, Request, plan_cases
+from replication.report.documents.model import plain_text
+from replication.suite.cases import NEEDS_SEEDS, Request, plan_cases, unused_override_notes
+from replication.suite.charts import plan_grid
 from replication.suite.claims import Outcome, claims_about_the_systems, judge_claim
 from replication.suite.references import parse_condition
 from replication.suite.results import start_results
+from replication.suite.schema import ChartTable
+from replication.suite.setup import describe_setup
+from replication.suite.text_grid import text_grid
 from tests.support.harness.small_suite import invoke
 from tests.support.harness.suites import part_of_suite, plan_suite, run_suite, shipped_suite
 from tests.support.notes import note_texts
@@ -37,7 +42,8 @@ OTHER_VERDICT = {
     "Leaderless replicas": ["hints=off", "read_repair=off", "anti_entropy=0s"],
     "In a partition, a leader": ASYNCHRONOUS,
     "In a partition, leaderless": ["workload.consistency.leaderless.put=quorum"],
-    "Across regions": ['workload.placement=["n1"]'],
+    "Across regions, Dynamo": ['workload.placement=["n1"]'],
+    "Across regions, EPaxos": ['workload.placement=["n1"]'],
 }
 
 
@@ -93,12 +99,64 @@ def test_the_refusal_of_five_copies_suggests_what_gives_every_variant_five(monke
         assert not any(note_texts(each.plan.notes, "partition-sides") for each in case.choices)
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("name", ["quick", "comparison", "failover"])
+def test_no_baseline_keeps_blind_writes_to_shared_keys_as_siblings(name):
+    for case in plan_suite(shipped_suite(name)):
+        plan = case.scenario.plan
+        if describe_setup(plan, case.family)["conflicts"] == "siblings":
+            is_deliberate = case.experiment in ("writers", "ledger")
+            assert is_deliberate or plan.workload.keys.pick == "own", case.id
+
+
+@pytest.mark.long
+def test_a_protocol_without_settings_runs_every_quick_variant_that_needs_none():
+    cases = plan_suite(shipped_suite("quick"), leaderless="tests.support.abd:backend")
+    skipped = {case.id for case in cases if case.generic or not case.runs}
+    assert skipped - {"writers.siblings", "writers.lww"} == {
+        f"{experiment}.one" for experiment in ("wan", "steady", "partition")
+    }
+
+
+def test_the_quick_suite_keeps_the_variants_of_earlier_releases():
+    released = {"steady.leader", "steady.leaderless"}
+    released |= {f"writers.{name}" for name in ("cas", "put", "siblings", "lww")}
+    released |= {f"partition.{name}" for name in ("leader", "follower", "majority")}
+    for fault in ("crash", "pause", "slow"):
+        released |= {f"{fault}.{name}" for name in ("leader", "follower", "leaderless")}
+    assert released <= {case.id for case in plan_suite(shipped_suite("quick")) if case.runs}
+
+
+@pytest.mark.long
+def test_a_suite_warns_only_of_unused_settings_that_the_user_gave():
+    suite = part_of_suite("quick", ["wan"])
+    for override, count in ("workload.keys.count=30", 0), ("leaderless.epaxos.heartbeat=1s", 1):
+        request = Request("", False, {}, [override])
+        assert len(unused_override_notes(request, plan_cases(suite, request))) == count
+
+
+@pytest.mark.long
+def test_a_violation_of_linearizability_has_the_cause_of_its_runs(tmp_path):
+    of = ["partition.leader", "writers.siblings", "partition.one"]
+    results = run_suite(part_of_suite("quick", of), tmp_path, seeds=[1])
+    rows = [
+        {"label": "Writes", "metric": "acknowledged-writes", "of": of},
+        {"label": "Linearizable", "metric": "linearizability", "draw": "check"},
+    ]
+    chart = ChartTable(kind="grid", column=[{"title": each} for each in of], row=rows)
+    _, (_, cells) = plan_grid(chart, results).rows
+    assert [[*cell.causes] for cell in cells] == [[], ["siblings"], ["stale reads"]]
+    printed = [plain_text(line) for line in text_grid(chart, results, 80).lines]
+    assert any(line.split()[-3:] == ["siblings", "stale", "reads"] for line in printed)
+
+
 def test_the_readme_and_the_manual_show_the_stored_results():
     for page, text in render_pages(read_stored()).items():
         assert page.read_text(encoding="utf-8") == text
 
 
 def test_every_claim_has_a_counter_experiment_and_a_setting_that_changes_its_verdict():
+    assert all(counter.evidence for claim in CLAIMS for counter in claim.counter)
     assert all(claim.counter for claim in CLAIMS)
     assert len(CLAIMS) == len(OTHER_VERDICT)
     assert all(

@@ -96,6 +96,21 @@ def test_the_table_is_on_the_last_screen_however_long_the_text_is(results):
     assert "Figure" in answer(results, force_terminal=True).splitlines()[-23:]
 
 
+def test_the_text_follows_the_table_if_the_screen_has_room_for_both(results):
+    assert answer(results, force_terminal=True, height=200).startswith("Figure")
+
+
+def test_a_row_with_a_missing_ratio_is_not_reported_as_zero(results):
+    def labels(metric):
+        chart = ChartTable(kind="grid", column=[{"metric": metric}], of=["crash.leader"])
+        return [row.label for row, _ in plan_grid(chart, results).rows]
+
+    results.series["crash.leader"].relative_to = results.series["crash.w2"]
+    assert results.series["crash.leader"].figure("ratio.lost-writes") is None
+    assert labels("lost-writes") == []
+    assert labels("ratio.lost-writes") == [results.series["crash.leader"].name]
+
+
 def test_a_total_counts_each_run_once_and_a_check_gives_the_worst_verdict(results):
     results.series["crash.w2"].runs[1].side.findings["durability"].verdict = Verdict.UNKNOWN
     *_, (_, totals), (_, verdicts) = plan_grid(FIGURE, results).rows

@@ -3,34 +3,44 @@
     uv run python -m tests.support.published RUN... [--check]
 
 The README and ``docs/figures.md`` take their figures from ``docs/comparison.json``. This replaces
-that file's measurements, and the README's picture, with the runs of one or more executions of
-`replication compare` with different seeds. After `replication simulate` it replaces the simulated
-verdicts; with ``--check`` it fails if those differ from the published ones, whatever they are.
+that file's measurements, and the pictures, with the runs of one or more executions of
+`replication compare` with different seeds, some of which may have `--section`. The README's first
+table is that of an execution of `replication compare quick`, or else has the first runs of the
+comparison. After `replication simulate` it replaces the simulated verdicts; with ``--check`` it
+fails if those differ from the published ones, whatever they are.
 """
 
 import argparse
 import json
 import re
 import textwrap
+from copy import copy
 from dataclasses import replace
+from io import StringIO
 from pathlib import Path
 from statistics import median
 
+from rich.console import Console
+
 from replication.analysis.metrics.lookup import find_worst_run
-from replication.report.documents.model import plain_text
+from replication.report.documents.model import Paragraph, plain_text
 from replication.report.documents.series import base_metric, estimate_metric, estimate_worst
-from replication.suite.charts import metrics_shown, plan_grid
+from replication.report.documents.terminal import print_blocks
+from replication.suite.charts import draw_chart, metrics_shown, plan_grid
 from replication.suite.claims import Outcome, judge_claim
+from replication.suite.execute import BUSY_WARNING
 from replication.suite.references import Reference, parse_reference, references_in
 from replication.suite.results import read_results
 from replication.suite.text import conclusion_lines
 from replication.suite.text_grid import text_grid
+from tests.support.harness.suites import shipped_suite
 from tests.support.pages import table
 from tests.support.paths import ROOT
-from tests.support.pictures import FIGURE, figure_svg
+from tests.support.pictures import CURVE, FIGURE, curve_svg, figure_svg
 
 README, FIGURES = ROOT / "README.md", ROOT / "docs/figures.md"
 STORED = ROOT / "docs/comparison.json"
+WIDTH = 80  # of the terminal
 ROLES = "measured", "simulated", "controls"
 MINORITY = "windows.during_minority_side.writes.ok_share"
 # A label, a metric, and the variants of Raft and of Dynamo.
@@ -39,11 +49,11 @@ ROWS = (
      "ratio.capacity", "scaling.leader7", "scaling.leaderless7"),
     ("Read performance: latency of reading one copy, relative to a majority",
      "ratio.read-p50", "reads.local", "reads.one"),
-    ("Consistency: stale reads in a partition, if a read asks one copy",
-     "fault-stale-share", "partition.local", "partition.one"),
+    ("Consistency: stale reads in a partition, if writes wait for two copies and reads for one",
+     "fault-stale-share", "partition.local", "partition.read-one"),
     ("Conflict handling: items lost when concurrent clients overwrite",
      "lost-elements-share", "writers.put", "writers.lww"),
-    ("Failover: downtime per client if the leader or a Dynamo node fails silently",
+    ("Failover: disruption per client if the leader or a Dynamo node fails silently",
      "fault-client-downtime", "pause.leader", "pause.leaderless"),
     ("Complexity: messages per write (simulated)",
      "messages", "traffic.leader", "traffic.leaderless"),
@@ -108,10 +118,34 @@ def measurements(results):
                 by_seed[sample.run.side.seed] = sample.value
             values[f"{reference.case_id}.{reference.metric}"] = [*executions.values()]
     return {
-        "quick": [*map(plain_text, text_grid(results.suite.summary, results, 80).lines)],
         "answer": [f"**{t.text}**{plain_text(rest)}" for t, *rest in conclusion_lines(results)],
         "verdicts": verdicts(results),
         "values": values,
+    }
+
+
+def quick_lines(execution):
+    """Return the table and the sentences of `compare quick`, from each variant's first run."""
+    quick, results = shipped_suite("quick"), copy(execution)
+    results.suite = execution.suite.model_copy(update={"conclusion": quick.conclusion})
+    results.series = {
+        case_id: replace(series, measured=series.measured[:1])
+        for case_id, series in execution.series.items()
+    }
+    sentences = StringIO()
+    conclusions = [Paragraph(line, "conclusion") for line in conclusion_lines(results)]
+    print_blocks(conclusions, Console(file=sentences, width=WIDTH, color_system=None))
+    grid = text_grid(quick.figure, results, WIDTH)
+    return [*map(plain_text, grid.lines), "", *sentences.getvalue().splitlines()]
+
+
+def pictures(results):
+    """Return the main figure, and the curves of the section on the write bottleneck."""
+    charts = (chart for section in results.suite.section for chart in section.chart)
+    [curves] = (chart for chart in charts if chart.kind == "capacity")
+    return {
+        FIGURE: figure_svg(plan_grid(results.suite.figure, results)),
+        CURVE: curve_svg(draw_chart(curves, results)),
     }
 
 
@@ -156,7 +190,7 @@ def render_pages(stored):
         return str(stored_estimate(stored, reference)) if reference in stored["values"] else ""
 
     def verdict_row(claim, verdict):
-        simulated = stored["simulated_verdicts"][claim]
+        simulated = stored["simulated_verdicts"].get(claim, "")
         return [claim, verdict, "the same" if simulated == verdict else simulated]
 
     rows = [[label, *(cell(f"{c}.{metric}") for c in cases)] for label, metric, *cases in ROWS]
@@ -165,10 +199,10 @@ def render_pages(stored):
     readme = {
         "quick": ["```", *stored["quick"], "```"],
         "answer": map(wrap, stored["answer"]),
-        "table": table(("", "Leader-based: Raft", "Leaderless: Dynamo"), [*rows, EXAMPLES]),
     }
     figures = {
         "commands": ["```", *stored["commands"], "```"],
+        "table": table(("", "Leader-based: Raft", "Leaderless: Dynamo"), [*rows, EXAMPLES]),
         "verdicts": table(
             ("claim", "verdict", "with `replication simulate`"),
             (verdict_row(*item) for item in stored["verdicts"].items()),
@@ -193,12 +227,27 @@ def with_parts(page, parts):
     return text
 
 
+def split_executions(executions):
+    """Return the executions of the comparison, a whole one first, and those of the quick suite."""
+    quick = [each for each in executions if each.suite.title == shipped_suite("quick").title]
+    others = [each for each in executions if not any(each is other for other in quick)]
+    others.sort(key=lambda each: each.suite.figure is None)
+    if not others or others[0].suite.figure is None:
+        raise SystemExit("expected the folder of at least one whole comparison")
+    if len({each.request.real for each in executions}) > 1:
+        raise SystemExit("publish measured and simulated results in separate calls")
+    for each in executions:
+        if each.request.real and any(note.text == BUSY_WARNING.text for note in each.notes):
+            raise SystemExit(f"the machine was too busy for `{each.command}`; run it again")
+    return others, quick
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
     parser.add_argument("folders", type=Path, nargs="+")
     parser.add_argument("--check", action="store_true")
     options = parser.parse_args()
-    executions = [read_results(folder) for folder in options.folders]
+    executions, quick = split_executions([read_results(folder) for folder in options.folders])
     results, stored = pool(executions), read_stored()
     if options.check:
         if results.request.real:
@@ -208,8 +257,11 @@ def main():
             raise SystemExit("the verdicts differ; if that is right, publish without --check")
         return
     if results.request.real:
-        stored |= {"commands": [each.command for each in executions], **measurements(results)}
-        FIGURE.write_text(figure_svg(plan_grid(results.suite.figure, results)), encoding="utf-8")
+        stored["commands"] = [each.command for each in executions]
+        stored["quick"] = quick_lines(quick[0] if quick else results)
+        stored |= measurements(results)
+        for path, text in pictures(results).items():
+            path.write_text(text, encoding="utf-8")
     else:
         stored["simulated_verdicts"] = verdicts(results)
     write_stored(stored)

@@ -12,8 +12,11 @@ from click.core import ParameterSource
 from replication.cli.exit_codes import ExitCode, exit_with_error, remember_output
 from replication.cli.options import WorkersType, format_option
 from replication.portability import shell_quote
+from replication.wording.phrases import join_names
 
 if TYPE_CHECKING:
+    from replication.lab.grade_sheets import GradeSheet
+    from replication.lab.upload import Upload
     from replication.lab.verification import Verification
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -128,7 +131,25 @@ def _print_verification(verified: "Verification") -> None:
     metavar="N",
     help="Submissions to grade in parallel; by default one per core.",
 )
-def grade_command(submissions: Path, out: Path, course: str | None, workers: int | None) -> None:
+@click.option(
+    "--grade-sheet",
+    type=click.Path(exists=True, dir_okay=False, path_type=Path),
+    help="Moodle's grading worksheet or Canvas's gradebook export. A copy with the grades is "
+    "written to upload.csv in --out.",
+)
+@click.option(
+    "--column",
+    metavar="NAME",
+    help="The column of --grade-sheet to fill in, if it has several assignments.",
+)
+def grade_command(
+    submissions: Path,
+    out: Path,
+    course: str | None,
+    workers: int | None,
+    grade_sheet: Path | None,
+    column: str | None,
+) -> None:
     """Grade the zips, folders and files in SUBMISSIONS.
 
     Each submission is also checked on hidden seeds. Grades are printed and written to grades.csv.
@@ -140,14 +161,23 @@ def grade_command(submissions: Path, out: Path, course: str | None, workers: int
     \b
     $ replication lab grade submissions
     $ replication lab grade submissions --course autumn26
+    $ replication lab grade submissions --grade-sheet gradebook.csv --column "Lab 5"
     """
     from replication.lab.courses import open_course
+    from replication.lab.grade_sheets import read_grade_sheet
     from replication.lab.grader import grade, write_grades
+    from replication.lab.upload import require_uploadable, write_upload
 
+    if column is not None and grade_sheet is None:
+        raise click.UsageError("--column needs --grade-sheet")
+    sheet, ignored = None, []
+    if grade_sheet is not None:
+        sheet, ignored = read_grade_sheet(grade_sheet, column), [grade_sheet]
+        require_uploadable(sheet, submissions, out)
     warn_of_weak_isolation()
     grades = []
     try:
-        for result in grade(submissions, out, open_course(course), workers):
+        for result in grade(submissions, out, open_course(course), workers, ignored):
             grades.append(result)
             remarks = "; ".join(filter(None, (result.words.rstrip("."), result.note)))
             click.echo(f"{sum(result.points):3}  {result.name}{remarks and ': '}{remarks}")
@@ -155,9 +185,25 @@ def grade_command(submissions: Path, out: Path, course: str | None, workers: int
         if grades:
             path = write_grades(out, sorted(grades, key=lambda result: result.name))
             click.echo(f"{len(grades)} graded: {path}")
+    if sheet is not None:
+        _print_upload(write_upload(sheet, grades, out), sheet)
     if grader_errors := sum(result.broke for result in grades):
         problem = "an error in a check or in the grader, which their rows name"
         exit_with_error(f"{grader_errors} not graded: {problem}.", ExitCode.BROKEN)
+
+
+def _print_upload(upload: "Upload", sheet: "GradeSheet") -> None:
+    for name, reason in sorted(upload.left_out.items()):
+        click.echo(f"Not entered: {name}: {reason}")
+    if upload.scaled_from:
+        maximums = join_names([*map(str, sorted(upload.scaled_from))], None, "or")
+        target = f"{sheet.maximum.normalize():f}"
+        click.echo(f"Points out of {maximums} are scaled to the sheet's maximum of {target}.")
+    elif not sheet.maximum:
+        click.echo("The sheet gives this assignment no maximum, so the points are not scaled.")
+    absent = f", {upload.absent} without a submission" if upload.absent else ""
+    entered = f'{upload.entered} entered in "{sheet.header[sheet.column]}"{absent}'
+    click.echo(f"{entered}. Upload to {sheet.platform}: {upload.path}")
 
 
 @click.command("gradescope")

@@ -7,7 +7,7 @@ import re
 import secrets
 import shlex
 import zipfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from importlib.metadata import distribution
@@ -28,19 +28,22 @@ from replication.lab.outputs import (
     GRADES,
     KEY,
     RESULTS,
+    UPLOAD,
     open_grades,
     open_work_folder,
     record_earlier_submission,
     submission_name,
 )
+from replication.lab.platforms import Person
 from replication.lab.unpacking import (
     FILE_BYTES_MAX,
     describe_oversized_file,
     find_shared_locks,
+    group_by_person,
     infer_task,
     lab_file_names,
     submission_names,
-    unpack,
+    unpack_all,
 )
 from replication.ownership import require_own
 from replication.version import COMMIT_FILE, describe_version, installed_commit
@@ -59,6 +62,8 @@ class Grade(msgspec.Struct, frozen=True):
     of: str = ""  # digest of what the grade depends on: after a change, it is graded again
     broke: bool = False  # the grader failed, not the submission, so the score is unknown
     note: str = ""  # remarks for the lecturer on how it was submitted
+    maximum: int | None = None  # of the points; None if the lab is unknown
+    person: Person | None = None  # known if the submission is from Moodle or Canvas
 
 
 def submit(folder: Path) -> tuple[Path, list[str]]:
@@ -81,61 +86,80 @@ def submit(folder: Path) -> tuple[Path, list[str]]:
 
 
 def grade(
-    submissions: Path, out: Path, course: Course | None = None, workers: int | None = None
+    submissions: Path,
+    out: Path,
+    course: Course | None = None,
+    workers: int | None = None,
+    ignored: Collection[Path] = (),
 ) -> Iterator[Grade]:
     """Grade every submission in ``submissions``, and yield each grade when it is ready.
 
-    ``out`` caches finished grades for the next call and stores the key of the hidden seeds. A bad
-    submission does not affect the grading of the others. Raises ConfigError, before any grading, if
-    a file of the user in ``out`` would be overwritten.
+    ``out`` caches finished grades for the next call and stores the key of the hidden seeds. The
+    files ``ignored`` are no submissions. A bad submission does not affect the grading of the
+    others. Raises ConfigError, before any grading, if a file of the user in ``out`` would be
+    overwritten.
     """
     course = course or built_in_course()
     for lab in course.labs:
         require_private_checks(lab)
-    entries = _find_submissions(submissions, out)
+    entries = group_by_person(_find_submissions(submissions, out, ignored), course)
+    people = {entry.name: entry.person for entry in entries}
     require_own(out, [GRADES], open_grades(out).owns)
     require_own(out, [KEY], lambda _: True)  # an existing key is only read
-    for name in entries.values():
+    for name in people:
         output = open_work_folder(out / name)
         require_own(out, [f"{name}/{GRADE}", f"{name}/{RESULTS}"], output.owns)
-    for name in entries.values():
+    for name in people:
         record_earlier_submission(out / name, lab_file_names(course))
-    errors = {name: unpack(path, out / name, course) for path, name in entries.items()}
-    folders = [out / name for name, message in errors.items() if not message]
-    _require_their_course(folders, course)
+    errors, notes = {}, {}
+    for entry in entries:
+        errors[entry.name], note = unpack_all(entry.paths, out / entry.name, course)
+        notes[entry.name] = [note]
+    readable = [entry for entry in entries if not errors[entry.name]]
+    _require_their_course([out / entry.name for entry in readable], course)
     key = _load_or_create_key(out / KEY)
-    borrowed, duplicates = find_shared_locks(folders, course)
-    waiting, notes = [], {}
+    borrowed, shared = find_shared_locks(readable, out, course)
+
+    def annotate(record: Grade) -> Grade:
+        note = _one_line("; ".join(filter(None, notes[record.name])))
+        return msgspec.structs.replace(record, note=note, person=people[record.name])
+
+    waiting = []
     for name, message in errors.items():
         task, note = (message, "") if message else infer_task(out / name, course)
         task = borrowed.get(name, task)
         if isinstance(task, str):
             # These are the results of an earlier submission with this name.
             open_work_folder(out / name).write({}, [out / name / GRADE, out / name / RESULTS])
-            yield Grade(name, words=_one_line(task))
+            yield annotate(Grade(name, words=_one_line(task)))
             continue
-        remarks = (note, duplicates.get(name), _describe_course_mismatch(task, course.code))
-        notes[name] = _one_line("; ".join(filter(None, remarks)))
+        notes[name] += [note, shared.get(name, ""), _describe_course_mismatch(task, course.code)]
         task = task.with_course(course.code)
         lab = course.lab_of(task)
         if (cached := _cached_grade(out / name, lab, task, key)) is not None:
-            yield msgspec.structs.replace(cached, note=notes[name])
+            yield annotate(cached)
         else:
             waiting.append((out / name, lab, task))
     with open_workers(workers, len(waiting)) as graders:
         work = partial(_grade_submission_job, key=key)
-        for (folder, _, task), result in submit_in_order(graders, work, waiting):
+        for job, result in submit_in_order(graders, work, waiting):
             try:
-                yield msgspec.structs.replace(result.result(), note=notes[folder.name])
+                record = result.result()
             except ConfigError as error:  # in one of the course's checks
-                message = _one_line(f"not graded: {error.problems[0]}")
-                student = _one_line(task.student)
-                yield Grade(folder.name, student, task.lab, words=message, broke=True)
+                record = _ungraded(*job, f"not graded: {error.problems[0]}")
             except Exception as error:
                 # A bug in the grader, even if a submission triggered it; the next call retries.
-                message = _one_line(f"not graded, internal error in the grader: {error!r}")
-                student = _one_line(task.student)
-                yield Grade(folder.name, student, task.lab, words=message, broke=True)
+                record = _ungraded(*job, f"not graded, internal error in the grader: {error!r}")
+            yield annotate(record)
+
+
+def _ungraded(folder: Path, lab: Lab, task: Task, reason: str) -> Grade:
+    student, words = _one_line(task.student), _one_line(reason)
+    return Grade(folder.name, student, task.lab, words=words, broke=True, maximum=_maximum(lab))
+
+
+def _maximum(lab: Lab) -> int:
+    return sum(part.points for part in lab.part)
 
 
 def _require_their_course(folders: Sequence[Path], course: Course) -> None:
@@ -162,7 +186,7 @@ def require_private_checks(lab: Lab) -> None:
         )
 
 
-def _find_submissions(submissions: Path, out: Path) -> dict[Path, str]:
+def _find_submissions(submissions: Path, out: Path, ignored: Collection[Path]) -> dict[Path, str]:
     """Return the name of each submission by path; raise ConfigError if there is none.
 
     No name makes ``out / name`` a submission or one of the grader's own files.
@@ -170,13 +194,14 @@ def _find_submissions(submissions: Path, out: Path) -> dict[Path, str]:
     source, target = submissions.resolve(), out.resolve()
     if source == target:
         raise ConfigError([f"--out {out} would overwrite the submissions; choose another folder"])
-    reserved = [GRADES, KEY]
+    reserved = [GRADES, KEY, UPLOAD]
     if source.is_relative_to(target):
         reserved.append(source.relative_to(target).parts[0])
+    others = {path.parent.resolve() / path.name for path in ignored}
     entries = {
         path: name
         for path, name in submission_names(submissions, reserved).items()
-        if not target.is_relative_to(source / path.name)
+        if not target.is_relative_to(source / path.name) and source / path.name not in others
     }
     if not entries:
         raise ConfigError([f"{submissions} has no submissions, expected zips or folders"])
@@ -229,9 +254,8 @@ def grade_one(folder: Path, lab: Lab, task: Task, key: str) -> Grade:
     first_error = next((line for result in results for line in failure_reasons(result)), "")
     points = tuple(result.score for result in results)
     digest = _grading_digest(folder, lab, task, key)
-    record = Grade(
-        folder.name, _one_line(task.student), lab.name, points, _one_line(first_error), digest
-    )
+    student, words = _one_line(task.student), _one_line(first_error)
+    record = Grade(folder.name, student, lab.name, points, words, digest, maximum=_maximum(lab))
     output.write({GRADE: msgspec.json.encode(record)})
     output.adopt([folder / GRADE])  # it is a cache, so a corrupt one is replaced
     return record
@@ -252,19 +276,23 @@ def _escape_spreadsheet_cell(name: str) -> str:
 def write_grades(out: Path, grades: Sequence[Grade]) -> Path:
     """Write the grades of a class as CSV. The byte order mark makes Excel read it as UTF-8.
 
-    All text is quoted, because LibreOffice also splits at semicolons and tabs.
+    All text is quoted, because LibreOffice also splits at semicolons and tabs. A grade sheet that
+    was filled in with earlier grades is deleted.
     """
     parts = max((len(record.points) for record in grades), default=0)
     with io.StringIO(newline="") as stream:
         table = csv.writer(stream, quoting=csv.QUOTE_NONNUMERIC)
         numbers = [f"part {number}" for number in range(1, parts + 1)]
-        table.writerow(["submission", "student", "lab", "points", *numbers, "why", "note"])
+        header = ["submission", "student", "lab", "points", *numbers, "why", "note"]
+        table.writerow([*header, "maximum", "platform", "platform id"])
         for record in grades:
             padded = [*record.points, *[""] * (parts - len(record.points))]
             identity = map(_escape_spreadsheet_cell, (record.name, record.student, record.lab))
             remarks = map(_escape_spreadsheet_cell, (record.words, record.note))
-            table.writerow([*identity, sum(record.points), *padded, *remarks])
-        open_grades(out).write({GRADES: stream.getvalue().encode("utf-8-sig")})
+            row = [*identity, sum(record.points), *padded, *remarks, record.maximum or ""]
+            person = map(_escape_spreadsheet_cell, record.person.key if record.person else ("", ""))
+            table.writerow([*row, *person])
+        open_grades(out).write({GRADES: stream.getvalue().encode("utf-8-sig")}, [out / UPLOAD])
     return out / GRADES
 
 

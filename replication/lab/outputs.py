@@ -15,6 +15,7 @@ from replication.ownership import OutputFolder, contains, is_real_file
 RESULTS = "results.json"
 AUTOGRADER = "autograder.zip"
 GRADES = "grades.csv"
+UPLOAD = "upload.csv"  # the grade sheet of Moodle or Canvas, filled in
 GRADE = "grade.json"  # of one submission
 MANIFEST = ".replication-lab.json"  # a site may be published into the same folder
 KEY = "seeds.key"  # the hidden seeds are derived from it

@@ -1,12 +1,13 @@
 """Unpacking of submissions: archives, directories and single files, from any tool or course site.
 
-Every submission gets a row in the table of grades, with the reason if it could not be read.
+Every submission gets a row in the table of grades, with the reason if it could not be read. The
+files that Moodle or Canvas exports for one person are one submission.
 """
 
 import hashlib
 import re
-import unicodedata
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
 
 from replication.errors import ConfigError
@@ -14,6 +15,7 @@ from replication.lab.archives import ARCHIVES, format_limit, list_files
 from replication.lab.catalogue import ANSWERS, FORMAT, LOCK, Lab, Task, find_task
 from replication.lab.courses import Course
 from replication.lab.legacy.metrics import LAST_FORMAT_WITH_TOLERANCE
+from replication.lab.platforms import Person, identify_person, normalize_name
 from replication.lab.student_toml import read_student_toml
 from replication.ownership import OutputFolder, require_own
 
@@ -26,6 +28,25 @@ _CLASS = re.compile(r"^class (\w+)", re.MULTILINE)
 _UNSAFE_IN_FILE_NAME = re.compile(
     r'[<>:"/\\|?*]|^[-. ]|[. ]$|^(?=(con|prn|aux|nul|com\d|lpt\d) *(\.|$))', re.IGNORECASE
 )
+
+
+@dataclass(frozen=True, slots=True)
+class Submission:
+    """What one row of the table of grades is about."""
+
+    name: str
+    paths: tuple[Path, ...]  # files and folders; several only if they are of the same ``person``
+    person: Person | None = None
+
+
+@dataclass(slots=True)
+class _Contents:
+    """What was found in one submitted archive, directory or file."""
+
+    files: dict[str, bytes] = field(default_factory=dict)  # by the name that the lab expects
+    problem: str = ""  # why there are no files
+    is_unrelated: bool = False  # it is readable, but has nothing of a lab
+    note: str = ""
 
 
 def safe_file_name(text: str) -> str:
@@ -68,28 +89,81 @@ def _strip_extension(name: str) -> str:
     return name[: -len(extension)] if extension else PurePosixPath(name).stem
 
 
+def group_by_person(names: Mapping[Path, str], course: Course) -> list[Submission]:
+    """Return a submission for each person, and for each path whose name identifies no person.
+
+    A person's paths stay separate submissions if they have different versions of a file, or files
+    of different labs: the grader cannot know which one counts.
+    """
+    groups: dict[object, list[Path]] = {}
+    for path in names:
+        person = identify_person(path.name)
+        groups.setdefault(path if person is None else person.key, []).append(path)
+    submissions = []
+    for paths in groups.values():
+        person = identify_person(paths[0].name)
+        found = {path: _read_contents(path, course) for path in paths} if len(paths) > 1 else {}
+        if found and _are_one_solution([*found.values()], course):
+            # The name selects the seeds of a solution without a lock, so a PDF must not change it.
+            paths.sort(key=lambda path: _relevance(found[path]), reverse=True)
+            submissions.append(Submission(names[paths[0]], tuple(paths), person))
+        else:
+            submissions += [Submission(names[path], (path,), person) for path in paths]
+    return submissions
+
+
+def _are_one_solution(found: Sequence[_Contents], course: Course) -> bool:
+    files: dict[str, bytes] = {}
+    for contents in found:
+        for name, data in contents.files.items():
+            if files.setdefault(name, data) != data:
+                return False
+    return any(files.keys() <= {LOCK, *lab.files} for lab in course.labs)
+
+
+def _relevance(contents: _Contents) -> tuple[int, int, bool]:
+    return len(contents.files.keys() - {LOCK}), len(contents.files), not contents.is_unrelated
+
+
 def unpack(submission: Path, folder: Path, course: Course) -> str:
-    """Copy the lab files from a submitted archive, directory or file into ``folder``.
+    """Call ``unpack_all`` for one path; return its error message, or "" on success."""
+    problem, _ = unpack_all([submission], folder, course)
+    return problem
+
+
+def unpack_all(paths: Sequence[Path], folder: Path, course: Course) -> tuple[str, str]:
+    """Copy the lab files from submitted archives, directories and files into ``folder``.
 
     The files may be nested at any depth. They replace those of an earlier submission. Returns an
-    error message, or "" on success. Raises ConfigError if a file of the user is in the way: see
-    ``OutputFolder``.
+    error message if there are none, and a note for the lecturer; either may be "". Raises
+    ConfigError if a file of the user is in the way: see ``OutputFolder``.
     """
-    try:
-        files, problem = _select_lab_files(submission, course), ""
-    except ConfigError as error:
-        files, problem = {}, error.problems[0]
+    found = [_read_contents(path, course) for path in paths]
+    files: dict[str, bytes] = {}
+    notes = []
+    for contents in found:
+        files |= contents.files
+        notes.append(contents.note)
+    notes += [contents.problem for contents in found[1:] if not contents.is_unrelated]
     output = OutputFolder(folder)
     # A file that stayed would be graded as part of the submission.
     others = [name for name in lab_file_names(course) if name not in files]
     require_own(folder, others, output.owns)
     output.write(files, [folder / name for name in others])
-    return problem
+    return "" if files else found[0].problem, "; ".join(filter(None, notes))
 
 
-def _select_lab_files(submission: Path, course: Course) -> dict[str, bytes]:
-    """Return the contents of a submission's lab files by name; raise ConfigError if it has none."""
+def _read_contents(submission: Path, course: Course) -> _Contents:
+    try:
+        return _select_lab_files(submission, course)
+    except ConfigError as error:
+        return _Contents(problem=error.problems[0])
+
+
+def _select_lab_files(submission: Path, course: Course) -> _Contents:
+    """Find the lab files in one path; raise ConfigError if it is unreadable or exceeds a limit."""
     best: dict[str, tuple[tuple[bool, int], bytes | None]] = {}  # rank, and contents unless too big
+    chosen: dict[str, str] = {}  # the path of each file that has another version of the same rank
     sources: list[bytes] = []  # of the first two other Python files
     others, skip_reason, wanted = set(), "", lab_file_names(course)
     for file in list_files(submission):
@@ -97,8 +171,13 @@ def _select_lab_files(submission: Path, course: Course) -> dict[str, bytes]:
         if name := _match_lab_file(file.name, wanted):
             # Prefer an exact name, then the shallowest path, then the last one.
             rank = (file.name == name, -file.path.count("/"))
-            if name not in best or rank >= best[name][0]:
+            if name not in best or rank > best[name][0]:
                 best[name] = rank, file.read() if fits else None
+                chosen.pop(name, None)
+            elif rank == best[name][0]:
+                data = file.read() if fits else None
+                if data != best[name][1]:
+                    best[name], chosen[name] = (rank, data), file.path.partition("/")[2]
         elif file.name.lower().endswith(".py") and fits and len(sources) < 2:
             sources.append(file.read())
         others.add(file.name[:_NAME_BYTES_MAX])
@@ -107,12 +186,16 @@ def _select_lab_files(submission: Path, course: Course) -> dict[str, bytes]:
     if oversized := sorted(best.keys() - files.keys()):
         raise ConfigError([describe_oversized_file(oversized[0])])
     if files:
-        return files
+        notes = [f"has several versions of {name}: used {path}" for name, path in chosen.items()]
+        return _Contents(files, note="; ".join(notes))
     if len(sources) == 1 and (lab := _guess_lab_from_source(sources[0], course)):
-        return {lab.file: sources[0]}
+        return _Contents({lab.file: sources[0]})
+    if skip_reason:
+        raise ConfigError([skip_reason])
     has = f"has only {', '.join(sorted(others)[:3])}" if others else "is empty"
     subject = f"{submission.name} {has}" if submission.is_dir() else submission.name
-    raise ConfigError([skip_reason or f"{subject}: expected the zip of `replication lab submit`"])
+    problem = f"{subject}: expected the zip of `replication lab submit`"
+    return _Contents(problem=problem, is_unrelated=True)
 
 
 def describe_oversized_file(name: str) -> str:
@@ -188,33 +271,45 @@ def infer_task(folder: Path, course: Course) -> tuple[Task | str, str]:
 
 
 def find_shared_locks(
-    folders: Sequence[Path], course: Course
+    submissions: Sequence[Submission], out: Path, course: Course
 ) -> tuple[dict[str, str], dict[str, str]]:
     """Find submissions that have the same ``lab.lock``, and so claim the same student's assignment.
 
-    Returns two mappings, both keyed by submission name. The first has an error message for each
-    submission that uses another student's lock. The second has a note for each submission of a
-    student who submitted more than once. A shared lock belongs to the submissions whose names
-    contain its student's name.
+    The submissions are unpacked in ``out``. Returns two mappings, both keyed by submission name.
+    The first has an error message for each submission that uses another student's lock. That is
+    known only if the lock's student id is in the name of another submitter. The second has a note
+    for each of the other submissions with a shared lock.
     """
-    holders: dict[Task, list[str]] = {}
-    for folder in folders:
-        task, _ = infer_task(folder, course)
+    holders: dict[Task, list[Submission]] = {}
+    for submission in submissions:
+        task, _ = infer_task(out / submission.name, course)
         if isinstance(task, Task) and task.student:
-            holders.setdefault(Task(task.lab, task.student, task.course), []).append(folder.name)
-    borrowed, duplicates = {}, {}
-    for task, named in holders.items():
-        own = [
-            name for name in named if _normalize_name(task.student) in _normalize_name(name)
-        ] or named
-        for name in named:
-            if name not in own:
+            holders.setdefault(Task(task.lab, task.student, task.course), []).append(submission)
+    borrowed, notes = {}, {}
+    for task, sharing in holders.items():
+        student = normalize_name(task.student)
+        submitters = {each.name: _submitter(each, student) for each in sharing}
+        # A platform appends the name of the uploaded file, which a copy has too.
+        names = [each.person.name if each.person else each.name for each in sharing]
+        has_owner = any(student in normalize_name(name) for name in names)
+        for name, submitter in submitters.items():
+            if has_owner and student not in normalize_name(name):
                 borrowed[name] = f"its {LOCK} belongs to {task.student}, who also submitted"
-            elif len(own) > 1:
-                others = ", ".join(other for other in own if other != name)
-                duplicates[name] = f"submitted more than once: see also {others}"
-    return borrowed, duplicates
+                continue
+            own = [other for other in submitters if submitters[other] == submitter]
+            remarks = []
+            if foreign := [other for other in submitters if other not in own]:
+                remarks.append(f"shares the {LOCK} of {task.student} with {', '.join(foreign)}")
+            if repeated := [other for other in own if other != name]:
+                remarks.append(f"submitted more than once: see also {', '.join(repeated)}")
+            if remarks:
+                notes[name] = "; ".join(remarks)
+    return borrowed, notes
 
 
-def _normalize_name(name: str) -> str:
-    return "".join(filter(str.isalnum, unicodedata.normalize("NFC", name).casefold()))
+def _submitter(submission: Submission, student: str) -> tuple[str, str]:
+    """Return a value that is equal for the submissions that are known to be of the same person."""
+    if submission.person is not None:
+        return submission.person.key
+    is_named = student in normalize_name(submission.name)
+    return ("student", student) if is_named else ("submission", submission.name)

@@ -20,6 +20,7 @@ from replication.lab.courses import all_labs, built_in_course, find_lab, open_co
 from replication.lab.grader import Grade, grade, submit, write_grades
 from replication.lab.outputs import RESULTS
 from replication.lab.unpacking import (
+    Submission,
     find_shared_locks,
     infer_task,
     safe_file_name,
@@ -209,9 +210,12 @@ def test_resubmission_is_not_a_borrowed_lock(tmp_path: Path) -> None:
     folders = [tmp_path / name for name in ("Ada", "ada (late)", "bob")]
     for folder in folders:
         write_submission(folder, "ada", SOLUTION)
-    borrowed, repeat = find_shared_locks(folders, built_in_course())
+    submissions = [Submission(folder.name, (folder,)) for folder in folders]
+    borrowed, notes = find_shared_locks(submissions, tmp_path, built_in_course())
     assert [*borrowed] == ["bob"]
-    assert repeat["Ada"] == "submitted more than once: see also ada (late)"
+    shared, repeated = notes["Ada"].split("; ")
+    assert shared == "shares the lab.lock of ada with bob"
+    assert repeated == "submitted more than once: see also ada (late)"
 
 
 def test_names_stay_text_in_a_spreadsheet(tmp_path: Path) -> None:

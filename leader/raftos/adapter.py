@@ -346,27 +346,40 @@ class RaftosCore:
             self._reply(self._writes.popleft()[0], self._not_leader())
 
     def _watch_log_truncation(self) -> None:
-        """Hook into the raftos log to emit an event whenever it erases committed entries."""
+        """Hook into the raftos log to emit an event whenever it replaces committed entries.
+
+        A follower also erases entries when it receives a duplicate, and then gets them again. So an
+        erased entry counts as truncated only once another one takes its index.
+        """
         state_log = self._state.log
-        erase = state_log.erase_from
+        erase, append = state_log.erase_from, state_log.write
+        erased: dict[int, Any] = {}  # the commands of committed entries, by index
 
         def erase_from(index: int) -> None:
-            dropped = state_log.cache[index - 1 :]
-            committed = state_log.commit_index - index + 1
+            committed = state_log.cache[index - 1 : state_log.commit_index]
             erase(index)
-            if committed <= 0:
-                return
-            self._counters["committed_entries_erased"] += committed
-            event = event_pb2.LogTruncated(from_index=index, entries=len(dropped))
-            for offset, entry in enumerate(dropped):
-                ((key, record),) = entry["command"].items()
-                write_id = _decode_version(record).write_id
-                event.write_ids.append(write_id)
-                if offset < committed:
-                    event.acknowledged.add(write_id=write_id, key=key)
-            self._perform([Observe(wrap_event(event))])
+            if committed:
+                self._counters["committed_entries_erased"] += len(committed)
+                erased.update(enumerate((entry["command"] for entry in committed), index))
 
-        state_log.erase_from = erase_from
+        def write(term: int, command: Any) -> Any:
+            index = state_log.last_log_index + 1
+            if erased.get(index, command) != command:
+                self._report_truncation(index, [erased[each] for each in sorted(erased)])
+                erased.clear()
+            erased.pop(index, None)
+            return append(term, command)
+
+        state_log.erase_from, state_log.write = erase_from, write
+
+    def _report_truncation(self, index: int, commands: list[Any]) -> None:
+        event = event_pb2.LogTruncated(from_index=index, entries=len(commands))
+        for command in commands:
+            ((key, record),) = command.items()
+            write_id = _decode_version(record).write_id
+            event.write_ids.append(write_id)
+            event.acknowledged.add(write_id=write_id, key=key)
+        self._perform([Observe(wrap_event(event))])
 
 
 def _encode_write(body: storage_pb2.PutRequest | storage_pb2.DeleteRequest) -> dict[str, Any]:

@@ -131,6 +131,31 @@ def test_raftos_elects_writes_reads_and_redirects(tmp_path: Path) -> None:
     asyncio.run(scenario())
 
 
+def test_an_erased_entry_is_truncated_only_if_another_replaces_it(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        cluster = Cluster(tmp_path, 3)
+        log = cluster.cores["n1"]._state.log
+        first, second, third, other = ({"k": {"c": "c", "s": number}} for number in range(1, 5))
+        for command in first, second, third:
+            log.write(1, command)
+        log.commit_index = 3
+
+        def truncations() -> list[event_pb2.LogTruncated]:
+            return [each.log_truncated for _, each in cluster.events if each.log_truncated.entries]
+
+        log.erase_from(1)  # as after a duplicate of the first entry
+        log.write(1, first)
+        assert not truncations()
+        log.write(2, other)
+        log.write(2, other)
+        [event] = truncations()
+        assert event.from_index == 2
+        assert [each.write_id.sequence for each in event.acknowledged] == [2, 3]
+        cluster.stop()
+
+    asyncio.run(scenario())
+
+
 @pytest.mark.long
 def test_both_halves_of_four_nodes_elect_a_leader_that_acknowledges(tmp_path: Path) -> None:
     """raftos counts a majority of the three other nodes, two, but includes itself in the two."""

@@ -111,6 +111,10 @@ def _describe_responding_node(view: View, last: Operation, node: str) -> Iterato
     term = last.term or (0 if turn is None else turn.term)
     if turn is None or not term:
         return
+    # The node may have entered the term of its response while the operation was in flight.
+    later = view.cached(role_history).at(node, last.complete_ns or last.invoke_ns)
+    if turn.term != term and later is not None and later.term == term:
+        turn = later
     action = "served the read" if last.kind is OperationKind.GET else "answered"
     elected = view.cached(role_history).elected_after(-1, above_term=term)
     although = ""

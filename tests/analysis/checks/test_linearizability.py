@@ -211,6 +211,20 @@ def test_the_witness_of_a_stale_read_names_its_operations_and_causes() -> None:
     ]
 
 
+def test_a_node_that_was_deposed_during_a_read_is_not_called_the_leader_of_the_new_term() -> None:
+    script = Script()
+    script.role(-900, "n1", "leader", 2, "n1")
+    script.role(3_000, "n4", "leader", 3, "n4")
+    script.role(4_200, "n1", "follower", 3, "n4")
+    old = script.write("c1", "k7", 1_000, 1_010, node="n1", term=2)
+    script.write("c2", "k7", 3_500, 3_510, node="n4", term=3)
+    script.read("c3", "k7", 4_190, 4_201, old, node="n1", term=3)
+    view = View(script.history)
+    (witness,) = linearizability.CHECK.judge(view).witnesses
+    explain(view, witness)
+    assert witness.causes == ["n1, follower in term 3, served the read."]
+
+
 def test_the_witness_reports_that_the_quorums_did_not_overlap() -> None:
     script = Script(register=False)
     script.write("c1", "k", 0, 1, node="n1", replicas=["n1", "n2"])

@@ -96,6 +96,10 @@ class WrongHook(ReplicationError, TypeError):
     """A hook of a ``Replica`` is due, but the subclass declares it with a wrong signature."""
 
 
+class WrongState(ReplicationError, TypeError):
+    """A ``Replica`` has an attribute or a class that its host cannot use. No line is to blame."""
+
+
 def check_format(location: object, file_format: object, newest: int) -> None:
     """Raise ConfigError unless ``file_format`` is a format version from 1 to ``newest``.
 

@@ -10,12 +10,26 @@ fuzzer may also crash a node between two such writes.
 
 Time, randomness and messages come only from ``self``, so the same seed gives the same run, and
 every failure is reproducible.
+
+Each method checks its arguments, so that an error names the line of the call.
 """
 
+import reprlib
 import sys
-from collections.abc import Callable, Iterable, Iterator, MutableMapping
+from collections import deque
+from collections.abc import (
+    Callable,
+    Collection,
+    Iterable,
+    Iterator,
+    Mapping,
+    MutableMapping,
+    ValuesView,
+)
 from dataclasses import dataclass, field
 from functools import partial, reduce
+from inspect import signature
+from math import ceil
 from operator import itemgetter, or_
 from random import Random
 from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeAlias
@@ -26,7 +40,14 @@ from google.protobuf.wrappers_pb2 import BytesValue
 
 from replication import protocol as seam
 from replication.compat import find_override, old_names, with_old_members, wrong_overrides
-from replication.errors import Indefinite, InvalidRequest, NotLeader, OperationError, WrongHook
+from replication.errors import (
+    Indefinite,
+    InvalidRequest,
+    NotLeader,
+    OperationError,
+    WrongHook,
+    WrongState,
+)
 from replication.node.message_kinds import normalize_message_kind
 from replication.promises import Promises
 from replication.v1 import control_pb2, event_pb2, storage_pb2
@@ -34,7 +55,9 @@ from replication.v1 import control_pb2, event_pb2, storage_pb2
 MS: Final = 1_000_000  # one millisecond; all times in this API are in nanoseconds
 SHORT_TIMER_NS: Final = 10_000  # faster than any network: a shorter timer probably lacks ``* MS``
 SHORT_TIMERS_MAX: Final = 100
+OWN_MESSAGE_ROUNDS_MAX: Final = 1_000  # in one step: messages to oneself that cause further ones
 ROLES: Final = ("follower", "candidate", "leader", "replica")
+_ROLE_NAMES: Final = frozenset(event_pb2.Role.keys())
 
 
 class Record(msgspec.Struct, frozen=True, tag=True):
@@ -70,12 +93,39 @@ class Request(msgspec.Struct):
     deadline_ns: int
 
 
+def _to_plain(value: object) -> object:
+    """Convert a collection that MessagePack lacks, such as a deque or a dict's view."""
+    if isinstance(value, Mapping):
+        return dict(value)
+    if isinstance(value, Collection) and not isinstance(value, str | bytes):
+        return list(value)
+    raise TypeError(
+        f"cannot send or save an object of type {type(value).__name__}; use numbers, text, bytes, "
+        "None, subclasses of Record, and lists and dicts of these"
+    )
+
+
+def pack(value: object) -> bytes:
+    """Encode a message, a value on disk or a context; raise TypeError for an unsupported type."""
+    return msgspec.msgpack.encode(value, enc_hook=_to_plain)
+
+
+def _describe(value: object) -> str:
+    """Return a wrong argument as an error message shows it."""
+    if isinstance(value, str | bytes | int | float | list | tuple | None):
+        return reprlib.repr(value)
+    if isinstance(value, type):
+        return f"the class {value.__name__}"
+    return f"an object of type {type(value).__name__}"
+
+
 class Disk(MutableMapping[str, Any]):
     """A replica's persistent dict, whose contents survive a crash.
 
     Values may be numbers, text, bytes, records, and lists and dicts of these.
 
-    Assign to persist a value. A read returns a copy, in which lists have become tuples.
+    Assign to persist a value. A read returns a copy, in which lists and sets have become tuples,
+    dataclasses dicts, and enum members their values.
     """
 
     def __init__(
@@ -86,10 +136,16 @@ class Disk(MutableMapping[str, Any]):
         self._record_types = kinds
 
     def __getitem__(self, key: str) -> Any:
-        return self._restore_records(msgspec.msgpack.decode(self._encoded[key], strict=False))
+        try:
+            return self._restore_records(msgspec.msgpack.decode(self._encoded[key], strict=False))
+        except msgspec.ValidationError as error:
+            problem = f"what was saved in self.disk[{key!r}] does not match its declared types"
+            raise TypeError(f"{problem}: {error}") from None
 
     def __setitem__(self, key: str, value: Any) -> None:
-        self._encoded[key] = msgspec.msgpack.encode(value)
+        if not isinstance(key, str):
+            raise TypeError(f"a key of self.disk must be a string, not {_describe(key)}")
+        self._encoded[key] = pack(value)
         self._effects.append(seam.Persist([seam.Put("disk", key.encode(), self._encoded[key])]))
 
     def __delitem__(self, key: str) -> None:
@@ -124,11 +180,59 @@ class _Runtime:
     effects: list[seam.Effect] = field(default_factory=list)
     firing_timer: str = ""  # the timer whose ``on_timer`` call is in progress
     short_timer_count: int = 0  # consecutive times that a timer was reset to under SHORT_TIMER_NS
+    recorded_role: tuple[str, int, str] = ("", 0, "")  # the last arguments of ``become``
+    decoder: "msgspec.msgpack.Decoder[Any]" = field(init=False)  # of the protocol's messages
+    checked_message: bytes = b""  # the last one, so that a broadcast is decoded only once
+    own_messages: deque[bytes] = field(default_factory=deque)  # that the replica sent to itself
+    own_message_round: int = 0
+
+    def pack_message(self, message: object) -> bytes:
+        """Encode a message; raise TypeError if its receiver could not decode it."""
+        packed = b"" if isinstance(message, type) else pack(message)
+        if not packed or packed != self.checked_message:
+            try:
+                self.decoder.decode(packed)
+            except msgspec.DecodeError as error:
+                raise TypeError(_message_problem(message, error)) from None
+            self.checked_message = packed
+        return packed
 
     def reply(self, request: Request, result: seam.Response | OperationError) -> None:
         pending = self.pending.pop(request.id, None)
         if pending is not None:
             self.effects.append(seam.Reply(pending[0], result))
+
+
+def _message_problem(message: object, error: msgspec.DecodeError) -> str:
+    if not isinstance(message, Record):
+        return f"a message must be an instance of a subclass of Record, not {_describe(message)}"
+    name = type(message).__name__
+    problem, _, place = str(error).replace("`", "").partition(" - at $.")
+    if place == "type":
+        return f"the message class {name} must be defined at the top level of the file"
+    problem = problem.replace("null", "None").replace("array", "list")
+    return f"{name}.{place} does not have its declared type: {problem[:1].lower()}{problem[1:]}"
+
+
+def _role_problem(role: object, term: object, leader: object) -> str:
+    """Return why the three cannot be a replica's role, term and leader, or "" if they can."""
+    if role and not (isinstance(role, str) and f"ROLE_{role.upper()}" in _ROLE_NAMES):
+        return _unknown_role(role)
+    if term is not None and not (isinstance(term, int) and term >= 0):
+        return f"a term must be an integer from 0, not {_describe(term)}"
+    if leader is not None and not isinstance(leader, str):
+        return f'a leader must be the name of a replica or "", not {_describe(leader)}'
+    return ""
+
+
+def _unknown_role(role: object) -> str:
+    advice = "" if isinstance(role, str) else "; a role is a string, so an enum must be a StrEnum"
+    return f"unknown role {role!r}, expected one of {', '.join(ROLES)}{advice}"
+
+
+def _require_request(request: object) -> None:
+    if not isinstance(request, Request):
+        raise TypeError(f"expected the Request that read or write got, not {_describe(request)}")
 
 
 @with_old_members
@@ -175,13 +279,21 @@ class Replica:
         return self.members
 
     def send(self, to: str, message: Record) -> None:
-        """Send a message, which may get lost."""
-        if to not in self.peers:
-            raise ValueError(
-                f"{self.me} cannot send to {to!r}, expected one of {', '.join(self.peers)}"
-            )
-        packed = BytesValue(value=msgspec.msgpack.encode(message))
-        self.__runtime.effects.append(seam.Send(to, packed))
+        """Send a message, which may get lost.
+
+        A message to ``self.me`` is never lost: it arrives as soon as the current call returns.
+        """
+        if to not in self.peers and to != self.me:
+            expected = f"expected one of {', '.join(self.members)}"
+            raise ValueError(f"{self.me} cannot send to {_describe(to)}, {expected}")
+        runtime = self.__runtime
+        packed = runtime.pack_message(message)
+        if to != self.me:
+            runtime.effects.append(seam.Send(to, BytesValue(value=packed)))
+        elif runtime.own_message_round < OWN_MESSAGE_ROUNDS_MAX:
+            runtime.own_messages.append(packed)
+        else:
+            raise ValueError(f"{self.me} keeps sending itself messages in reply to its own")
 
     def answer(
         self,
@@ -197,13 +309,23 @@ class Replica:
         responses formed the quorum, which reports show. The client sends ``context`` back with its
         next write of the key.
         """
-        replicas = [storage_pb2.Replica(node=node) for node in sorted(counted)]
+        _require_request(request)
+        try:
+            replicas = [storage_pb2.Replica(node=node) for node in sorted(counted)]
+        except TypeError:
+            raise TypeError(
+                f"counted must be names of replicas, not {_describe(counted)}"
+            ) from None
         served = storage_pb2.Served(node=self.me, term=self.term, replicas=replicas)
-        encoded_context = b"" if context is None else msgspec.msgpack.encode(context)
+        encoded_context = b"" if context is None else pack(context)
         response: seam.StorageResponse
         if request.value is None:
             response = storage_pb2.GetResponse(served=served, context=encoded_context)
-            response.versions.extend(_to_versions(value))
+            try:
+                response.versions.extend(_to_versions(value))
+            except (AttributeError, TypeError):
+                expected = "a read returns a Value, a list of them, or None"
+                raise TypeError(f"{expected}, not {_describe(value)}") from None
         elif request.value.data is None:
             response = storage_pb2.DeleteResponse(served=served, context=encoded_context)
         else:
@@ -212,10 +334,19 @@ class Replica:
 
     def refuse(self, request: Request) -> None:
         """Reject the request without effect, and redirect the client to the leader."""
-        self.__runtime.reply(request, NotLeader(self.leader, self.term))
+        _require_request(request)
+        self.__runtime.reply(request, NotLeader(self.leader or "", self.term or 0))
 
-    def set_timer(self, name: str, after_ns: int) -> None:
-        """Schedule ``on_timer(name)`` after ``after_ns``, replacing any timer of the same name."""
+    def set_timer(self, name: str, after_ns: float) -> None:
+        """Schedule ``on_timer(name)`` after ``after_ns``, replacing any timer of the same name.
+
+        A fraction of a nanosecond is rounded up.
+        """
+        try:
+            whole_ns = ceil(after_ns)
+        except (TypeError, ValueError, OverflowError):
+            expected = "a duration must be a finite number of nanoseconds, such as 50 * MS"
+            raise TypeError(f"{expected}, not {_describe(after_ns)}") from None
         runtime = self.__runtime
         is_short = name == runtime.firing_timer and after_ns < SHORT_TIMER_NS
         runtime.short_timer_count = runtime.short_timer_count + 1 if is_short else 0
@@ -224,7 +355,7 @@ class Replica:
                 f"the timer {name!r} fires repeatedly after only {after_ns} ns; times are in "
                 "nanoseconds: write 50 * MS for 50 ms"
             )
-        runtime.timers[name] = self.now_ns + after_ns
+        runtime.timers[name] = self.now_ns + whole_ns
 
     def stop_timer(self, name: str) -> None:
         """Cancel the timer, if it is set."""
@@ -233,12 +364,16 @@ class Replica:
     def become(self, role: str, term: int = 0, leader: str = "") -> None:
         """Set this node's role, one of ``ROLES``, and record the change in the history."""
         if role not in ROLES:
-            raise ValueError(f"unknown role {role!r}, expected one of {', '.join(ROLES)}")
-        if (role, term, leader) == (self.role, self.term, self.leader):
+            raise ValueError(_unknown_role(role))
+        runtime = self.__runtime
+        # The attributes alone do not tell: a replica may have assigned them before this call.
+        if (role, term, leader) == (self.role, self.term, self.leader) == runtime.recorded_role:
             return
-        self.role, self.term, self.leader = role, term, leader
+        if problem := _role_problem(role, term, leader):
+            raise TypeError(problem)
+        self.role, self.term, self.leader = runtime.recorded_role = role, term, leader
         change = event_pb2.RoleChanged(role=_role_enum(role), term=term, leader=leader)
-        self.__runtime.effects.append(seam.Observe(event_pb2.Event(role_changed=change)))
+        runtime.effects.append(seam.Observe(event_pb2.Event(role_changed=change)))
 
     def __init__(self, membership: seam.Membership, random: Random) -> None:
         self.me, self.members, self.random = membership.node, membership.members, random
@@ -281,6 +416,7 @@ class ReplicaCore:
         self._preference_list = find_override(replica, "preference_list")
         self._record_types = _find_record_types(type(replica))
         self.decoder = msgspec.msgpack.Decoder(reduce(or_, self._record_types.values()))
+        self.runtime.decoder = self.decoder
 
     def _begin_step(self, now: seam.Instant) -> Replica:
         ReplicaCore.steps += 1
@@ -294,7 +430,23 @@ class ReplicaCore:
         # A replica may assign its first hooks at any time, for example when its role changes.
         return self._on_timer if name == "on_timer" else getattr(self.replica, name)
 
+    def _call(self, name: str, *arguments: object) -> None:
+        """Call a hook, and then deliver the messages that the replica has sent to itself."""
+        runtime = self.runtime
+        runtime.own_message_round = 0
+        self._hook(name)(*arguments)
+        while runtime.own_messages:
+            runtime.own_message_round += 1
+            for _ in range(len(runtime.own_messages)):
+                message = self.decoder.decode(runtime.own_messages.popleft())
+                self._hook("receive")(self.replica.me, message)
+
     def _take_effects(self) -> list[seam.Effect]:
+        role = self.replica.role, self.replica.term, self.replica.leader
+        if role != self.runtime.recorded_role and (problem := _role_problem(*role)):
+            raise WrongState(
+                f"{problem}. Set self.role, self.term and self.leader with self.become"
+            )
         effects = self.runtime.effects.copy()
         self.runtime.effects.clear()
         return effects
@@ -305,7 +457,7 @@ class ReplicaCore:
         self.boot_number, self._request_ids = boot.number, boot.numbers
         self.runtime.effects.append(seam.Persist([boot.record]))
         replica.disk = Disk(self.runtime.effects, saved, self._record_types)
-        self._hook("start")()
+        self._call("start")
         if not replica.role:
             replica.become("replica")
         return self._take_effects()
@@ -317,7 +469,7 @@ class ReplicaCore:
             "the backend declares BytesValue as its message_type"
         )
         self._begin_step(now)
-        self._hook("receive")(sender, self.decoder.decode(message.value))
+        self._call("receive", sender, self.decoder.decode(message.value))
         return self._take_effects()
 
     def submit(
@@ -341,7 +493,7 @@ class ReplicaCore:
             next(self._request_ids), body.key, value, context, request.deadline_ns
         )
         self.runtime.pending[client_request.id] = request_id, client_request
-        self._hook("read" if value is None else "write")(client_request)
+        self._call("read" if value is None else "write", client_request)
         return self._take_effects()
 
     def wake(self, now: seam.Instant) -> list[seam.Effect]:
@@ -351,7 +503,7 @@ class ReplicaCore:
             if at <= now.monotonic_ns and self.runtime.timers.get(name) == at:
                 del self.runtime.timers[name]
                 self.runtime.firing_timer = name
-                self._hook("on_timer")(name)
+                self._call("on_timer", name)
                 self.runtime.firing_timer = ""
         for _, request in [*self.runtime.pending.values()]:
             if request.deadline_ns <= now.monotonic_ns:
@@ -370,16 +522,29 @@ class ReplicaCore:
         return control_pb2.NodeStatus(
             node=replica.me,
             backend=type(replica).__name__.lower(),
-            role=_role_enum(replica.role),
+            role=_role_enum(replica.role or ""),
             term=replica.term,
             leader=replica.leader,
             serving=replica.role == "replica" or bool(replica.leader),
             keys=len(replica.values),
         )
 
+    def stored_values(self) -> dict[str, StoredValue]:
+        """Return a copy of ``replica.values``; raise WrongState if it holds anything else."""
+        values, expected = self.replica.values, "self.values must map each key to its Value"
+        if not isinstance(values, Mapping):
+            raise WrongState(f"{expected}, but is {_describe(values)}")
+        copied: dict[str, StoredValue] = {}
+        for key, stored in values.items():
+            siblings = _siblings(stored)
+            if not isinstance(key, str) or not all(hasattr(each, "writer") for each in siblings):
+                raise WrongState(f"{expected}, but self.values[{key!r}] is {_describe(stored)}")
+            if stored is not None:
+                copied[key] = siblings if isinstance(stored, _SIBLING_TYPES) else stored
+        return copied
+
     def contents(self) -> Iterable[control_pb2.KeyContents]:
-        replica = self.replica
-        for key, stored in sorted(replica.values.items()):
+        for key, stored in sorted(self.stored_values().items()):
             versions = _to_versions(stored, omit_data=True)
             owners = self._preference_list(key)
             yield control_pb2.KeyContents(key=key, owners=owners, versions=versions)
@@ -392,7 +557,16 @@ class Cores:
     replica: type[Replica]
 
     def __call__(self, membership: seam.Membership, settings: Any, random: Random) -> ReplicaCore:
-        return ReplicaCore(self.replica(membership, random))
+        advice = f"remove {self.replica.__name__}.__init__, and create a replica's state in start()"
+        if self.replica.__init__ is not Replica.__init__:
+            try:
+                signature(self.replica).bind(membership, random)
+            except TypeError:
+                raise WrongHook(f"a replica's constructor cannot be replaced: {advice}") from None
+        replica = self.replica(membership, random)
+        if "_Replica__runtime" not in vars(replica):
+            raise WrongHook(f"the constructor of Replica was not called: {advice}")
+        return ReplicaCore(replica)
 
 
 def make(replica: type[Replica]) -> seam.Backend:
@@ -435,15 +609,24 @@ def _role_enum(name: str) -> event_pb2.Role.ValueType:
     return event_pb2.Role.Value(f"ROLE_{name.upper() or 'UNSPECIFIED'}")
 
 
+_SIBLING_TYPES: Final = (list, tuple, set, frozenset, deque, ValuesView)
+
+
+def _siblings(stored: Any) -> list[Any]:
+    """Return a value, a collection of siblings or None as a list."""
+    if isinstance(stored, _SIBLING_TYPES):
+        return list(stored)
+    return [] if stored is None else [stored]
+
+
 def _to_versions(stored: StoredValue | None, omit_data: bool = False) -> list[storage_pb2.Version]:
-    values = stored if isinstance(stored, list) else [] if stored is None else [stored]
     return [
         storage_pb2.Version(
             value=b"" if omit_data else value.data or b"",
             tombstone=value.data is None,
             write_id=storage_pb2.WriteId(client_id=value.writer, sequence=value.number),
         )
-        for value in values
+        for value in _siblings(stored)
     ]
 
 

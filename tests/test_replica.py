@@ -2,7 +2,10 @@
 
 import re
 import sys
+from collections import deque
 from collections.abc import Iterator
+from enum import Enum
+from fractions import Fraction
 from functools import wraps
 from pathlib import Path
 from random import Random
@@ -17,12 +20,12 @@ from replication.analysis.analyse import run_checks
 from replication.backends.registry import load_backend
 from replication.checker.findings import Verdict
 from replication.compat import MEMBERS, with_old_members
-from replication.errors import ConfigError, Indefinite, InvalidRequest, WrongHook
+from replication.errors import ConfigError, Indefinite, InvalidRequest, WrongHook, WrongState
 from replication.fuzz.seeds import draw_scenario
 from replication.plan.files import read_toml
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
-from replication.protocol import Family, Instant, Membership, Persist, Put, Reply, Send
+from replication.protocol import Family, Instant, Membership, Observe, Persist, Put, Reply, Send
 from replication.protocol import Request as Submitted
 from replication.replica import MS, Record, Replica, Request, Value, make
 from replication.simulation import loop
@@ -33,6 +36,7 @@ from replication.simulation.isolation import (
     isolate_backend,
 )
 from replication.v1 import control_pb2, storage_pb2
+from replication.wording.error_location import format_error_location
 from tests.support.paths import ROOT
 
 CONTRIBUTING = ROOT / "CONTRIBUTING.md"
@@ -174,6 +178,118 @@ def test_timer_can_cancel_another_that_is_also_due() -> None:
     core.wake(at(20))
     assert replica.fired_timers == ["early"]
     assert core.wake_at() is None
+
+
+@pytest.mark.parametrize("duration", [4_999_999.25, 5e6, Fraction(9_999_999, 2)])
+def test_a_duration_is_rounded_up_to_whole_nanoseconds(duration: Any) -> None:
+    core, replica = start_core(FakeDisk())
+    replica.set_timer("t", duration)
+    assert (core.wake_at(), type(core.wake_at())) == (6 * MS, int)
+
+
+class Broadcasts(RecordingReplica):
+    """Sends a write to all members, and answers it when its own copy arrives."""
+
+    def write(self, request: Request) -> None:
+        self.request, self.order = request, []
+        for member in self.members:
+            self.send(member, Append(deque([Entry(1, request.value)])))
+        self.order.append("sent")
+
+    def receive(self, sender: str, message: Append) -> None:
+        self.order.append((sender, type(message.entries)))
+        self.disk["log"] = message.entries
+        self.answer(self.request)
+
+
+def test_a_message_to_oneself_arrives_as_a_copy_after_the_call_and_within_the_step() -> None:
+    core, replica = start_core(FakeDisk(), Broadcasts)
+    effects = core.submit(at(2), 1, put(1))
+    assert [type(effect) for effect in effects] == [Send, Send, Persist, Reply]
+    assert replica.order == ["sent", ("n1", list)]
+
+
+def test_endless_messages_to_oneself_are_an_error() -> None:
+    core, replica = start_core(FakeDisk(), Broadcasts)
+    replica.receive = replica.send
+    with pytest.raises(ValueError, match="n1 keeps sending itself messages"):
+        core.submit(at(2), 1, put(1))
+
+
+VALUE = Value(b"v", "c1", 1)
+Role = Enum("Role", {"LEADER": "leader"})
+
+
+def local_record() -> Record:
+    class Local(Record): ...
+
+    return Local()
+
+
+@pytest.mark.parametrize(
+    ("call", "message"),
+    [
+        (lambda r, _: r.set_timer(50 * MS, "t"), "a duration must be .* not 't'"),
+        (lambda r, _: r.set_timer("t", float("inf")), "a duration must be a finite number"),
+        (lambda r, _: r.send(Append([]), "n2"), "cannot send to an object of type Append"),
+        (lambda r, _: r.send("n2", ("Append", 1)), r"subclass of Record, not \('Append', 1\)"),
+        (lambda r, _: r.send("n2", Append), "not the class Append"),
+        (lambda r, _: r.send("n2", local_record()), "Local must be defined at the top level"),
+        (lambda r, _: r.send("n1", Entry(1.5, VALUE)), "Entry.term .* expected int, got float"),
+        (lambda r, _: r.send("n2", Append(iter([]))), "an object of type list_iterator"),
+        (lambda r, request: r.answer(request.id), "expected the Request"),
+        (lambda r, request: r.refuse(request.key), "expected the Request"),
+        (lambda r, request: r.answer(request, b"v"), "a read returns a Value, .* not b'v'"),
+        (lambda r, request: r.answer(request, counted=3), "counted must be names"),
+        (lambda r, request: r.answer(request, context=object()), "an object of type object"),
+        (lambda r, _: r.become(Role.LEADER), "must be a StrEnum"),
+        (lambda r, _: r.become("leader", "n1"), "a term must be an integer"),
+        (lambda r, _: r.become("leader", 1, True), "a leader must be the name of a replica"),
+        (lambda r, _: r.disk.update({("n1", "k"): 1}), "a key of self.disk must be a string"),
+    ],
+)
+def test_a_wrong_argument_is_refused_at_the_line_of_the_call(call: Any, message: str) -> None:
+    core, replica = start_core(FakeDisk())
+    core.submit(at(2), 1, get(50))
+    with pytest.raises((TypeError, ValueError), match=message) as raised:
+        call(replica, replica.reads[0])
+    assert f"(test_replica.py, line {call.__code__.co_firstlineno}:" in format_error_location(
+        raised.value
+    )
+
+
+@pytest.mark.parametrize("siblings", [(VALUE,), {VALUE}, {1: VALUE}.values()])
+def test_siblings_may_be_in_any_collection(siblings: Any) -> None:
+    core, replica = start_core(FakeDisk())
+    core.submit(at(2), 1, get(50))
+    replica.values = {"k": siblings, "absent": None}
+    replica.answer(replica.reads[0], siblings)
+    [reply] = core.wake(at(3))
+    assert [version.value for version in reply.result.versions] == [b"v"]
+    assert core.stored_values() == {"k": [VALUE]}
+
+
+def test_become_records_a_role_that_was_assigned_before() -> None:
+    core, replica = start_core(FakeDisk())
+    replica.role, replica.term, replica.leader = "leader", 1, "n1"
+    for expected in ([Observe], []):
+        replica.become("leader", 1, "n1")
+        assert [type(effect) for effect in core.wake(at(2))] == expected
+
+
+def test_an_unusable_role_or_value_is_named() -> None:
+    core, replica = start_core(FakeDisk())
+    replica.role, replica.values["k"] = Role.LEADER, b"v"
+    with pytest.raises(WrongState, match="unknown role"):
+        core.wake(at(2))
+    with pytest.raises(WrongState, match=r"self.values\['k'\] is b'v'"):
+        [*core.contents()]
+
+
+@pytest.mark.parametrize("constructor", [lambda self: None, lambda self, *arguments: None])
+def test_a_constructor_of_ones_own_gets_the_advice_to_use_start(constructor: Any) -> None:
+    with pytest.raises(WrongHook, match=r"state in start\(\)"):
+        start_core(FakeDisk(), type("Own", (Replica,), {"__init__": constructor}))
 
 
 def test_unsupported_request_is_rejected() -> None:

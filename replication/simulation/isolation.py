@@ -6,6 +6,7 @@ nothing would pass. Therefore each start of a node gets a fresh copy of the modu
 """
 
 import ast
+import logging
 import sys
 from collections import deque
 from collections.abc import Iterator
@@ -45,6 +46,8 @@ class IsolatedCoreFactory:
             core: Core = create(membership, settings, random)
         finally:
             sys.modules[name] = self.module
+        if "logging" in self.code.co_names:
+            _remove_repeated_log_handlers()
         return core
 
     def modified_shared_state(self) -> list[str]:
@@ -56,6 +59,19 @@ class IsolatedCoreFactory:
             if before.get(name) != text
         }
         return [*names]
+
+
+def _remove_repeated_log_handlers() -> None:
+    """Leave each logger one handler for a stream: every start of a node may have added another."""
+    for logger in (logging.root, *logging.root.manager.loggerDict.values()):
+        if not isinstance(logger, logging.Logger):
+            continue
+        streams = []
+        for handler in [*logger.handlers]:
+            if type(handler) is logging.StreamHandler:
+                if handler.stream in streams:
+                    logger.removeHandler(handler)
+                streams.append(handler.stream)
 
 
 def isolate_backend(backend: Backend, path: str) -> Backend:

@@ -171,7 +171,7 @@ def truncate_text(text: str, length_max: int = TEXT_MAX) -> str:
 
 def stored_write_ids(stored: object) -> tuple[str, ...]:
     """Return the write ids in ``stored``, which is one version of a key or a list of siblings."""
-    versions = stored if isinstance(stored, list) else [stored]
+    versions = stored if isinstance(stored, list | tuple) else [stored]
     return tuple(
         f"{version.writer}:{version.number}" for version in versions if isinstance(version, Value)
     )

@@ -173,7 +173,7 @@ class _RecordingCore:
 
     def wake(self, now: Instant) -> list[Effect]:
         timers = self.core.runtime.timers if isinstance(self.core, ReplicaCore) else {}
-        due = sorted(name for name, at in timers.items() if at <= now.monotonic_ns)
+        due = sorted(str(name) for name, at in timers.items() if at <= now.monotonic_ns)
         return self._record_step(lambda: self.core.wake(now), timers=tuple(due))
 
     def flush(self, now: Instant) -> list[Effect]:

@@ -18,10 +18,10 @@ from replication.portability import require_linux, shell_quote
 from replication.wording.suggestions import closest_name
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Sequence
     from typing import TextIO
 
-    from replication.lab.catalogue import Lab, Question
+    from replication.lab.catalogue import Lab
     from replication.lab.checker import PartResult
     from replication.lab.courses import Course
 
@@ -309,6 +309,7 @@ def _print_result(
     ``option`` selects the course in the commands that are suggested. With ``graded``, the failure
     is not replayed for an explanation and no report is written.
     """
+    from replication.lab.answers import graded_runs
     from replication.lab.checker import failure_reasons, read_source
     from replication.lab.explanation import explain_failure, write_failure_report
 
@@ -322,15 +323,18 @@ def _print_result(
         echo_wrapped(line)
     if result.failure is None:
         return
-    for command in _simulate_commands(result, lab):
-        click.echo(f"{INDENT}Run: {command}")
+    if result.part.question:
+        for arguments in graded_runs(lab, result.part, Path() if graded else folder):
+            run = " ".join(map(shell_quote, arguments))
+            click.echo(f"{INDENT}Run: replication simulate {run} --seed {result.seed}")
     if result.seed is not None and not result.part.question:
         place = "" if folder == Path() or graded else f"{shell_quote(str(folder))} "
         program = place if node is None else f"{lab.number} --node {node} "
         again = f"replication lab check {program}--part {result.number} --seed {result.seed}"
         click.echo(f"{INDENT}Reproduce: {again}{option}")
         if result.part.scenario and not (node or graded or result.failure.schedule):
-            click.echo(f"{INDENT}Debug:     {_debug_command(result, lab)}")
+            enter = f"cd {place}&& " if place else ""
+            click.echo(f"{INDENT}Debug:     {enter}{_debug_command(result, lab)}")
             watched = f"{result.number} {place}--seed {result.seed}"
             click.echo(f"{INDENT}Watch:     replication lab watch {watched}{option}")
     page = None
@@ -339,25 +343,6 @@ def _print_result(
     if page:
         click.echo(f"{INDENT}Report:    {page}")
     _print_student_output(result.failure.printed, page)
-
-
-def _simulate_commands(result: "PartResult", lab: "Lab") -> "Iterator[str]":
-    """Yield the ``simulate`` commands that a student must run to answer a part's questions.
-
-    The commands are the same as in the lab's instructions.
-    """
-    runs = [
-        (_scenario_file(question), question.side) for part in lab.part for question in part.question
-    ]
-    for scenario in dict.fromkeys(map(_scenario_file, result.part.question)):
-        sides = {side for other, side in runs if other == scenario}
-        is_choice = any(question.needs for question in result.part.question)
-        side = f" --side {sides.pop()}" if len(sides) == 1 and not is_choice else ""
-        yield f"replication simulate {scenario}{side} --seed {result.seed}"
-
-
-def _scenario_file(question: "Question") -> str:
-    return Path(question.scenario.partition(":")[0]).name
 
 
 def _debug_command(result: "PartResult", lab: "Lab") -> str:

@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
 from math import isfinite
+from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -25,7 +26,7 @@ from replication.analysis.metrics.lookup import (
 )
 from replication.errors import ConfigError
 from replication.history import History
-from replication.lab.catalogue import FORMAT, Lab, Question
+from replication.lab.catalogue import FORMAT, Lab, Part, Question
 from replication.lab.legacy.metrics import (
     LAST_FORMAT_WITH_TOLERANCE,
     metric_range_in_earlier_release,
@@ -40,7 +41,8 @@ from replication.lab.legacy.releases import (
     equivalent_release,
     overrides_of_release,
 )
-from replication.plan.load import load_scenario, split_variant
+from replication.plan.files import read_toml
+from replication.plan.load import find_scenario, load_scenario, split_variant
 from replication.plan.metrics import find_metric, is_fraction, metric_label, unit_ns
 from replication.plan.plan import Plan
 from replication.plan.quantity import with_refused_share
@@ -113,6 +115,43 @@ def correct_answer(question: Question, lab: Lab, seed: int) -> str | list[str]:
     write_ids = {operation.index: operation.write_id for operation in history.operations}
     witnesses = side.findings[question.check].witnesses
     return [*filter(None, map(write_ids.get, witnesses[0].operations if witnesses else ()))][:2]
+
+
+def graded_runs(lab: Lab, part: Part, folder: Path) -> list[tuple[str, ...]]:
+    """Return the arguments of the ``simulate`` commands whose results answer ``part``.
+
+    ``folder`` is the student's, which has the lab's own scenario files. One command runs all
+    ordinary variants of a scenario, as on the sheet.
+    """
+    sides: dict[str, set[str]] = {}
+    for question in (question for each in lab.part for question in each.question):
+        sides.setdefault(split_variant(question.scenario)[0], set()).add(question.side)
+    is_choice = any(question.needs for question in part.question)
+    runs: list[tuple[str, ...]] = []
+    for question in part.question:
+        name, variant = split_variant(question.scenario)
+        plan = load_scenario(_with_scenario_path(question, lab).scenario).plan
+        path = lab.find(name)
+        source = (folder / path.name).as_posix() if path else name
+        if variant in _variants_apart(path or name):
+            source = f"{source}:{variant}"
+        if is_choice or len(sides[name]) > 1 or _needs_leader_side(plan, question.side):
+            runs.append((source,))
+        else:
+            runs.append((source, "--side", question.side))
+    return list(dict.fromkeys(runs))
+
+
+def _variants_apart(scenario: str | Path) -> list[str]:
+    """Return the variants that run only when selected by name, without validating the others."""
+    variants = read_toml(find_scenario(str(scenario))).get("variant", ())
+    return [table["name"] for table in variants if table.get("apart")]
+
+
+def _needs_leader_side(plan: Plan, side: str) -> bool:
+    """Return whether ``side`` is leaderless, and has a fault on the node that leads the other."""
+    has_target = any("leader" in fault.targets.values() for fault in plan.faults)
+    return has_target and side != Family.LEADER
 
 
 def _with_scenario_path(question: Question, lab: Lab) -> Question:
@@ -323,8 +362,7 @@ def _simulate_side(scenario: str, release: int, seed: int, family: Family) -> Si
     loaded = load_scenario(scenario, overrides_of_release(scenario, release))
     plan = as_in_release(make_plan(loaded, seed), release)
     resolved = None
-    # A fault on the leader targets the same node on the leaderless side, so that side needs both.
-    if family != Family.LEADER and any("leader" in fault.targets.values() for fault in plan.faults):
+    if _needs_leader_side(plan, family):
         resolved = _simulate_side(scenario, release, seed, Family.LEADER).resolved
     result = simulate(plan, family, resolved=resolved)
     if result.history.interrupted:  # answers must not be compared with a partial run

@@ -134,6 +134,7 @@ class Lab(LabDefinition, frozen=True, kw_only=True):
     folders: tuple[Path, ...]  # in which its files are looked up, in this order
     course_folder: Path
     applied_twist: Twist | None = None
+    lock_format: int = FORMAT  # of the student's lock; checks of a later format do not apply
 
     @property
     def folder(self) -> Path:

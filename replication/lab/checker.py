@@ -30,7 +30,8 @@ from replication.lab.check_files import (
 )
 from replication.lab.crash_points import CRASH_HINT
 from replication.lab.diagnosis import PartFailure, diagnose_history
-from replication.lab.legacy.releases import with_model_of_release
+from replication.lab.legacy.releases import with_rules_of_release
+from replication.lab.rules import CPU_S, RULE_PREFIX, added_field_error, find_forbidden_code
 from replication.lab.sandbox import PrintedCallback, SubmissionError, sandbox
 from replication.lab.schedules import ScheduleChecker
 from replication.lab.scheduling import scheduler
@@ -48,11 +49,7 @@ from replication.protocol import Backend
 PRIVATE_REASON = "This part is private: it runs only in grading."
 SCHEDULE_ACTIONS_PER_S = 1_000  # sets the CPU limit; a typical solution is ten times as fast
 _LINE_OF_CODE = re.compile(r"\.py, line \d+")  # hints are about protocols, and not about Python
-ALLOWED_IMPORTS = {
-    *("replication.promises", "replication.replica"),
-    *("abc", "bisect", "collections", "copy", "dataclasses", "enum", "functools", "hashlib"),
-    *("heapq", "itertools", "math", "operator", "string", "typing"),
-}
+GUESS = "A guess at the cause:"  # a simulated run shows only symptoms
 
 
 class PartResult(msgspec.Struct):
@@ -67,6 +64,7 @@ class PartResult(msgspec.Struct):
     skip_reason: str = ""  # why this check leaves the part out
     printed: str = ""  # the beginning of what the code printed, even if the part passed
     unfinished: bool = False  # the time limit of the whole check ended before this part did
+    simpler_part: int = 0  # the number of a part that failed a test of a single rule; 0 if none
 
 
 ResultsCallback = Callable[[Sequence[PartResult]], None]
@@ -96,7 +94,7 @@ def check_lab(
     After ``time_limit_s`` the check stops, and the finished parts keep their points. A time limit
     works only in the main thread.
     """
-    lab = with_model_of_release(task.assigned(lab), task)
+    lab = with_rules_of_release(task.assigned(lab), task)
     results = [
         PartResult(number, part, skip_reason=PRIVATE_REASON if part.is_withheld else "")
         for number, part in enumerate(lab.part, 1)
@@ -159,6 +157,7 @@ def _check_parts(
             seeds = task.seeds(result.number, result.part, key)
             schedule_seeds = task.schedule_seeds(result.number, result.part, key)
             _check_part(lab, result, source, seeds, schedule_seeds)
+        _refer_to_simpler_part(results)
         yield result
         if result.failure is not None and result is first:
             for later in results[result.number :] if only is None else ():
@@ -167,6 +166,16 @@ def _check_parts(
                 )
             yield result
             break
+
+
+def _refer_to_simpler_part(results: Sequence[PartResult]) -> None:
+    """Let each part that failed a simulation name the first public part that failed a script."""
+    for scripted in results:
+        if scripted.failure and scripted.failure.script_steps and not scripted.part.private:
+            for result in results:
+                if result.failure and result.failure.history is not None:
+                    result.simpler_part = scripted.number
+            return
 
 
 def read_source(path: Path) -> tuple[Source, list[str]]:
@@ -191,39 +200,13 @@ def read_source(path: Path) -> tuple[Source, list[str]]:
         # Python's parser accepts code that its compiler refuses. Warnings appear when it is run.
         with warnings.catch_warnings(action="ignore"):
             compile(text, path.name, "exec")
-        forbidden = [*_find_forbidden_code(ast.parse(text))]
+        forbidden = [*find_forbidden_code(ast.parse(text))]
     except (RecursionError, MemoryError):  # the limits of Python's parser and compiler
         return source, [f"{path.name}: an expression is nested too deeply for Python"]
     except (SyntaxError, ValueError) as error:
         line = getattr(error, "lineno", None)
         return source, [f"{path.name}, line {line}: {getattr(error, 'msg', error)}"]
     return source, [f"{path.name}, line {line}: {message}" for line, message in forbidden]
-
-
-def _find_forbidden_code(tree: ast.AST) -> Iterator[tuple[int, str]]:
-    """Yield (line, message) for code that could access other replicas or the host machine."""
-    imported = set()
-    for node in ast.walk(tree):
-        match node:
-            case ast.Import(names=names):
-                modules = [alias.name for alias in names]
-            case ast.ImportFrom(module=module, names=names):
-                modules = [module or "."]
-            case _:
-                continue
-        imported |= {(alias.asname or alias.name).partition(".")[0] for alias in names}
-        for module in modules:
-            if module not in ALLOWED_IMPORTS and module.partition(".")[0] not in ALLOWED_IMPORTS:
-                explanation = "use self for time, randomness, messages and disk"
-                yield node.lineno, f"import {module} is not allowed: {explanation}"
-    for node in ast.walk(tree):
-        if isinstance(node, ast.Attribute | ast.Subscript) and isinstance(node.ctx, ast.Store):
-            root: ast.expr = node
-            while isinstance(root, ast.Attribute | ast.Subscript):
-                root = root.value
-            if isinstance(root, ast.Name) and root.id in imported:
-                explanation = "replicas share no memory, so store state on self"
-                yield node.lineno, f"{ast.unparse(node)} = ... is not allowed: {explanation}"
 
 
 def _check_answers(lab: Lab, result: PartResult, source: Source, task: Task, seed: int) -> None:
@@ -284,12 +267,24 @@ def _find_failures(
     if part.scenario:
         yield from first_failure(run_simulation, seeds)
     if part.script and (failure := run_script(lab, part, source, on_printed)) is not None:
-        yield None, failure
+        yield None, _blame_added_field(lab, source, failure)
     if part.schedules:
         for seed, failure in first_failure(run_schedules, schedule_seeds):
-            yield None if seed == COMMON_SEED else seed, failure
+            yield None if seed == COMMON_SEED else seed, _blame_added_field(lab, source, failure)
     if part.swarm:
         yield from first_failure(run_simulation, seeds)
+
+
+def _blame_added_field(lab: Lab, source: Source, failure: PartFailure) -> PartFailure:
+    """Replace the failure of a check that reads messages, if the student has added a field to one.
+
+    The check cannot see that field, so what it says about the messages may be false.
+    """
+    error = added_field_error(source.text, lab.starter_text())
+    if error is None or failure.message == OUT_OF_TIME:
+        return failure
+    line, message = error
+    return PartFailure(f"{source.name}, line {line}: {message}", printed=failure.printed)
 
 
 def run_simulation(
@@ -410,7 +405,7 @@ def open_schedule_checker(
     files = map(lab.path, options.invariants)
     invariants = [invariant for path in files for invariant in load_check_functions(path)]
     starter, work = import_starter(lab), (scheduler.serve_schedules, source)
-    cpu_s = submission.CPU_S + max(20, options.count * options.actions // SCHEDULE_ACTIONS_PER_S)
+    cpu_s = CPU_S + max(20, options.count * options.actions // SCHEDULE_ACTIONS_PER_S)
     with sandbox(*work, cpu_s=cpu_s, course=lab.course_folder, on_printed=on_printed) as process:
         yield ScheduleChecker(process, invariants, starter)
 
@@ -425,6 +420,7 @@ def run_script(
         misses = (
             _run_script_case(ScriptedNode(process, starter, has_outages), case, starter)
             for case in load_check_functions(lab.path(part.script))
+            if getattr(case, "since", 1) <= lab.lock_format
         )
         return next(filter(None, misses), None)
 
@@ -472,11 +468,14 @@ def failure_reasons(result: PartResult) -> Iterator[str]:
     for warning in result.failure.warnings:
         if warning not in result.failure.message:
             yield f"Warning: {warning}"
-    uses_part_hint = result.part.question or result.failure.script_steps
-    part_hint = result.part.hint if uses_part_hint else ""
-    hint = result.failure.witness_hint or result.failure.hint or part_hint
-    if hint and not _LINE_OF_CODE.search(result.failure.message):
-        yield f"Hint: {hint}"
+    failure = result.failure
+    if _LINE_OF_CODE.search(failure.message) or RULE_PREFIX in failure.message:
+        return
+    part_hint = result.part.hint if result.part.question or failure.script_steps else ""
+    if hint := failure.witness_hint or failure.hint or part_hint:
+        yield f"Hint: {hint}" if failure.history is None else f"Hint: {GUESS} {hint}"
+    if result.simpler_part:
+        yield f"Start with part {result.simpler_part}: its simpler test may show the same bug."
 
 
 def encode_results(results: Sequence[PartResult]) -> bytes:

@@ -8,7 +8,7 @@ from replication.analysis.analyse import RunHeader, analyse_run
 from replication.analysis.findings import ExpectationResult, RunFindings, SideFindings
 from replication.analysis.metrics.lookup import format_metric
 from replication.checker.findings import Verdict, Witness
-from replication.history import History, Outcome, Phase
+from replication.history import History, NodeEvent, Operation, Outcome, Phase
 from replication.lab.catalogue import Part
 from replication.lab.check_files import reporting_errors
 from replication.lab.scheduling.stepped_cluster import Schedule
@@ -35,6 +35,18 @@ HINTS = {  # for safety guarantees, even if a part does not list them as expecta
 WRONG_KEY_HINT = (
     "Which request does this response belong to? A new leader may have replaced the log entry "
     "that a pending request waits for."
+)
+DEPOSED_HINT = (
+    "The replica that answered this read had lost the leadership since the read began. Which "
+    "request does the response belong to? A new leader may have replaced the log entry that a "
+    "pending request waits for."
+)
+LEADER_TIMEOUT_HINT = (
+    "Does the election timer still run on the leader? Stop it, or ignore it there."
+)
+OWN_HEARTBEAT_HINT = (
+    "Does the leader handle its own heartbeat? self.members includes the replica itself, and "
+    "self.peers does not."
 )
 REFUSED_WRITE_HINT = (
     "self.refuse means that the request had no effect. Could this write still take effect?"
@@ -97,15 +109,39 @@ def diagnose_history(
     if broken:
         return PartFailure(broken, (), part.hint, findings, history, failed_check=RULE)
     if history.problems:
-        hint = "" if raised else _unavailable_hint(history)
-        return PartFailure(history.problems[0], (), hint, findings, history)
+        failure = PartFailure(history.problems[0], (), "", findings, history)
+        if raised:
+            return failure
+        failure = msgspec.structs.replace(failure, hint=_unavailable_hint(history))
+        return _with_resignation(failure, history.events)
     # Many drawn faults wait for an event that never happens, which makes a verdict unknown.
     accepted = (Verdict.VALID, Verdict.UNKNOWN) if part.swarm else (Verdict.VALID,)
     missed = [result for result in findings.expectations if result.verdict not in accepted]
     if not missed:
         return None
     worst = _worst_failure(plan, part, findings.sides[side], missed, history)
+    if not plan.faults and worst.failed_check not in HINTS:
+        worst = _with_resignation(worst, history.events)
     return msgspec.structs.replace(worst, findings=findings, history=history)
+
+
+def _with_resignation(failure: PartFailure, events: Sequence[NodeEvent]) -> PartFailure:
+    """Add to ``failure`` the first leader that gave up its role of its own accord, if any did."""
+    terms: dict[str, int] = {}  # of the current leaders
+    for event in events:
+        if "role" not in event.fields:
+            continue
+        node, role, term = event.node, event.fields["role"], event.number("term")
+        led = terms.pop(node, None)
+        if role == "leader":
+            terms[node] = term
+        elif led is not None and role == "candidate":
+            seen = f"{node} was the leader of term {led}, and started the election of term {term}"
+            return msgspec.structs.replace(failure, causes=[seen], hint=LEADER_TIMEOUT_HINT)
+        elif led == term and event.fields.get("leader") == node:
+            seen = f"{node} was the leader of term {led}, and became its own follower"
+            return msgspec.structs.replace(failure, causes=[seen], hint=OWN_HEARTBEAT_HINT)
+    return failure
 
 
 def _unavailable_hint(history: History) -> str:
@@ -200,9 +236,24 @@ def hint_from_witness(history: History, witness: Witness) -> str:
     newer = [op for op in before if not returned & {op.write_id, *(v.write_id for v in op.live)}]
     if read.phase is Phase.FINAL:  # a lost write: the part's hint covers acknowledgements
         return ""
+    if _was_deposed_during(history, read):
+        return DEPOSED_HINT
     terms = [op.term for op in newer if op.term is not None]
     is_later_leader = read.term is not None and min(terms, default=read.term) < read.term
     return MISSING_WRITE_HINT if is_later_leader else ""
+
+
+def _was_deposed_during(history: History, read: Operation) -> bool:
+    """Return whether the node that answered ``read`` stepped down meanwhile, and knew so."""
+    was_leader = False
+    for event in history.events:
+        if event.node != read.node or "role" not in event.fields:
+            continue
+        is_leader = event.fields["role"] == "leader"
+        if was_leader and not is_leader and read.invoke_ns < event.time_ns:
+            return event.time_ns <= (read.complete_ns or 0) and read.term == event.number("term")
+        was_leader = is_leader
+    return False
 
 
 def _find_hint(part: Part, plan: Plan, name: str) -> str:

@@ -17,8 +17,8 @@ import msgspec
 
 from replication.errors import ReplicationError
 from replication.lab.fork_server import fork_server_context
+from replication.lab.rules import CPU_S
 from replication.lab.submission import (
-    CPU_S,
     OUTPUT_BUFFER,
     Server,
     Work,
@@ -81,8 +81,10 @@ class Sandbox:
             response = msgspec.msgpack.decode(packed, type=kind)
         except (EOFError, OSError):
             raise SubmissionError(TERMINATED) from None
-        except (msgspec.MsgspecError, ValueError):
-            raise SubmissionError("your code sent the grader an invalid result") from None
+        except (msgspec.MsgspecError, ValueError) as error:
+            raise SubmissionError(
+                f"the grader cannot read the record of your run: {error}"
+            ) from None
         if self._on_printed is not None and (printed := getattr(response, "printed", "")):
             self._on_printed(printed)
         return response

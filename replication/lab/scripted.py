@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import msgspec
 
 from replication.compat import old_names, with_old_keywords, with_old_members
+from replication.lab.rules import MESSAGES_RULE
 from replication.lab.sandbox import Sandbox, SubmissionError
 from replication.lab.submission import Answer, Command, ErrorResponse, StepOutput
 from replication.lab.system_model import OUTAGE_TEXT, REACTION_MS
@@ -103,6 +104,16 @@ def require(condition: object, message: str, hint: str) -> None:
     """Like ``assert condition, message``, but with a hint for this failure alone."""
     if not condition:
         raise HintedFailure(message, hint)
+
+
+def since(lock_format: int) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    """Mark a script's case as new in ``lock_format``. Labs that were started earlier skip it."""
+
+    def mark(case: Callable[..., None]) -> Callable[..., None]:
+        vars(case)["since"] = lock_format
+        return case
+
+    return mark
 
 
 @with_old_members
@@ -281,12 +292,17 @@ class ScriptedNode:
         return StepResult(description, step, sent, answers, output.values, output.role)
 
     def _decode_messages(self, did: StepOutput) -> SentMessages:
+        return [(to, self._decode_message(packed)) for to, packed in did.sent]
+
+    def _decode_message(self, packed: bytes) -> Record:
         try:
-            return [(to, self._decoder.decode(message)) for to, message in did.sent]
+            return self._decoder.decode(packed)
         except msgspec.ValidationError as error:
-            raise SubmissionError(
-                f"your code sent a message that the starter does not define: {error}"
-            ) from None
+            kind = msgspec.msgpack.decode(packed)["type"]
+            problem = f"n1 sent {kind}, which the starter does not define"
+            if not str(error).endswith("`$.type`"):
+                problem = f"n1 sent {kind} with other fields than in the starter ({error})"
+            raise SubmissionError(f"{problem}. {MESSAGES_RULE}") from None
 
 
 if not TYPE_CHECKING:

@@ -13,10 +13,11 @@ from jinja2 import Environment, StrictUndefined, TemplateError, TemplateSyntaxEr
 from replication.errors import ConfigError
 from replication.lab.catalogue import SHEET, Lab
 from replication.lab.courses import all_labs
+from replication.lab.rules import CPU_S, STANDARD_MODULES
 from replication.lab.system_model import REACTION_MS, RULES
 from replication.plan.files import read_text
 
-SECTIONS = ("task", "system_model", "checks", "api")
+SECTIONS = ("task", "rules", "checks", "api", "system_model")
 SEED = "{seed}"
 _SECTION_FOLDER = Path(__file__).with_name("sheet_sections")
 _INTEGER_CONSTANT = re.compile(r"^([A-Z]\w*) *= *(\d[\d_]*) *(?:#.*)?\r?$", re.MULTILINE)
@@ -37,6 +38,8 @@ def render_sheet(lab: Lab, *, browser: bool = False) -> str:
         "module": Path(lab.file).stem,
         "model": lab.model.sentences(lab.side == "leader"),
         "reaction_ms": REACTION_MS,
+        "cpu_s": CPU_S,
+        "modules": STANDARD_MODULES,
         "render": lambda text: _render(text, lab.folder / "lab.toml", names),
     }
     sections = {
@@ -44,11 +47,12 @@ def render_sheet(lab: Lab, *, browser: bool = False) -> str:
         for name in SECTIONS
     }
     template = read_text(path)
-    appended = [
-        section
-        for name, section in sections.items()
-        if not re.search(rf"{{{{\s*{name}\s*}}}}", template)
-    ]
+    missing = [name for name in SECTIONS if not re.search(rf"{{{{\s*{name}\s*}}}}", template)]
+    if "rules" in missing and "system_model" not in missing:
+        # Sheets of earlier releases got the rules as a part of the system model.
+        missing.remove("rules")
+        sections["system_model"] = f"{sections['rules']}\n\n{sections['system_model']}"
+    appended = [sections[name] for name in missing]
     text = "\n\n".join([_render(template, path, names | sections), *appended])
     return re.sub(r"\n{3,}", "\n\n", text).strip() + "\n"
 
@@ -73,5 +77,5 @@ def render_guide() -> str:
     labs = {lab.number: lab for lab in all_labs()}
     api = (_SECTION_FOLDER / "api.md").read_text(encoding="utf-8")
     table = "\n".join(line for line in api.splitlines() if line.startswith("|"))
-    names = {"labs": labs, "rules": RULES, "api": table}
+    names = {"labs": labs, "rules": RULES, "api": table, "modules": STANDARD_MODULES}
     return _render_own(Path(__file__).with_name("guide.md"), names) + "\n"

@@ -10,7 +10,6 @@ import os
 import signal
 import sys
 from collections.abc import Callable, Generator, Mapping, Sequence
-from copy import copy
 from functools import partial
 from importlib.abc import InspectLoader
 from importlib.machinery import ModuleSpec
@@ -25,9 +24,10 @@ import msgspec
 from google.protobuf.wrappers_pb2 import BytesValue
 
 from replication import protocol as seam
-from replication.errors import OperationError
+from replication.errors import OperationError, WrongState
 from replication.history import History
 from replication.lab.crash_points import crash_points
+from replication.lab.rules import CPU_S, MESSAGES_RULE
 from replication.lab.system_model import OUTAGE_MS
 from replication.plan.hardware import DiskSettings
 from replication.plan.scenario import make_plan, read_scenario
@@ -46,10 +46,9 @@ from replication.v1 import storage_pb2
 from replication.wording.error_location import format_error_location
 
 PRINTED_MAX = 200_000  # characters
-CPU_S = 5  # a seed takes about 1 s
 OUT_OF_TIME = (
     f"the run used more than {CPU_S} s of processor time, and a typical solution needs 1 s: "
-    "send fewer messages or do less work per step"
+    "send fewer messages, print less, or do less work per step"
 )
 # A script's clock starts above 0, so that a timestamp lost in a restart (0) lies in the past.
 SCRIPT_START_MS = 1_000
@@ -103,17 +102,18 @@ class OutputBuffer(io.TextIOBase):
     """Buffer for the submission's output; keeps only the tail of a long output."""
 
     def __init__(self) -> None:
-        self._text = ""
+        self._buffer = io.StringIO()
 
     def write(self, text: str) -> int:
-        self._text += text
-        if len(self._text) > 2 * PRINTED_MAX:
-            self._text = self._text[-PRINTED_MAX:]
+        self._buffer.write(text)
+        if self._buffer.tell() > 2 * PRINTED_MAX:
+            tail = self.take()
+            self._buffer.write(tail)
         return len(text)
 
     def take(self) -> str:
         """Return the buffered output and clear the buffer."""
-        output, self._text = self._text[-PRINTED_MAX:], ""
+        output, self._buffer = self._buffer.getvalue()[-PRINTED_MAX:], io.StringIO()
         return output
 
 
@@ -276,6 +276,8 @@ def send_error(connection: Connection, message: str) -> None:
 
 def describe_error(error: BaseException) -> str:
     """Return the type, message and location of an exception that a submission raised."""
+    if isinstance(error, WrongState):
+        return str(error)
     return f"{type(error).__name__}: {error}".removesuffix(": ") + format_error_location(error)
 
 
@@ -363,7 +365,12 @@ class ReplicaHost:
         return StepOutput(sequence_outputs=outputs)
 
     def receive(self, sender: str, message: bytes) -> StepOutput:
-        effects = self.core.receive(self._now(), sender, BytesValue(value=message))
+        try:
+            effects = self.core.receive(self._now(), sender, BytesValue(value=message))
+        except msgspec.ValidationError as error:
+            kind = msgspec.msgpack.decode(message)["type"]
+            problem = f"your code cannot read the starter's {kind} ({error})"
+            raise WrongState(f"{problem}. {MESSAGES_RULE}") from None
         return self._apply_effects(effects)
 
     def submit(
@@ -412,9 +419,8 @@ class ReplicaHost:
                 case seam.Reply():
                     output.responses[effect.request_id] = _to_script_answer(effect.result)
                     self._contexts[effect.request_id] = getattr(effect.result, "context", b"")
-        replica = self.core.replica
-        # Copy the values: the result is sent only after the whole sequence has run.
-        return msgspec.structs.replace(output, values=copy(replica.values), role=replica.role)
+        values, role = self.core.stored_values(), self.core.replica.role or ""
+        return msgspec.structs.replace(output, values=values, role=role)
 
 
 def _to_script_answer(result: seam.Response | OperationError) -> Answer:

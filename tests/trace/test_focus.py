@@ -10,6 +10,7 @@ from replication.checker.linearizability import keys as linearizability
 from replication.checker.view import View
 from replication.history import History
 from replication.lab.diagnosis import (
+    DEPOSED_HINT,
     MISSING_WRITE_HINT,
     REFUSED_WRITE_HINT,
     WRONG_KEY_HINT,
@@ -50,6 +51,14 @@ def failed_write_read(script: Script) -> None:
     script.read("c2", "k", 20, 30, write)
 
 
+def deposed_leader_read(script: Script) -> None:
+    script.role(-900, "n1", "leader", 1, "n1")
+    script.role(55, "n1", "follower", 2, "n2")
+    old = script.write("c1", "k", 0, 10, node="n1", term=1)
+    script.write("c2", "k", 20, 30, node="n2", term=2)
+    script.read("c3", "k", 40, 60, old, node="n1", term=2)
+
+
 def first_witness(history: History) -> Witness:
     return linearizability.CHECK.judge(View(history)).witnesses[0]
 
@@ -63,6 +72,7 @@ def first_witness(history: History) -> Witness:
             MISSING_WRITE_HINT,
         ),
         (stale_leader_read, "c3 read the old ⟦c1:1⟧ after ⟦c2:1⟧ was acknowledged", ""),
+        (deposed_leader_read, "c3 read the old ⟦c1:1⟧ after ⟦c2:1⟧ was acknowledged", DEPOSED_HINT),
         (acknowledged_write_lost, "⟦c1:1⟧ was acknowledged and is lost", ""),
         (other_key_returned, "c2 read ⟦c1:1⟧ of k, which was written to other", WRONG_KEY_HINT),
         (failed_write_read, "c2 read ⟦c1:1⟧, whose write had failed", REFUSED_WRITE_HINT),

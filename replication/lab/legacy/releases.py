@@ -46,12 +46,13 @@ def earlier_releases(lock_format: int) -> range:
     return range(max(lock_format, UNFITTED_RELEASE), UNBOUNDED_TURNS_RELEASE + 1)
 
 
-def with_model_of_release(lab: Lab, task: Task) -> Lab:
-    """Return ``lab`` with the cluster sizes that the student of an earlier release could expect.
+def with_rules_of_release(lab: Lab, task: Task) -> Lab:
+    """Return ``lab`` with the checks and the cluster sizes that the student could expect.
 
-    Those releases ran lab 3 on five replicas, so a solution may take three for a majority. That is
-    right for four replicas too.
+    Releases up to ``FITTED_RELEASE`` ran lab 3 on five replicas, so a solution may take three for a
+    majority. That is right for four replicas too.
     """
+    lab = msgspec.structs.replace(lab, lock_format=task.format)
     if lab.name != "03-log" or task.format > FITTED_RELEASE or task.course_folder:
         return lab
     return msgspec.structs.replace(lab, model=msgspec.structs.replace(lab.model, nodes=(4, 5)))

@@ -16,14 +16,13 @@ from google.protobuf.wrappers_pb2 import BytesValue
 from replication import protocol as seam
 from replication.errors import OperationError
 from replication.lab.crash_points import crash_points
-from replication.lab.submission import create_core
+from replication.lab.submission import create_core, describe_error
 from replication.lab.system_model import REACTION_MS, Freedom
 from replication.plan.hardware import DiskSettings
 from replication.protocol import MILLISECOND_NS, SECOND_NS
-from replication.replica import ReplicaCore
+from replication.replica import ReplicaCore, pack
 from replication.simulation.disk import Disk
 from replication.v1 import storage_pb2
-from replication.wording.error_location import format_error_location
 
 START_NS = 10_000 * SECOND_NS  # far above 0, so that no clock is negative after a step back
 WALL_ORIGIN_NS = 1_700_000_000 * SECOND_NS
@@ -331,7 +330,7 @@ class SteppedCluster:
         first, *others = (
             {
                 (key, getattr(value, "data", None))
-                for key, stored in core.replica.values.items()
+                for key, stored in core.stored_values().items()
                 for value in (stored if isinstance(stored, list) else [stored])
             }
             for core in self.cores.values()
@@ -349,10 +348,9 @@ class SteppedCluster:
         self.events.append(event)
         try:
             effects = call(seam.Instant(event.now_ns, event.wall_ns))
-            values = msgspec.msgpack.encode(core.replica.values)
+            values = pack(core.replica.values)
         except Exception as error:
-            summary = f"{type(error).__name__}: {error}".removesuffix(": ")
-            raise ReplicaFailed(summary + format_error_location(error)) from error
+            raise ReplicaFailed(describe_error(error)) from error
         self._wake_at_ns[node] = core.wake_at()
         if self._crash_point and (points := crash_points(effects)):
             performed, event.crash = points[self._crash_point % len(points)]
@@ -369,7 +367,7 @@ class SteppedCluster:
         if persists:
             self._disks[node].begin_sync(persists)
             self._disks[node].end_sync()
-        event.role, event.leader = core.replica.role, core.replica.leader
+        event.role, event.leader = core.replica.role or "", core.replica.leader or ""
         if values != self._values[node]:
             event.values = self._values[node] = values
         if event.crash:

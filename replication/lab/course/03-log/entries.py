@@ -1,4 +1,8 @@
-"""Tests of log replication, with the student's replica (n1) as a follower and as the leader."""
+"""Tests of log replication, with the student's replica (n1) as a follower and as the leader.
+
+A case sees n1's log only through what n1 applies after a heartbeat. So the cases on heartbeats come
+before those that rely on them.
+"""
 
 from replication.lab.elections import start_election
 from replication.lab.scripted import HintedFailure, require
@@ -22,6 +26,17 @@ def _applies(node, data):
     """Return whether n1 stores ``data`` once it has had time to apply its committed entries."""
     node.advance_time(REACTION_MS)
     return _stored_data(node) == data
+
+
+def _expect(node, data, steps):
+    """Require that n1 stores ``data`` after ``steps``, which describe what it has received."""
+    assert _applies(node, data), (
+        f"{steps}. n1 then stores {_quote(_stored_data(node))}, but must store {_quote(data)}"
+    )
+
+
+def _quote(data):
+    return "nothing" if data is None else repr(data)[1:]
 
 
 def _grant_votes(node, lab):
@@ -82,9 +97,11 @@ def majority_is_three_distinct_replicas(node, lab):
             "however often n2 replies"
         )
     node.deliver("n3", lab.Appended(term, last))
-    assert node.succeeds(request), (
+    require(
+        node.succeeds(request),
         "The leader n1, n2 and n3 store an entry. That is a majority of five, but n1 did not "
-        "commit it: does it count itself?"
+        "acknowledge the write",
+        "Does the leader count itself? Does it answer the client when it applies the entry?",
     )
 
 
@@ -100,28 +117,12 @@ def uncommitted_entry_is_not_applied(node, lab):
     )
 
 
-def delayed_append_does_not_truncate(node, lab):
-    """Raft figure 2, AppendEntries rule 3: truncate the log only at a conflicting entry."""
-    first, second = _make_entry(lab, 1, b"a"), _make_entry(lab, 1, b"b", number=2)
-    node.deliver("n2", lab.Append(1, 0, 0, [first, second], 0))
-    node.deliver("n2", lab.Append(1, 0, 0, [first], 0))
+def all_committed_entries_are_applied(node, lab):
+    """The commit index may advance by several entries at once. Is each applied, in order?"""
+    entries = [_make_entry(lab, 1, b"a"), _make_entry(lab, 1, b"b", number=2)]
+    node.deliver("n2", lab.Append(1, 0, 0, entries, 0))
     node.deliver("n2", lab.Append(1, 2, 1, [], 2))
-    assert _applies(node, b"b"), (
-        "n1 had acknowledged two entries. A delayed Append with only the first made it truncate "
-        "the second"
-    )
-
-
-def conflict_truncates_later_entries(node, lab):
-    """Raft figure 2, AppendEntries rule 3: delete the conflicting entry and all that follow it."""
-    old = [_make_entry(lab, 1, b"a"), _make_entry(lab, 1, b"b", number=2)]
-    node.deliver("n2", lab.Append(1, 0, 0, old, 0))
-    node.deliver("n3", lab.Append(2, 0, 0, [_make_entry(lab, 2, b"c", writer="c2")], 0))
-    node.deliver("n3", lab.Append(2, 2, 1, [], 2))
-    assert _applies(node, None), (
-        "n1 replaced its first entry with a new leader's entry, but kept the second, which "
-        "followed the replaced one"
-    )
+    _expect(node, b"b", "n1 received the entries 'a' and 'b', and a heartbeat that commits both")
 
 
 def append_requires_matching_previous_entry(node, lab):
@@ -134,6 +135,46 @@ def append_requires_matching_previous_entry(node, lab):
             f"n1 has one entry, of term 1. A leader sent entries that follow index {index} of term "
             f"{term}, and n1 accepted them"
         )
+
+
+def heartbeat_requires_matching_previous_entry(node, lab):
+    """A heartbeat is an Append without entries. Does it get the consistency check too, before the
+    commit index advances (Raft figure 2, AppendEntries rule 2)?
+    """
+    node.deliver("n2", lab.Append(1, 0, 0, [_make_entry(lab, 1, b"a")], 0))
+    node.deliver("n3", lab.Append(2, 2, 2, [], 2))
+    assert _applies(node, None), (
+        "n1 has one uncommitted entry. A new leader's heartbeat follows index 2, which n1 lacks, "
+        "so the two logs may differ. n1 applied its entry all the same"
+    )
+
+
+def delayed_append_does_not_truncate(node, lab):
+    """Raft figure 2, AppendEntries rule 3: truncate the log only at a conflicting entry."""
+    first, second = _make_entry(lab, 1, b"a"), _make_entry(lab, 1, b"b", number=2)
+    node.deliver("n2", lab.Append(1, 0, 0, [first, second], 0))
+    node.deliver("n2", lab.Append(1, 0, 0, [first], 0))
+    node.deliver("n2", lab.Append(1, 2, 1, [], 2))
+    _expect(
+        node,
+        b"b",
+        "n1 received the entries 'a' and 'b', a delayed Append with only 'a', and a heartbeat that "
+        "commits both",
+    )
+
+
+def conflict_truncates_later_entries(node, lab):
+    """Raft figure 2, AppendEntries rule 3: delete the conflicting entry and all that follow it."""
+    old = [_make_entry(lab, 1, b"a"), _make_entry(lab, 1, b"b", number=2)]
+    node.deliver("n2", lab.Append(1, 0, 0, old, 0))
+    node.deliver("n3", lab.Append(2, 0, 0, [_make_entry(lab, 2, b"c", writer="c2")], 0))
+    node.deliver("n3", lab.Append(2, 2, 1, [], 2))
+    _expect(
+        node,
+        None,
+        "n1 had the entries 'a' and 'b' of term 1, and a new leader sent 'c' in place of 'a'. Its "
+        "next heartbeat matches only a log that still has 'b'",
+    )
 
 
 def unverified_entries_are_not_confirmed(node, lab):
@@ -153,9 +194,11 @@ def unverified_entries_are_not_committed(node, lab):
     old = [_make_entry(lab, 1, b"a"), _make_entry(lab, 1, b"b", number=2)]
     node.deliver("n2", lab.Append(1, 0, 0, old, 0))
     node.deliver("n3", lab.Append(2, 1, 1, [], 2))
-    assert _applies(node, b"a"), (
-        "The leader of term 2 has commit index 2, but checked only entry 1 of n1's log. n1 "
-        "applied its own entry 2, which may differ from the leader's"
+    _expect(
+        node,
+        b"a",
+        "n1 has the entries 'a' and 'b' of term 1. The leader of term 2 has commit index 2, but "
+        "checked only entry 1, so its entry 2 may differ",
     )
 
 
@@ -163,10 +206,7 @@ def retried_write_is_applied_once(node, lab):
     """`value.writer` and `value.number` identify a write."""
     a, b = _make_entry(lab, 1, b"a"), _make_entry(lab, 1, b"b", writer="c2")
     node.deliver("n2", lab.Append(1, 0, 0, [a, b, a], 3))
-    assert _applies(node, b"b"), (
-        "c1 wrote a, c2 wrote b, and then c1 retried its write because it got no response. n1 "
-        "applied it twice, and b was lost"
-    )
+    _expect(node, b"b", "One Append commits three entries: c1's 'a', c2's 'b', and c1's retry")
 
 
 def overwritten_entry_is_not_acknowledged(node, lab):
@@ -225,19 +265,14 @@ def late_retry_is_applied_once(node, lab):
         if restarted:
             node.restart()
         node.deliver("n2", lab.Append(1, WRITERS + 1, 1, [a], WRITERS + 2))
-        assert _applies(node, b"b"), (
-            f"c1 wrote a, {WRITERS:,} other clients wrote b{restarted}, and c1 retried. n1 applied "
-            "a twice"
-        )
+        steps = f"c1 wrote 'a', {WRITERS:,} other clients wrote 'b'{restarted}, and c1 retried"
+        _expect(node, b"b", steps)
     node.reset()
     node.deliver("n2", lab.Append(1, 0, 0, [a, others[0]], 2))
     retry = lab.Entry(LATE_TERM, "k", Value(b"a", "c1", 1, OUTAGE_MS * MS))
     for outage in node.outages():
         node.deliver("n2", lab.Append(LATE_TERM, 2, 1, [retry], 3))
-        assert _applies(node, b"b"), (
-            f"c1 wrote a, another client wrote b, and n1 {outage}. Then c1 retried its write, and "
-            f"n1 stores {_stored_data(node)} instead of b'b'"
-        )
+        _expect(node, b"b", f"c1 wrote 'a', another client wrote 'b', n1 {outage}, and c1 retried")
 
 
 def silent_followers_still_count(node, lab):

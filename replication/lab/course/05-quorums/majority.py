@@ -1,10 +1,33 @@
 """Tests of the student's replica (n1) while it or its peers are down."""
 
+from itertools import combinations
+
+from replication.lab.events import join_names
 from replication.lab.quorums import reply_to
-from replication.lab.scripted import MEMBERS, require
+from replication.lab.scripted import MEMBERS, require, since
 from replication.replica import Value
 
 DEADLINE_MS = 10_000  # of a script's requests
+
+
+def _answers_with(node, lab, kind, peers):
+    """Return whether n1 answers a read or a write to which only ``peers`` reply."""
+    node.reset()
+    request, sent = node.put("k", b"new") if kind == "write" else node.get("k")
+    reply_to(node, lab, [(to, message) for to, message in sent if to in peers])
+    return node.succeeds(request)
+
+
+@since(6)
+def quorums_are_no_larger_than_w_and_r(node, lab):
+    """Does the coordinator count itself? A quorum that is too large is safe, but less available."""
+    for kind, name, size in (("write", "W", lab.W), ("read", "R", lab.R)):
+        # Any one quorum will do, since a course's twist may also say where its replicas must be.
+        quorums = [*combinations(reversed(MEMBERS[1:]), size - 1)]
+        assert any(_answers_with(node, lab, kind, peers) for peers in quorums), (
+            f"n1 coordinated a {kind}, and {join_names(quorums[-1])} replied. With n1 that makes "
+            f"{name} = {size} replicas, but n1 did not answer the client"
+        )
 
 
 def three_replicas_are_enough(node, lab):

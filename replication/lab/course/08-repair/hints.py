@@ -43,7 +43,7 @@ def hint_survives_restart(node, lab):
     node.deliver("n2", lab.Store(1, "k", OLD, "n3"))
     node.restart()
     assert OLD in _values_sent_to_n3(node.advance_time(300)), (
-        "n1 acknowledged a hint for n3, restarted, and has forgotten it"
+        "n1 acknowledged a hint for n3, restarted, and did not send it within 300 ms"
     )
 
 
@@ -54,7 +54,8 @@ def delayed_acknowledgement_keeps_newer_hint(node, lab):
     node.deliver("n2", lab.Store(2, "k", NEW, "n3"))
     node.deliver("n3", lab.Brought("k", OLD))
     assert NEW in _values_sent_to_n3(node.advance_time(300)), (
-        "n3 acknowledged the old value when n1 already had a newer hint for it. n1 dropped both"
+        "n3 acknowledged the old value when n1 already had a newer hint for it. n1 did not send "
+        "the newer one within 300 ms"
     )
 
 
@@ -159,7 +160,7 @@ def hint_is_on_disk_before_it_is_acknowledged(node, lab):
         for sent in node.crashes(message_step("n2", lab.Store(2, "k", NEW, "n3"))):
             if ("n2", lab.Stored(2, "n3")) in sent:
                 assert NEW in _values_sent_to_n3(node.advance_time(300)), (
-                    "n1 acknowledged a hint for n3, restarted, and has forgotten it"
+                    "n1 acknowledged a hint for n3, restarted, and did not send it within 300 ms"
                 )
 
 
@@ -170,8 +171,8 @@ def hint_never_expires(node, lab):
         node.deliver("n2", lab.Store(2, "other", NEW, "n3"))
         node.advance_time(1_000)
         assert OLD in _values_sent_to_n3(node.advance_time(1_000)), (
-            f"n1 acknowledged a hint for n3 and {outage}. n3 never confirmed the hint, but n1 has "
-            "given up on it"
+            f"n1 acknowledged a hint for n3 and {outage}. n3 never confirmed the hint, but n1 no "
+            "longer sends it"
         )
 
 

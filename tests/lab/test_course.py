@@ -223,7 +223,7 @@ def test_answers_copied_from_the_output_are_accepted(
 
     command("lab", "start", "1", ".", "--student", "ada")
     sheet, answers = Path("README.md").read_text(), Path("answers.toml")
-    [run] = re.findall(r"replication (simulate .*)", sheet)
+    run, _ = re.findall(r"replication (simulate .*)", sheet)
     output = " ".join(command(*run.split()).split())
     for name, pattern in {
         "raft-outage": r"Raft was unavailable for writes for (\S+ ms)",

@@ -114,7 +114,7 @@ def test_output_of_the_submission_is_shown(tmp_path: Path, monkeypatch: pytest.M
     printed = tmp_path / "lab/runs/latest/printed.txt"
     assert printed.read_text().count("was asked") > 20
     repeat = "simulate well.toml --side leaderless --leaderless quorum:backend --seed"
-    assert f"Debug:     replication {repeat}" in output
+    assert f"Debug:     cd lab && replication {repeat}" in output
 
 
 @pytest.mark.long

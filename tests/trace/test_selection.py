@@ -100,7 +100,7 @@ KINDS = {  # the headline, and how the last step ends
     "07-siblings-the_clock_decides": ("overwrote it", "drops ⟦c6:12⟧"),
     "07-siblings-drops_the_context": ("as siblings", "⟧ ⟦c5:2⟧"),
     "08-repair-no_fallback_node": ("was not served", "not answered in time"),
-    "08-repair-hints_in_memory": ("and has forgotten it", "300 ms pass"),
+    "08-repair-hints_in_memory": ("and did not send it", "300 ms pass"),
     "09-gossip-no_anti_entropy": ("At the end n1 and n3 lack", "lacks ⟦c2:20⟧"),
     "09-gossip-always_the_same_peers": ("read the old", "⟧"),
     "09-gossip-broadcasts_rumours": ("messages between nodes", "receives Rumour from n5"),

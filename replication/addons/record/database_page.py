@@ -28,9 +28,9 @@ from replication.wording.amounts import format_duration_ns, format_exact_duratio
 from replication.wording.phrases import join_names, pluralize, upper_first
 
 _STALE_READ_CAUSES = {
-    recount.STALE_AT_ISOLATED: "were served by an isolated node",
-    recount.STALE_OF_LOST: "were served by the majority and missed a write that was lost",
-    recount.STALE_OF_KEPT: "were served by the majority before the write had reached it",
+    recount.STALE_AT_ISOLATED: "came from an isolated node",
+    recount.STALE_OF_LOST: "came from the majority and missed a write that was lost",
+    recount.STALE_OF_KEPT: "came from the majority before the write had reached it",
 }
 
 

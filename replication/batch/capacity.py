@@ -1,13 +1,13 @@
 """How much of this machine a real cluster needs, and how much there is."""
 
 import re
+import time
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache
 from math import inf
 from pathlib import Path
-from time import thread_time
 
 from replication.backends.registry import load_backend
 from replication.plan.plan import Plan
@@ -80,9 +80,9 @@ def core_speed() -> float:
     """Return how many times faster a core runs Python than the estimates assume; at least 1."""
 
     def time_loop() -> float:
-        started_s = thread_time()
+        started_s = time.thread_time()
         _ = {str(number): number * number for number in range(20_000)}
-        return thread_time() - started_s
+        return time.thread_time() - started_s
 
     fastest_s = min(time_loop() for _ in range(5))
     return max(REFERENCE_LOOP_S / fastest_s, 1) if fastest_s else 1

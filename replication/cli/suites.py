@@ -26,7 +26,7 @@ from replication.protocol import Family
 from replication.report.documents.formats import sanitize_prose
 from replication.report.pages.spreadsheet import rows_as_csv
 from replication.report.storage import run_directory
-from replication.suite.cases import Case, Request, plan_cases
+from replication.suite.cases import NODES, Case, Request, plan_cases
 from replication.suite.compose import compose, compose_markdown
 from replication.suite.inputs import changed_inputs, digest_inputs
 from replication.suite.notes import suite_notes
@@ -36,8 +36,6 @@ from replication.suite.schema import SEEDS_MAX, Suite
 from replication.suite.terminal import AnswerPrinter
 from replication.wording.notes import Note
 from replication.wording.phrases import join_names
-
-NODES = "cluster.nodes="
 
 
 def run_suite(command: str, families: Sequence[Family], options: dict[str, Any]) -> NoReturn:

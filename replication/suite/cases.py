@@ -32,6 +32,7 @@ from replication.wording.notes import Note
 
 RUNS_MAX = 1_500  # not counting repeats on real processes
 NEEDS_SEEDS = "it runs only with --seeds"
+NODES = "cluster.nodes="
 WHOLE_CORE = "cluster.cpu_share=100%"
 
 
@@ -157,7 +158,9 @@ def unused_override_notes(request: Request, cases: Sequence[Case]) -> list[Note]
             unused = {}
             for path, reason in case.scenario.unused.items():
                 is_in_suite = _is_set_by(case.scenario.overrides, path)
-                if _is_set_by(request.overrides, path) or not is_in_suite:
+                choice = case.scenario.plan.backends.get(Family(path.family))
+                is_of_chosen = choice is not None and load_backend(choice.path).name == path.system
+                if _is_set_by(request.overrides, path) or (is_of_chosen and not is_in_suite):
                     unused[path] = reason
             scenarios.append(replace(case.scenario, unused=unused))
     return unused_setting_notes(scenarios) if request.overrides else []

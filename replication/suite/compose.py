@@ -37,6 +37,7 @@ from replication.report.pages.failover_report import MAIN_METRIC, failover_block
 from replication.report.pages.hosts import host_blocks
 from replication.report.pages.notes import collapsed_notes, note_paragraphs
 from replication.report.pages.sharing import describe_sharing
+from replication.suite.cases import NODES
 from replication.suite.charts import draw_chart, metrics_shown
 from replication.suite.claims import claims_about_the_systems
 from replication.suite.load import DEFAULT_SUITE
@@ -124,8 +125,13 @@ def repeat_blocks(results: Results, section: SectionTable | None = None) -> Iter
 
 
 def see_also_commands(results: Results) -> Iterator[Block]:
-    """Yield the commands that run the suites of ``see_also`` with the same systems."""
+    """Yield the commands that run the suites of ``see_also`` with the same systems.
+
+    There are none after a run with another cluster size, which the systems may depend on.
+    """
     request = results.request
+    if any(override.startswith(NODES) for override in request.overrides):
+        return
     verb = "compare" if request.real else "simulate"
     for name in results.suite.see_also:
         names = [] if name == DEFAULT_SUITE else [name]

@@ -2,6 +2,7 @@
 
 import json
 from functools import partial
+from os.path import lexists
 from pathlib import Path
 from secrets import token_hex
 from typing import TYPE_CHECKING
@@ -15,6 +16,7 @@ from replication.cli.lab_teaching import INDENT, course_option, echo_wrapped, wa
 from replication.errors import ConfigError
 from replication.ownership import require_own, write_atomically, write_new_file
 from replication.portability import require_linux, shell_quote
+from replication.wording.phrases import join_names
 from replication.wording.suggestions import closest_name
 
 if TYPE_CHECKING:
@@ -112,7 +114,8 @@ def _read_lab_scores() -> dict[str, int]:
 def start_command(lab: str, folder: Path | None, student: str | None, course: str | None) -> None:
     """Write the instructions and starter code of LAB to FOLDER.
 
-    No file is overwritten. If FOLDER has a README.md, the instructions are README-2.md.
+    No file is overwritten. If FOLDER has a README.md, the instructions are README-2.md. Lab 10 also
+    gets copies of your solutions to labs 3 and 5, if their folders are here or next to FOLDER.
 
     \b
     $ replication lab start 5 quorums --student ada
@@ -122,15 +125,15 @@ def start_command(lab: str, folder: Path | None, student: str | None, course: st
     from replication.lab.courses import open_course, short_name
     from replication.lab.handout import student_files
     from replication.lab.sheets import SEED, render_sheet
+    from replication.lab.solutions import solutions_needed
 
     for option, text in (("--student", student or ""), ("--course", course or "")):
         if any("\ud800" <= character <= "\udfff" for character in text):
             raise ConfigError([f"{option} is not valid UTF-8; check your terminal's encoding"])
     chosen = open_course(course)
-    # A student without an id still gets individual seeds.
-    student = student or f"guest-{token_hex(3)}"
     name, is_own = chosen.find(lab).name, not chosen.is_built_in
-    task = Task(name, student, chosen.code or "", course_folder=is_own)
+    # A student without an id still gets individual seeds.
+    task = Task(name, student or f"guest-{token_hex(3)}", chosen.code or "", course_folder=is_own)
     assigned = chosen.lab_of(task)
     folder = folder or Path(short_name(assigned))
     if any((folder / name).exists() for name in (LOCK, *assigned.files)):
@@ -147,8 +150,25 @@ def start_command(lab: str, folder: Path | None, student: str | None, course: st
     for name, content in files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         write_atomically(folder / name, content)
+    for name in solutions_needed(assigned, sheet):
+        if not lexists(folder / name):
+            _copy_solution(name, folder, student)
     click.echo(f"Read {folder}/{instructions.name}, write {' and '.join(assigned.files)}, then:")
     click.echo(f"cd {shell_quote(str(folder))}\nreplication lab check\nreplication lab submit")
+
+
+def _copy_solution(name: str, folder: Path, student: str | None) -> None:
+    """Copy the student's solution to an earlier lab into ``folder``, or say how to."""
+    from replication.lab.solutions import find_solutions
+
+    found = find_solutions(name, folder, student)
+    if len(found) == 1:
+        write_atomically(folder / name, found[0].read_bytes())
+        click.echo(f"Copied your solution {found[0]} to {folder / name}.")
+    elif found:
+        click.echo(f"Found {join_names(list(map(str, found)))}. Copy one of them to {folder}.")
+    else:
+        click.echo(f"Found no {name} of yours. If you have one, copy it to {folder}.")
 
 
 def _relative(path: Path, folder: Path) -> str:

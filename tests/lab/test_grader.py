@@ -27,7 +27,7 @@ from replication.lab.unpacking import (
     submission_names,
     unpack,
 )
-from replication.plan.load import load_scenario
+from replication.plan.load import find_suite, load_scenario
 from tests.support.archives import make_tar, make_zip
 from tests.support.paths import TESTS
 
@@ -257,7 +257,7 @@ def test_scenarios_named_in_the_sheet_exist(
     scenarios = re.findall(r"replication simulate (\S+)", Path("README.md").read_text())
     assert scenarios
     for scenario in scenarios:
-        assert load_scenario(scenario).name
+        assert find_suite(scenario) or load_scenario(scenario).name
 
 
 def test_seeds_differ_by_student_and_by_grader_key() -> None:

@@ -115,11 +115,18 @@ class Requests:
         files, task = read_work(path, find_lab(lab), Path("unpacked"))
         return {"files": files, "task": task and task.to_table()}
 
-    def simulate_lab(self, work: Work, command: str) -> Response:
-        """Run a ``replication simulate`` command of a lab's sheet; return its reports."""
+    def simulate_lab(self, work: Work, command: str, solutions: Mapping[str, str]) -> Response:
+        """Run a ``replication simulate`` command of a lab's sheet; return its reports.
+
+        ``solutions`` has the student's files of other labs that the command runs, by their names.
+        """
         lab, task = self._start_lab(work)
         if f"{Path(lab.file).stem}:backend" in command:
-            _load_protocol(lab)
+            _load_protocol(lab.file)
+        for name, text in solutions.items():
+            _write_text(name, text)
+            self._cleanup.callback(sys.modules.pop, Path(name).stem, None)
+            _load_protocol(name)
         return _simulate(split(command.replace("{seed}", str(task.experiment_seed)))[2:])
 
     def simulate_scenario(self, text: str, seed: int | None) -> Response:
@@ -130,7 +137,7 @@ class Requests:
     def watch_lab(self, work: Work) -> Response:
         """Let the live page run the student's protocol."""
         lab, _ = self._start_lab(work)
-        self._engine = Engine(SiteScenarios(Path(), [_load_protocol(lab)]))
+        self._engine = Engine(SiteScenarios(Path(), [_load_protocol(lab.file)]))
         return {}
 
     def watch_failure(self, work: Work, number: int, seed: int) -> Response:
@@ -220,12 +227,12 @@ def _write_text(name: str, text: str) -> None:
     Path(name).write_text(text, encoding="utf-8", errors="replace")
 
 
-def _load_protocol(lab: "Lab") -> str:
+def _load_protocol(name: str) -> str:
     """Import the student's file and return the name of its backend, or raise ConfigError."""
     from replication.lab.checker import read_source
     from replication.lab.submission import describe_error, load_submission
 
-    source, errors = read_source(Path(lab.file))
+    source, errors = read_source(Path(name))
     if errors:
         raise ConfigError(errors)
     try:

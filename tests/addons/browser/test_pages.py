@@ -21,7 +21,7 @@ from replication.lab.catalogue import Lab, Task
 from replication.lab.courses import built_in_course, find_lab
 from replication.plan.load import find_scenario
 from replication.plan.units import toml_value
-from tests.support.harness.lab_site import LabSite, open_site
+from tests.support.harness.lab_site import PYTHON_LIMIT_MS, LabSite, open_site
 from tests.support.labs import LABS, read_solution
 
 pytestmark = pytest.mark.needs("chromium", "npm")
@@ -152,6 +152,20 @@ def test_reference_solution_gets_full_points(site: LabSite, lab: Lab) -> None:
         lab.name,
         site.page.inner_text(".results"),
     )
+
+
+@pytest.mark.extended
+def test_lab_10_compares_the_solutions_that_are_saved_in_the_browser(site: LabSite) -> None:
+    """This student has solved only lab 5, so the built-in Raft runs in place of lab 3's."""
+    site.start_lab(5, "short-course", {"quorum.py": read_solution(QUORUMS)})
+    site.open("lab=10")
+    site.page.wait_for_selector(".sheet:not(:has(.note))", timeout=PYTHON_LIMIT_MS)
+    site.press(".command:has-text('log:backend') button")
+    assert site.page.inner_text(".error") == ""
+    assert "no log.py" in site.page.inner_text("#message")
+    report = site.page.frame_locator(".reading iframe").locator("body").inner_text()
+    assert "Raft acted as one copy" in report
+    assert "Quorum kept accepting writes" in report
 
 
 def test_a_shared_scenario_gives_the_history_of_the_command_line(

@@ -155,14 +155,30 @@ export class LabView {
     this.saved.savePoints(this.lab.name, {score: sum(response.parts, "score"), total: checkedPoints(response.parts), version, files});
   }
 
+  // A command may run the student's files of other labs. The option for a missing one is left out.
+  withSolutions(command) {
+    const solutions = {}, missing = [];
+    for (const [option, module] of command.matchAll(/ --leader(?:less)? (\w+):backend\b/g)) {
+      const name = `${module}.py`, text = this.saved.solution(name);
+      if (name in this.lab.files) continue;
+      if (text === undefined) {
+        missing.push(name);
+        command = command.replace(option, "");
+      } else solutions[name] = text;
+    }
+    return {command, solutions, missing};
+  }
+
   // Each report gets a tab next to the instructions, so that the student can copy numbers from it.
-  async simulate(command) {
-    command = command.replace(/--seed \S+/, "--seed {seed}");
-    const response = await this.request("Simulating…", "simulate_lab", {command}), reading = $(".reading", this.view);
+  async simulate(written) {
+    const {command, solutions, missing} = this.withSolutions(written.replace(/--seed \S+/, "--seed {seed}"));
+    const response = await this.request("Simulating…", "simulate_lab", {command, solutions}), reading = $(".reading", this.view);
     if (!response) return;
+    if (missing.length) say(missing.map(name => `You have no ${name} in this browser, so the built-in system ran in its place.`).join(" "));
     if (!this.reports.includes(command)) {
       const number = this.reports.push(command);
-      $(".tabs", reading).append(button(command.split(" ")[2], () => selectTab(reading, number)));
+      const label = [command.split(" ")[2], ...Object.keys(solutions)].join(" ");
+      $(".tabs", reading).append(button(label, () => selectTab(reading, number)));
       $(".panes", reading).append(element("div", {className: "frame"}));
     }
     const index = 1 + this.reports.indexOf(command);

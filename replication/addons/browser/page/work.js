@@ -40,6 +40,12 @@ export class SavedWork {
     return this.student === studentOfFormat1() && !isEdited ? versionOfFormat1(path) : null;
   }
 
+  // Returns the text of a lab's file such as "log.py", or undefined if the student has not edited one.
+  solution(name) {
+    const paths = this.paths.filter(path => path.endsWith(`/${name}`) && !path.startsWith("scenario/"));
+    return paths.map(path => this.version(path)).find(Boolean)?.text;
+  }
+
   saveVersion(path, version) { save(this.#key("file", path), version); }
 
   // `reason` is a phrase such as "before Reset". No text is kept twice.

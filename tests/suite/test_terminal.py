@@ -10,6 +10,7 @@ from replication.checker.findings import Verdict
 from replication.cli.suite_progress import SuiteDisplay
 from replication.protocol import Family
 from replication.report.documents.model import plain_text
+from replication.report.documents.tables import metric_label
 from replication.runner.execute import Progress, Stage
 from replication.suite.cases import Request
 from replication.suite.charts import plan_grid
@@ -109,6 +110,12 @@ def test_a_row_with_a_missing_ratio_is_not_reported_as_zero(results):
     assert results.series["crash.leader"].figure("ratio.lost-writes") is None
     assert labels("lost-writes") == []
     assert labels("ratio.lost-writes") == [results.series["crash.leader"].name]
+
+
+def test_the_label_of_a_path_names_its_region_or_failover():
+    assert metric_label("regions.0.writes.p50_ms") == "Write latency, median, from region 1"
+    assert metric_label("regions.*.writes.p50_ms").endswith("from the slowest region")
+    assert metric_label("failovers.1.write_outage_ns").endswith("(failover 2)")
 
 
 def test_a_total_counts_each_run_once_and_a_check_gives_the_worst_verdict(results):

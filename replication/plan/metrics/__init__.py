@@ -159,11 +159,13 @@ def metric_label(name: str) -> str:
     if metric is None:
         return name
     position = _POSITION.search(name)
-    if position is None or position[0] == "0":
+    if position is None:
         return metric.label
     noun = name.partition(".")[0].replace("_", " ").removesuffix("s")
     which = f"last {noun}" if position[0] == "-1" else f"{noun} {int(position[0]) + 1}"
-    return f"{metric.label} ({which})"
+    if metric.path.startswith(BY_REGION):
+        return metric.label_for(region=which)
+    return metric.label if position[0] == "0" else f"{metric.label} ({which})"
 
 
 SYSTEM = "system"

@@ -5,6 +5,7 @@ from collections.abc import Iterable, Sequence
 
 from replication.analysis.worst_run import WORST_RUN_NOTE
 from replication.plan.metrics import find_metric, metric_path
+from replication.plan.metrics import metric_label as catalogue_label
 from replication.report.documents.model import Cell, Span, Table
 from replication.report.documents.series import (
     RANDOM_NODE,
@@ -27,8 +28,7 @@ def metric_label(metric: str) -> str:
         return f"{metric_label(metric.removeprefix(RATIO))}, ratio"
     if metric.startswith(RANDOM_NODE):
         return f"{metric_label(metric.removeprefix(RANDOM_NODE))}, random node"
-    known = find_metric(metric)
-    return metric if known is None else upper_first(known.label)
+    return upper_first(catalogue_label(metric)) if find_metric(metric) else metric
 
 
 def notable_control(series: Series, metric: str) -> Figure | None:

@@ -73,5 +73,8 @@ def test_at_five_times_its_capacity_a_cluster_keeps_serving(family, coordinators
     history = simulate(plan, family, invariants=False, load_only=True).history
     measured = [each for each in history.operations if each.intended_ns >= history.measure_start_ns]
     assert {each.outcome for each in measured} == {Outcome.OK, Outcome.FAIL}
-    assert sum(each.outcome is Outcome.OK for each in measured) > 0.9 * capacity_per_s
+    # The queue shrinks meanwhile, so the node also serves requests that were due in the warm-up.
+    served_ns = [each.complete_ns for each in history.operations if each.outcome is Outcome.OK]
+    in_window = [at_ns for at_ns in served_ns if 0 <= at_ns - history.measure_start_ns < SECOND_NS]
+    assert len(in_window) > 0.9 * capacity_per_s
     assert sum(each.attempts for each in measured) < 2 * capacity_per_s

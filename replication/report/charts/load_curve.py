@@ -14,6 +14,7 @@ from replication.wording.amounts import format_exact_ms, format_rate
 
 _MARGIN = 1.25  # of the rate axis, on either side
 _TICKS_MAX = 8
+_LABEL_ROWS = 4
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,13 +86,13 @@ def _line(
 def _capacity_labels(
     x: plot.Axis, y: plot.Axis, curves: Sequence[LoadCurve], bound_ms: float
 ) -> list[str]:
-    """Return a mark where each curve reaches its capacity. Neighbours alternate their sides."""
+    """Return a mark where each curve reaches its capacity. Neighbours get different rows."""
     capacities = sorted((*curve.capacity, curve.family) for curve in curves if curve.capacity)
     marks = []
     for position, (rate, text, family) in enumerate(capacities):
         marks.append(plot.ticks(x, y, [rate], (y.scale.low, bound_ms), f"line drop {family}"))
-        point = rate, y.scale.low * 2 ** (position % 2)
-        marks.append(plot.label(x, y, point, text, f"{family} before"))
+        row = position % _LABEL_ROWS
+        marks.append(plot.label(x, y, (rate, y.scale.low), text, f"{family} before", row=row))
     return marks
 
 

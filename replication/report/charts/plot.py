@@ -100,9 +100,15 @@ def dot(x: Axis, y: Axis, point: Point, css: str, tooltip: str = "") -> str:
     return svg.element("circle", svg.tooltip(tooltip), **centre, r=4, class_=css)
 
 
-def label(x: Axis, y: Axis, point: Point, text: str, css: str, *, below: bool = False) -> str:
-    """Return text that is centred above or below ``point``, unless ``css`` aligns it."""
-    place = {"x": x.left(point[0]), "y": y.top(point[1]), "dy": "18" if below else "-9"}
+def label(
+    x: Axis, y: Axis, point: Point, text: str, css: str, *, below: bool = False, row: int = 0
+) -> str:
+    """Return text that is centred above or below ``point``, unless ``css`` aligns it.
+
+    ``row`` moves it up by that many lines of text.
+    """
+    offset = (18 if below else -9) - 15 * row
+    place = {"x": x.left(point[0]), "y": y.top(point[1]), "dy": str(offset)}
     return svg.element("text", escape(text), **place, class_=f"point-label {css}")
 
 

@@ -26,6 +26,7 @@ from replication.plan.metrics import METRICS
 from replication.plan.model import DiskEffect, FaultKind, PartitionShape
 from replication.suite import schema
 from tests.support import manual
+from tests.support.lab_pages import FORMAT_PAGE
 
 PAGES = sorted(manual.DOCS.glob("*.md")) + sorted(manual.DOCS.glob("reference/*.md"))
 TEXTS = [*PAGES, manual.ROOT / "README.md", manual.ROOT / "CONTRIBUTING.md"]
@@ -64,7 +65,7 @@ def test_generated_parts_are_current(page: Path) -> None:
 
 
 def test_lab_pages_are_current() -> None:
-    paths = [manual.DOCS / "teaching.md", *manual.DOCS.glob("labs/*")]
+    paths = [manual.DOCS / "teaching.md", manual.DOCS / FORMAT_PAGE, *manual.DOCS.glob("labs/*")]
     pages = {path.relative_to(manual.DOCS).as_posix(): path.read_text("utf-8") for path in paths}
     assert pages == manual.lab_pages(), HOW_TO_REGENERATE
 

@@ -73,9 +73,19 @@ def _render_own(path: Path, names: dict[str, Any]) -> str:
 
 
 def render_guide() -> str:
-    """Return the lecturer's guide as Markdown."""
-    labs = {lab.number: lab for lab in all_labs()}
+    """Return the lecturer's guide, followed by the format of a lab, as Markdown."""
+    return f"{render_teaching(format_page='')}\n{render_lab_format()}"
+
+
+def render_teaching(format_page: str) -> str:
+    """Return the guide to teaching, whose links to the format of a lab lead to ``format_page``."""
+    names = {"labs": {lab.number: lab for lab in all_labs()}, "format_page": format_page}
+    return _render_own(Path(__file__).with_name("guide.md"), names) + "\n"
+
+
+def render_lab_format() -> str:
+    """Return the reference on the files of a lab, as Markdown."""
     api = (_SECTION_FOLDER / "api.md").read_text(encoding="utf-8")
     table = "\n".join(line for line in api.splitlines() if line.startswith("|"))
-    names = {"labs": labs, "rules": RULES, "api": table, "modules": STANDARD_MODULES}
-    return _render_own(Path(__file__).with_name("guide.md"), names) + "\n"
+    names = {"rules": RULES, "api": table, "modules": STANDARD_MODULES}
+    return _render_own(Path(__file__).with_name("format.md"), names) + "\n"

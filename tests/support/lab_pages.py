@@ -4,14 +4,18 @@ from collections.abc import Iterator
 
 from replication.lab.catalogue import Lab
 from replication.lab.courses import all_labs
-from replication.lab.sheets import render_guide, render_sheet
+from replication.lab.sheets import render_lab_format, render_sheet, render_teaching
 
 MARK = "<!-- Generated from {} by tests/support/manual.py. -->"
+FORMAT_PAGE = "reference/lab-format.md"
 
 
 def lab_pages() -> dict[str, str]:
-    """Return the lecturer's guide and each lab's instructions, by their paths within ``docs/``."""
-    pages = {"teaching.md": ("replication/lab/guide.md", render_guide())}
+    """Return the lecturer's pages and each lab's instructions, by their paths within ``docs/``."""
+    pages = {
+        "teaching.md": ("replication/lab/guide.md", render_teaching(FORMAT_PAGE)),
+        FORMAT_PAGE: ("replication/lab/format.md", render_lab_format()),
+    }
     for lab in all_labs():
         source = f"replication/lab/course/{lab.name}"
         pages[f"labs/{lab.name}.md"] = (source, "\n".join(_instructions(lab)))

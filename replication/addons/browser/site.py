@@ -38,7 +38,7 @@ _UNUSED_FILES = (
     r"/(__pycache__|tests)/|\.(pyi|pxd|h|c|a)$|-linux-gnu\.so$|/RECORD$",
     r"^(numpy/(f2py|fft|polynomial|testing)|pydantic/v1|replication/testing)/",
     r"^replication/addons/((?!browser/|cli/|live/|__init__)|\w+/page/)",
-    r"^replication/lab/(course/|new_course/|guide.md)",
+    r"^replication/lab/(course/|new_course/|guide.md|format.md)",
     _DATABASES.pattern,
 )
 _UNUSED = re.compile("|".join(_UNUSED_FILES))

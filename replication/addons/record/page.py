@@ -80,6 +80,9 @@ _STALE = (
 _TOTAL_KEPT = "Transfers with locks or conditional writes kept the total on {}."
 _TOTAL_WRONG = "Even with locks or conditional writes, transfers showed a wrong total on {}."
 _NAIVE_CLIENT = "A deliberately incorrect client, which uses neither, lost updates on {}."
+VERSIONS = """\
+A run has the clients and the metric definitions of the version of this tool that measured it.
+Another version can give other figures."""
 REPRODUCE = """\
 Each database's page has the commands that install its release and repeat each cell.
 `replication record FOLDER` does all runs that FOLDER lacks, and writes these pages."""
@@ -107,7 +110,7 @@ def summary_page(results: Results) -> Document:
         f"`record.json` also has {pluralize(results.hidden_runs, 'run')} of older releases or "
         "earlier experiments, which these pages do not show."
     )
-    notes = [_describe_load(results), REPRODUCE, hidden if results.hidden_runs else ""]
+    notes = [VERSIONS, _describe_load(results), REPRODUCE, hidden if results.hidden_runs else ""]
     blocks = [
         Bullets([*map(prose, _headline(results))]),
         Paragraph(prose(READING)),

@@ -38,15 +38,13 @@ from tests.support.pages import table
 from tests.support.paths import ROOT
 from tests.support.pictures import CURVE, FIGURE, curve_svg, figure_svg
 
-README, FIGURES = ROOT / "README.md", ROOT / "docs/figures.md"
+README, FIGURES, TUTORIAL = ROOT / "README.md", ROOT / "docs/figures.md", ROOT / "docs/start.md"
 STORED = ROOT / "docs/comparison.json"
 WIDTH = 80  # of the terminal
 ROLES = "measured", "simulated", "controls"
 MINORITY = "windows.during_minority_side.writes.ok_share"
 # A label, a metric, and the variants of Raft and of Dynamo.
 ROWS = (
-    ("Write bottleneck: capacity with 7 nodes, relative to 3",
-     "ratio.capacity", "scaling.leader7", "scaling.leaderless7"),
     ("Read performance: latency of reading one copy, relative to a majority",
      "ratio.read-p50", "reads.local", "reads.one"),
     ("Consistency: stale reads in a partition, if writes wait for two copies and reads for one",
@@ -184,7 +182,7 @@ def write_stored(stored):
 
 
 def render_pages(stored):
-    """Return the text of the README and of the manual's figures with the stored results."""
+    """Return the text of each page that shows the stored results."""
 
     def cell(reference):
         return str(stored_estimate(stored, reference)) if reference in stored["values"] else ""
@@ -196,10 +194,9 @@ def render_pages(stored):
     rows = [[label, *(cell(f"{c}.{metric}") for c in cases)] for label, metric, *cases in ROWS]
     scaling = [[label, *(cell(case + end) for end in SCALING_COLUMNS)] for label, case in SCALING]
     wrap = textwrap.TextWrapper(120, "- ", "  ", break_on_hyphens=False).fill
-    readme = {
-        "quick": ["```", *stored["quick"], "```"],
-        "answer": map(wrap, stored["answer"]),
-    }
+    grid, sentences = "\n".join(stored["quick"]).split("\n\n")
+    readme = {"quick": ["```", grid, "```"], "answer": map(wrap, stored["answer"])}
+    tutorial = {"sentences": ["```", sentences, "```"]}
     figures = {
         "commands": ["```", *stored["commands"], "```"],
         "table": table(("", "Leader-based: Raft", "Leaderless: Dynamo"), [*rows, EXAMPLES]),
@@ -212,7 +209,8 @@ def render_pages(stored):
             (row for row in scaling if all(row)),
         ),
     }
-    return {README: with_parts(README, readme), FIGURES: with_parts(FIGURES, figures)}
+    pages = {README: readme, FIGURES: figures, TUTORIAL: tutorial}
+    return {page: with_parts(page, parts) for page, parts in pages.items()}
 
 
 def with_parts(page, parts):

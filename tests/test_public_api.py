@@ -2,7 +2,7 @@
 
 A change that breaks a release's users fails here. Add an alias (``replication/compat.py``), make a
 new parameter or dataclass field keyword-only, or, if the old meaning no longer exists, give the
-reason in ``tests/earlier/exceptions.toml`` and tell users in the changelog.
+reason in ``tests/earlier/exceptions.toml`` and tell users in ``docs/upgrading.md``.
 """
 
 import sqlite3

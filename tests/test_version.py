@@ -5,6 +5,7 @@ import re
 import shutil
 import subprocess
 import tomllib
+from datetime import date
 from pathlib import Path
 
 import pytest
@@ -44,6 +45,13 @@ def test_every_file_has_the_same_version() -> None:
     assert f"\nversion: {VERSION}\n" in (ROOT / "CITATION.cff").read_text()
     releases = re.findall(r"^## (\d\S+)", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)
     assert releases[0] == VERSION
+
+
+def test_every_release_has_a_date() -> None:
+    headings = re.findall(r"^## (\d\S+)(.*)", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE)
+    dates = [date.fromisoformat(text.strip(" ()")) for _, text in headings]
+    assert dates == sorted(dates, reverse=True)
+    assert f"\ndate-released: {dates[0]}\n" in (ROOT / "CITATION.cff").read_text()
 
 
 @pytest.mark.long

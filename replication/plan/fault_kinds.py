@@ -1,7 +1,8 @@
-"""The table of fault kinds, which holds every property of a kind.
+"""The table of fault kinds, with the properties that all kinds have.
 
 To add a kind, add one entry to ``FaultKind`` and a handler to ``replication.runner.faults``;
-``docs/extend.md`` has an example. Other modules read a property instead of listing kinds.
+``docs/extend.md`` has an example. A rule about particular kinds names them in its own module, such
+as the faults after which ``replication.batch.sides`` reuses a cluster.
 """
 
 from dataclasses import dataclass

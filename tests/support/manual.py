@@ -278,11 +278,10 @@ def model_rows() -> Iterator[str]:
         leads = backend.family is Family.LEADER
         option = f"`--{backend.family} {LIKE}{name}`"
         outage = model.outage_description if leads else "no leader"
-        expected, _, worst_run = outage.partition("; measured up to ")
-        return [option, model.system, backend.title, expected, worst_run]
+        expected = outage.partition("; measured up to ")[0]
+        return [option, model.system, backend.title, expected]
 
-    heading = ("option", "modelled on", "built on", "outage", "worst run in the database results")
-    return table(heading, map(row, load_models()))
+    return table(("option", "modelled on", "built on", "outage"), map(row, load_models()))
 
 
 def product_figure_rows() -> Iterator[str]:

@@ -4,7 +4,7 @@ import json
 from collections.abc import Iterator
 from dataclasses import asdict
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import NoReturn, Unpack
 
 import click
 
@@ -17,6 +17,7 @@ from replication.checker.transactions.isolation import TransactionFinding
 from replication.cli.browser import open_if_requested, open_option
 from replication.cli.exit_codes import exit_code
 from replication.cli.options import (
+    NameMaps,
     format_option,
     ignored_option,
     initial_option,
@@ -80,7 +81,7 @@ def check_command(
     ignore_nil_reads: bool,
     runs: Path,
     output: str,
-    **names: Any,
+    **names: Unpack[NameMaps],
 ) -> None:
     """Check a stored run, or a history file from any tool.
 
@@ -97,7 +98,7 @@ def check_command(
     Models: register, cas-register, counter, append, set, queue, fifo-queue, mutex, multi-register.
     """
     if not _is_history(target):
-        reject_file_options(model, initial, **names)
+        reject_file_options(model, initial, names)
         _reject_nil_reads_option(ignore_nil_reads)
         if level is not None:
             raise click.UsageError(
@@ -259,7 +260,7 @@ def explain_command(
     initial: str | None,
     ignore_nil_reads: bool,
     runs: Path,
-    **names: Any,
+    **names: Unpack[NameMaps],
 ) -> None:
     """Explain a violation, step by step and with its causes.
 
@@ -286,7 +287,7 @@ def explain_command(
     else:
         from replication.report.storage.run_directory import PAGE, read_findings
 
-        reject_file_options(model, initial, **names)
+        reject_file_options(model, initial, names)
         _reject_nil_reads_option(ignore_nil_reads)
         folder = _choose_run(runs, target)
         open_if_requested(folder / PAGE)

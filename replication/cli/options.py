@@ -3,7 +3,7 @@
 import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, TypedDict
 
 import click
 
@@ -92,6 +92,14 @@ def _parse_pairs(
     return names
 
 
+class NameMaps(TypedDict):
+    """The values of ``name_options``."""
+
+    outcomes: dict[str, str]
+    columns: dict[str, str]
+    operations: dict[str, str]
+
+
 def name_options(command: Callable[..., Any]) -> Callable[..., Any]:
     """Add the options that map a history file's own names, as keywords of ``check_file``."""
     for option, metavar, text in (
@@ -122,7 +130,7 @@ def format_option(*formats: str) -> Decorator:
     )
 
 
-def reject_file_options(model: str | None, initial: str | None, **names: dict[str, str]) -> None:
+def reject_file_options(model: str | None, initial: str | None, names: NameMaps) -> None:
     if any(names.values()):
         raise click.UsageError("--operation, --column and --outcome are only for history files")
     if model is not None or initial is not None:
@@ -184,7 +192,7 @@ def ignored_option(flag: str, **kind: Any) -> Decorator:
     return click.option(flag, hidden=True, expose_value=False, callback=warn, **kind)
 
 
-class SeedRangeType(click.ParamType[Sequence[int | str]]):
+class SeedRangeType(click.ParamType[range | tuple[str]]):
     """Click type for ``--seeds``: an inclusive range such as 1-100, or a single seed.
 
     It also accepts a fuzzer's variation of a seed, such as "7+1" (variation 1 of seed 7).

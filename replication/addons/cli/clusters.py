@@ -8,7 +8,7 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypedDict, Unpack
 
 import click
 from click.core import ParameterSource
@@ -35,6 +35,15 @@ _load_option = click.option(
     metavar="FILE",
     help="A script that creates the initial data of a real database, such as schema.sql.",
 )
+
+
+class _AccessOptions(TypedDict):
+    """The options of ``up`` that say how clients reach a built-in protocol."""
+
+    port: int | None
+    listen: str | None
+    tls: Path | None
+    no_token: bool
 
 
 def find_cluster(runs: Path, name: str | None) -> "ClusterState":
@@ -138,7 +147,7 @@ def up_command(
     load: Path | None,
     runs: Path,
     output: str,
-    **access_options: Any,
+    **access_options: Unpack[_AccessOptions],
 ) -> None:
     """Start a cluster of BACKEND and keep it running.
 
@@ -205,7 +214,7 @@ def up_command(
     _print_protocol_cluster(start_protocol_cluster(name, spec), spec, promises.sentence, output)
 
 
-def _resolve_access(name: str, spec: "ClusterSpec", options: Mapping[str, Any]) -> "ClientAccess":
+def _resolve_access(name: str, spec: "ClusterSpec", options: _AccessOptions) -> "ClientAccess":
     from replication.addons.service.access import choose_access
     from replication.addons.service.detached import remove_stale_state
     from replication.addons.service.state import SPEC_FILE, read_spec

@@ -1,7 +1,7 @@
 """``replication fault``: manual fault injection into a running cluster, through its daemon."""
 
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypedDict, Unpack
 
 import click
 
@@ -186,10 +186,19 @@ _OPTIONS: "dict[Action, list[Decorator]]" = {
 }
 
 
+class _RequestFields(TypedDict, total=False):
+    """The arguments and options that only some of the subcommands have."""
+
+    nodes: tuple[str, ...]
+    trigger_text: str
+    duration: str
+    failover: bool | None
+
+
 def _add_subcommand(action: "Action", help_text: str, *arguments: Decorator) -> None:
     """Add the subcommand that sends ``action`` to the cluster daemon."""
 
-    def run_action(cluster: str | None, runs: Path, **fields: object) -> None:
+    def run_action(cluster: str | None, runs: Path, **fields: Unpack[_RequestFields]) -> None:
         from replication.addons.service.requests import request
 
         state, trigger_text = find_cluster(runs, cluster), fields.get("trigger_text")

@@ -6,7 +6,8 @@ import json
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import asdict
+from dataclasses import asdict, dataclass
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
 
 import click
@@ -18,7 +19,7 @@ from replication.promises import Family
 
 if TYPE_CHECKING:
     from replication.addons.service.state import ClusterState
-    from replication.client.operations import WriteOptions
+    from replication.client.operations import Consistency, WriteOptions
     from replication.store import ReadResult, Store, WriteResult
 
 CONSISTENCY_LEVELS = (
@@ -47,6 +48,21 @@ class CausalContextParam(click.ParamType[bytes]):
             return value if isinstance(value, bytes) else base64.b64decode(value, validate=True)
         except (binascii.Error, ValueError):
             self.fail("expected a base64 context, as `kv get --json` prints it", param, ctx)
+
+
+@dataclass(frozen=True, slots=True)
+class _Options:
+    """The options of an operation. Those with a default are not accepted by all operations."""
+
+    cluster: str | None
+    node: str | None
+    consistency: "Consistency | None"
+    timeout: float
+    as_json: bool
+    runs: Path
+    replicas: int | None = None
+    context: bytes = b""
+    blind: bool = False
 
 
 _common_options = combine_options(  # of every operation
@@ -102,7 +118,7 @@ def kv_command() -> None:
 @click.argument("key")
 @replicas_option
 @_common_options
-def get_command(key: str, **options: Any) -> None:
+def get_command(key: str, **parameters: Any) -> None:
     """Print the value of KEY.
 
     Siblings are printed one per line. The exit code is 1 if the key does not exist. With --json the
@@ -112,10 +128,11 @@ def get_command(key: str, **options: Any) -> None:
     $ replication kv get color
     blue
     """
+    options = _Options(**parameters)
     with _open_store(_find_cluster(options), options, writes=False) as store:
-        read = store.get(key, consistency=options["consistency"], r=options["replicas"] or 0)
+        read = store.get(key, consistency=options.consistency, r=options.replicas or 0)
     live = read.values
-    if options["as_json"]:
+    if options.as_json:
         click.echo(json.dumps(_json_record(key, read), indent=2))
     else:
         for value in live:
@@ -135,7 +152,7 @@ def get_command(key: str, **options: Any) -> None:
 @context_option
 @blind_option
 @_common_options
-def put_command(key: str, value: str, **options: Any) -> None:
+def put_command(key: str, value: str, **parameters: Any) -> None:
     """Store VALUE under KEY.
 
     In a leaderless cluster KEY is read first, and VALUE replaces the versions that were read.
@@ -144,6 +161,7 @@ def put_command(key: str, value: str, **options: Any) -> None:
     $ replication kv put color blue
     ok by n2, term 1, log index 4
     """
+    options = _Options(**parameters)
     state = _find_cluster(options)
     with _open_store(state, options) as store:
         result = store.put(key, os.fsencode(value), **_write_options(state, store, key, options))
@@ -156,13 +174,14 @@ def put_command(key: str, value: str, **options: Any) -> None:
 @context_option
 @blind_option
 @_common_options
-def delete_command(key: str, **options: Any) -> None:
+def delete_command(key: str, **parameters: Any) -> None:
     """Delete KEY, leaving a tombstone.
 
     \b
     $ replication kv delete color
     ok by n2, term 1, log index 5
     """
+    options = _Options(**parameters)
     state = _find_cluster(options)
     with _open_store(state, options) as store:
         result = store.delete(key, **_write_options(state, store, key, options))
@@ -174,16 +193,17 @@ def delete_command(key: str, **options: Any) -> None:
 @click.argument("value")
 @click.option("--expected", help="The value that KEY must have; by default KEY must not exist.")
 @_common_options
-def cas_command(key: str, value: str, expected: str | None, **options: Any) -> None:
+def cas_command(key: str, value: str, expected: str | None, **parameters: Any) -> None:
     """Compare and set: store VALUE if KEY has the expected value.
 
     \b
     $ replication kv cas color green --expected blue
     ok by n2, term 1, log index 6
     """
+    options = _Options(**parameters)
     old, new = None if expected is None else os.fsencode(expected), os.fsencode(value)
     with _open_store(_find_cluster(options), options) as store:
-        result = store.compare_and_set(key, old, new, consistency=options["consistency"])
+        result = store.compare_and_set(key, old, new, consistency=options.consistency)
     _print_write(key, result, options)
 
 
@@ -197,7 +217,7 @@ def cas_command(key: str, value: str, expected: str | None, **options: Any) -> N
     help="Write only if KEY has this value or, without =VALUE, only if KEY does not exist.",
 )
 @_common_options
-def transact_command(what: tuple[str, ...], conditions: tuple[str, ...], **options: Any) -> None:
+def transact_command(what: tuple[str, ...], conditions: tuple[str, ...], **parameters: Any) -> None:
     """Read or write several keys atomically.
 
     \b
@@ -207,6 +227,7 @@ def transact_command(what: tuple[str, ...], conditions: tuple[str, ...], **optio
     ada=45
     bob=55
     """
+    options = _Options(**parameters)
     requested = dict(map(_parse_assignment, what))
     expected = dict(map(_parse_assignment, conditions))
     reads = {*requested.values()} == {None}
@@ -219,7 +240,7 @@ def transact_command(what: tuple[str, ...], conditions: tuple[str, ...], **optio
         if reads:
             _print_snapshot(store, [*requested], options)
         else:
-            result = _write_atomically(store, requested, expected, options["consistency"])
+            result = _write_atomically(store, requested, expected, options.consistency)
             _print_write(next(iter(requested)), result, options)
 
 
@@ -228,8 +249,8 @@ def _parse_assignment(text: str) -> tuple[str, bytes | None]:
     return key, os.fsencode(value) if separator else None
 
 
-def _print_snapshot(store: "Store", keys: list[str], options: dict[str, Any]) -> None:
-    level = options["consistency"]
+def _print_snapshot(store: "Store", keys: list[str], options: _Options) -> None:
+    level = options.consistency
     if len(keys) == 1:  # this works without transactions too
         reads = [store.get(keys[0], consistency=level)]
     else:
@@ -237,7 +258,7 @@ def _print_snapshot(store: "Store", keys: list[str], options: dict[str, Any]) ->
     pairs = [(read.key, value.decode(errors="replace")) for read in reads for value in read.values]
     if len(pairs) > len(keys):
         click.echo(f"{len(pairs)} siblings; `kv get --json` lists their versions", err=True)
-    if options["as_json"]:
+    if options.as_json:
         click.echo(json.dumps(dict(pairs), indent=2))
     else:
         for key, value in pairs:
@@ -245,7 +266,10 @@ def _print_snapshot(store: "Store", keys: list[str], options: dict[str, Any]) ->
 
 
 def _write_atomically(
-    store: "Store", writes: dict[str, bytes | None], expected: dict[str, bytes | None], level: Any
+    store: "Store",
+    writes: dict[str, bytes | None],
+    expected: dict[str, bytes | None],
+    level: "Consistency | None",
 ) -> "WriteResult":
     """Write with a transaction, unless only one key is involved."""
     if len(writes | expected) > 1:
@@ -256,16 +280,16 @@ def _write_atomically(
     return store.put(key, value or b"", consistency=level)
 
 
-def _find_cluster(options: dict[str, Any]) -> "ClusterState":
+def _find_cluster(options: _Options) -> "ClusterState":
     """Return the chosen cluster; raise ConfigError if the other options do not fit it."""
     from replication.addons.cli.clusters import find_cluster
 
-    state = find_cluster(options["runs"], options["cluster"])
+    state = find_cluster(options.runs, options.cluster)
     problems = []
-    if options["node"] not in (None, *state.endpoints):
+    if options.node not in (None, *state.endpoints):
         nodes = ", ".join(state.endpoints)
-        problems.append(f"unknown node {options['node']!r}; the nodes are {nodes}")
-    if options.get("replicas") is not None and state.family is Family.LEADER:
+        problems.append(f"unknown node {options.node!r}; the nodes are {nodes}")
+    if options.replicas is not None and state.family is Family.LEADER:
         problems.append(f"--replicas applies only to leaderless clusters, not to {state.backend}")
     if problems:
         raise ConfigError(problems)
@@ -274,13 +298,13 @@ def _find_cluster(options: dict[str, Any]) -> "ClusterState":
 
 @contextmanager
 def _open_store(
-    state: "ClusterState", options: dict[str, Any], *, writes: bool = True
+    state: "ClusterState", options: _Options, *, writes: bool = True
 ) -> Iterator["Store"]:
     """Yield a client of the cluster. A failed operation ends the command."""
     from replication.addons.service.detached import open_store
 
     try:
-        with open_store(state, options["node"], options["timeout"]) as store:
+        with open_store(state, options.node, options.timeout) as store:
             yield store
     except OperationError as error:
         _exit_with_failure(error, definite=error.definite or not writes)
@@ -289,11 +313,11 @@ def _open_store(
 
 
 def _write_options(
-    state: "ClusterState", store: "Store", key: str, options: dict[str, Any]
+    state: "ClusterState", store: "Store", key: str, options: _Options
 ) -> "WriteOptions":
     """Return the options of a put or delete; in a leaderless cluster, after reading ``key``."""
-    level, replicas, context = options["consistency"], options["replicas"] or 0, options["context"]
-    if state.family is Family.LEADERLESS and not (options["blind"] or context):
+    level, replicas, context = options.consistency, options.replicas or 0, options.context
+    if state.family is Family.LEADERLESS and not (options.blind or context):
         try:
             # The read waits for no more replicas than the write.
             read = store.get(key, consistency="one" if level == "any" else level, r=replicas)
@@ -312,7 +336,7 @@ def _exit_with_failure(error: OperationError, *, definite: bool) -> NoReturn:
     raise SystemExit(int(ExitCode.VIOLATED if definite else ExitCode.UNKNOWN))
 
 
-def _print_write(key: str, result: "WriteResult", options: dict[str, Any]) -> None:
+def _print_write(key: str, result: "WriteResult", options: _Options) -> None:
     record = _json_record(key, result)
     text = f"ok by {record['served_by']}"
     if record["term"]:
@@ -321,7 +345,7 @@ def _print_write(key: str, result: "WriteResult", options: dict[str, Any]) -> No
         text += f", replicas {', '.join(record['replicas'])}"
     if record["dot"]:
         text += f", dot {record['dot']}"
-    click.echo(json.dumps(record, indent=2) if options["as_json"] else text)
+    click.echo(json.dumps(record, indent=2) if options.as_json else text)
 
 
 def _json_record(key: str, result: "ReadResult | WriteResult") -> dict[str, Any]:

@@ -4,15 +4,16 @@ import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import nullcontext
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 from typing import Any, Concatenate, ParamSpec, Protocol, cast, overload
 
 from replication.analysis.findings import Finding, RunFindings
 from replication.analysis.metrics.lookup import metrics_row
 from replication.batch import sweeps
+from replication.batch.dispatch import execute_scenario, plan_scenario
 from replication.batch.execute import Batch
-from replication.batch.runs import PlannedRun, format_reproduce_command, with_serial_option
+from replication.batch.options import RunOptions
+from replication.batch.runs import PlannedRun, format_reproduce_command
 from replication.batch.runs import load_scenario as load_scenario
 from replication.batch.saving import analyse_histories
 from replication.batch.workers import WorkerSpec
@@ -20,7 +21,6 @@ from replication.checker.findings import worst_verdict
 from replication.compat import old_names
 from replication.errors import ConfigError, ReplicationError
 from replication.history.files import has_history, read_history
-from replication.plan.load import find_suite
 from replication.plan.load import list_scenarios as list_scenarios
 from replication.plan.plan import parse_sides
 from replication.plan.scenario import Scenario
@@ -112,18 +112,15 @@ def compare(
     reproducing a single run. Ctrl-C and SIGTERM end the run early: the partial history is kept and
     analysed, and the findings of the side are marked as interrupted.
     """
-    return _execute(
-        "compare",
-        scenario,
-        tuple(Family),
-        seed,
-        runs,
-        tell,
-        again,
-        leader,
-        leaderless,
+    options = RunOptions(
+        command="compare",
+        seed=seed,
+        runs=_optional_path(runs),
+        leader=leader,
+        leaderless=leaderless,
         serial=serial,
     )
+    return _execute(scenario, options, tell, again)
 
 
 @_entry_point
@@ -144,10 +141,16 @@ def run(
     The sides (leader, leaderless or both) are given in order: the first chooses the nodes that
     faults hit. The other arguments and the result are the same as for ``compare``.
     """
-    command = "run" if len(families) == 1 else "compare"
-    return _execute(
-        command, scenario, families, seed, runs, tell, again, leader, leaderless, serial=serial
+    options = RunOptions(
+        command="run" if len(families) == 1 else "compare",
+        sides=parse_sides(families),
+        seed=seed,
+        runs=_optional_path(runs),
+        leader=leader,
+        leaderless=leaderless,
+        serial=serial,
     )
+    return _execute(scenario, options, tell, again)
 
 
 @_entry_point
@@ -167,53 +170,68 @@ def simulate(
     the same history. If a protocol raises an exception or violates an invariant, its side ends
     early and reports the error in ``problems``.
     """
-    return _execute("simulate", scenario, families, seed, runs, None, again, leader, leaderless)
+    options = RunOptions(
+        command="simulate",
+        sides=parse_sides(families),
+        seed=seed,
+        runs=_optional_path(runs),
+        leader=leader,
+        leaderless=leaderless,
+    )
+    return _execute(scenario, options, None, again)
 
 
 def _execute(
-    command: str,
     scenario: Scenario | str | Path,
-    families: Sequence[str],
-    seed: int | None,
-    runs: str | Path,
+    options: RunOptions,
     tell: ProgressCallback | None,
     again: str | None,
-    *names: str | None,
-    serial: bool = False,
 ) -> RunFindings | Report:
-    """Do what ``command`` does, with the systems ``names`` in the order of ``Family``."""
-    sides = parse_sides(families)
-    systems = {side.value: name for side, name in zip(Family, names, strict=True) if name}
-    overrides = [f"cluster.{side}={name}" for side, name in systems.items()]
-    if not isinstance(scenario, Scenario) and find_suite(str(scenario)):
-        return _execute_suite(command, str(scenario), sides, seed, systems, Path(runs), serial)
-    if real := command != "simulate":
+    """Do what ``options.command`` does, but return the results instead of printing them."""
+    if not isinstance(scenario, Scenario):
+        options = replace(options, scenarios=[str(scenario)])
+        if options.is_suite:
+            return _execute_suite(options)
+    if options.real:
         require_linux()
-    batch = Batch(_optional_path(runs), on_progress=tell, serial=serial)
     if isinstance(scenario, Scenario):
-        if overrides:
-            scenario = load_scenario(scenario.source, [*scenario.overrides, *overrides], sides)
-            number = scenario.plan.seed if seed is None else seed
-            again = again or format_reproduce_command(command, scenario, sides, str(number))
-        return DisplayedFindings(batch.execute_one(PlannedRun(scenario, seed, sides, again, real)))
-    variants = sweeps.expand_variants(str(scenario), overrides, {}, sides)
-    planned = sweeps.plan_runs(command, sides, variants, None if seed is None else [seed])
-    if serial:
-        planned = [with_serial_option(each) for each in planned]
+        planned = [_plan_loaded_scenario(scenario, options)]
+    else:
+        values = {f"cluster.{side}": [name] for side, name in options.systems.items()}
+        planned = plan_scenario(options, values, _notify)
     if again and len(planned) == 1:
         planned = [replace(planned[0], reproduce_command=again)]
-    finished, interrupted = batch.execute_sweep(planned)
+    progress = nullcontext((tell, lambda: None))
+    finished, page, interrupted = execute_scenario(options, planned, progress)
     if len(planned) == 1:
         return DisplayedFindings(finished[0])
-    return _report_of_variants(finished, Path(runs), interrupted)
+    if options.runs is None:
+        raise ConfigError(["the report of several variants needs a folder, but runs is None"])
+    # A ``Report`` has a page even if Ctrl-C left only one run.
+    page = page or run_directory.write_comparison(options.runs, finished)
+    return _report_of_variants(finished, page, interrupted)
+
+
+def _plan_loaded_scenario(scenario: Scenario, options: RunOptions) -> PlannedRun:
+    """Return the one run of ``scenario``, which is loaded again only to change its systems."""
+    seed, sides, command = options.seed, options.sides, None
+    if options.systems:
+        overrides = [*scenario.overrides, *options.system_overrides]
+        scenario = load_scenario(scenario.source, overrides, sides)
+        number = scenario.plan.seed if seed is None else seed
+        command = format_reproduce_command(options.command, scenario, sides, str(number))
+    return PlannedRun(scenario, seed, sides, command, options.real)
+
+
+def _notify(text: str) -> None:
+    print(text, file=sys.stderr)
 
 
 def _optional_path(path: str | Path | None) -> Path | None:
     return None if path is None else Path(path)
 
 
-def _report_of_variants(finished: Sequence[RunFindings], runs: Path, interrupted: bool) -> Report:
-    page = run_directory.write_comparison(runs, finished)
+def _report_of_variants(finished: Sequence[RunFindings], page: Path, interrupted: bool) -> Report:
     sides = [(variant_name(run), side) for run in finished for side in run.sides.values()]
     return Report(
         title=finished[0].title,
@@ -226,25 +244,13 @@ def _report_of_variants(finished: Sequence[RunFindings], runs: Path, interrupted
     )
 
 
-def _execute_suite(
-    command: str,
-    name: str,
-    sides: Sequence[Family],
-    seed: int | None,
-    systems: Mapping[str, str],
-    runs: Path,
-    serial: bool,
-) -> Report:
+def _execute_suite(options: RunOptions) -> Report:
     from replication.suite import pipeline, terminal
 
-    request = pipeline.make_request(command, [name], sides, systems, (), seed=seed, serial=serial)
-    folder, results, cases = pipeline.start_suite(
-        [name], request, runs, check=pipeline.require_chosen_systems
-    )
-    no_progress, notify = nullcontext(lambda _: None), partial(print, file=sys.stderr)
-    errors, interrupted = pipeline.execute_suite(
-        command, folder, results, cases, no_progress, notify
-    )
+    request = pipeline.make_request(options)
+    folder, results, cases = pipeline.start_suite(options, request, pipeline.require_chosen_systems)
+    progress = nullcontext(lambda _: None)
+    errors, interrupted = pipeline.execute_suite(options, folder, results, cases, progress, _notify)
     page = folder / run_directory.PAGE
     ending = Command(str(page), "Report"), Command(results.command, "Reproduce")
     return Report(

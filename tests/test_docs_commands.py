@@ -13,7 +13,7 @@ import click
 import pytest
 
 from replication.cli import expand_aliases, main
-from replication.cli.arguments import resolve_arguments
+from replication.cli.arguments import CommandOptions, resolve_arguments
 from replication.errors import ConfigError
 from replication.plan.load import find_scenario, find_suite
 from tests.support.pages import DOCS, all_pages, page_id
@@ -68,8 +68,11 @@ def parse(arguments: list[str]) -> None:
         context = command.make_context(command.name or "", [*rest], parent=context)
         rest = [*context._protected_args, *context.args]
     if "scenarios" in context.params:
+        names = context.params.keys() & {"scenarios", "leader", "leaderless", "side", "resume"}
+        given = CommandOptions(command="", **{name: context.params[name] for name in names})
         with context:
-            resolve_arguments(context.params)
+            chosen = resolve_arguments(given, one_per_side="resume" not in names)
+        context.params["scenarios"] = chosen.scenarios
     for name in context.params.get("scenarios") or [context.params.get("scenario")]:
         if name and ".toml" not in name and not find_suite(name):
             find_scenario(name.partition(":")[0])

@@ -5,10 +5,10 @@ system never changes the meaning of a command line.
 """
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Any
 
 import click
 
@@ -22,6 +22,8 @@ from replication.backends.registry import (
     load_backend,
     model_of,
 )
+from replication.batch.options import RunOptions
+from replication.cli.options import TEXT
 from replication.cli.suggestions import corrected_command
 from replication.errors import ConfigError, UnknownName
 from replication.plan.load import find_suite, shipped_files, split_variant
@@ -35,16 +37,34 @@ SIDES = {**{family.value: family for family in Family}, "leader-based": Family.L
 FAMILY_NAMES = {Family.LEADER: "leader-based", Family.LEADERLESS: "leaderless"}
 
 
-def resolve_arguments(options: dict[str, Any], *, named_only: bool = False) -> tuple[Family, ...]:
-    """Move the systems from ``options["scenarios"]`` to the option of their family.
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CommandOptions(RunOptions):
+    """``RunOptions``, and the options that only the command line has."""
 
-    Returns the sides to run. These are both, unless --side or the arguments name one, or the
-    arguments name several systems of just one family. With ``named_only``, one system is enough.
+    runs: Path = Path("runs")
+    side: str | None = None  # ``resolve_arguments`` turns it into ``sides``
+    output: str = TEXT
+    full: bool = False
+    quiet: bool = False
+    # The remaining fields are for the fuzzer.
+    vary: int = 0
+    keep_going: bool = False
+    shrink: bool = False
+
+
+def resolve_arguments(
+    options: CommandOptions, *, named_only: bool = False, one_per_side: bool = False
+) -> CommandOptions:
+    """Return ``options`` with the systems moved from ``scenarios`` to the option of their family.
+
+    Both sides run, unless --side or the arguments name one, or the arguments name several systems
+    of just one family. With ``named_only``, one system is enough. ``one_per_side`` is for a command
+    that runs no sweeps, and so refuses several systems of one family.
     """
-    side = options.pop("side", None)
-    systems = {family: _option_systems(family, options[family], side) for family in Family}
+    side, given = options.side, options.systems
+    systems = {family: _option_systems(family, given.get(family), side) for family in Family}
     scenarios, sides, named = [], set(), []
-    for word in options["scenarios"]:
+    for word in options.scenarios:
         if _is_scenario(word):
             scenarios.append(word)
         elif name := same_name(word, SIDES):
@@ -57,23 +77,29 @@ def resolve_arguments(options: dict[str, Any], *, named_only: bool = False) -> t
             scenarios.append(word)  # loading it reports the error
     for name, family in named:
         systems[family] = [*dict.fromkeys([*systems[family], name])]
-    options.update({family.value: ",".join(systems[family]) or None for family in Family})
+    lists = {family: ",".join(systems[family]) or None for family in Family}
     several = [family for _, family in named if len(systems[family]) > 1]
-    if several and "resume" not in options:  # the command runs no sweeps or suites
-        raise ConfigError([f"expected one system per side, not {options[several[0]]}"])
-    if several and not options["resume"]:
+    if several and one_per_side:
+        raise ConfigError([f"expected one system per side, not {lists[several[0]]}"])
+    if several and not options.resume:
         scenarios = _one_scenario(scenarios, several[0], systems[several[0]])
-    options["scenarios"] = tuple(scenarios)
+    families = tuple(Family)
     if side is not None:
-        return (Family(side),)
-    if sides or several or (named and named_only):
-        return tuple(family for family in Family if family in sides or systems[family])
-    return tuple(Family)
+        families = (Family(side),)
+    elif sides or several or (named and named_only):
+        families = tuple(family for family in Family if family in sides or systems[family])
+    return replace(
+        options,
+        scenarios=tuple(scenarios),
+        sides=families,
+        leader=lists[Family.LEADER],
+        leaderless=lists[Family.LEADERLESS],
+    )
 
 
-def single_scenario(options: Mapping[str, Any], default: str) -> str:
+def single_scenario(options: RunOptions, default: str) -> str:
     """Return the scenario of resolved ``options``, for a command that takes at most one."""
-    names: Sequence[str] = options["scenarios"] or [default]
+    names = options.scenarios or [default]
     if len(names) > 1:
         raise ConfigError([f"expected one scenario, not {join_names(names)}"])
     return names[0]
@@ -166,12 +192,12 @@ def _database(name: str) -> Backend | None:
     return backend if backend and backend.engine else None
 
 
-def _chosen_databases(options: Mapping[str, Any], families: Sequence[str]) -> dict[str, Backend]:
-    names = (name for family in families for name in (options[family] or "").split(","))
+def _chosen_databases(options: RunOptions, families: Sequence[str]) -> dict[str, Backend]:
+    names = (name for family in families for name in options.systems.get(family, "").split(","))
     return {name: backend for name in names if (backend := _database(name))}
 
 
-def refuse_databases(options: Mapping[str, Any], families: Sequence[str]) -> None:
+def refuse_databases(options: RunOptions, families: Sequence[str]) -> None:
     """Raise ConfigError, with the alternatives, if a real database is chosen for a simulation."""
     databases = [*_chosen_databases(options, families)]
     if not databases:
@@ -179,7 +205,7 @@ def refuse_databases(options: Mapping[str, Any], families: Sequence[str]) -> Non
     reason = "it is a real database" if len(databases) == 1 else "they are real databases"
     lines = [f"{join_names(databases)} cannot be simulated: {reason}."]
     models = {name: model for name in databases if (model := model_of(name))}
-    is_fuzzing = click.get_current_context().info_name == "fuzz"
+    is_fuzzing = options.command == "fuzz"
     if len(models) == len(databases):
         command = corrected_command(models, "fuzz" if is_fuzzing else "simulate")
         lines.append(f"Simulate a model: {command}")
@@ -189,7 +215,7 @@ def refuse_databases(options: Mapping[str, Any], families: Sequence[str]) -> Non
     raise ConfigError(lines)
 
 
-def require_installed(options: Mapping[str, Any], families: Sequence[str]) -> None:
+def require_installed(options: RunOptions, families: Sequence[str]) -> None:
     """Raise ConfigError, with the command that installs it, if a chosen database cannot start."""
     problems: list[str] = []
     for backend in _chosen_databases(options, families).values():

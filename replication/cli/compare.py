@@ -8,6 +8,8 @@ brackets or quotes is part of a value.
 
 import sys
 from collections.abc import Collection, Sequence
+from dataclasses import replace
+from functools import partial
 from math import prod
 from pathlib import Path
 from typing import Any, NoReturn
@@ -15,12 +17,13 @@ from typing import Any, NoReturn
 import click
 from rich.console import Console
 
-from replication.analysis.findings import findings_to_json
+from replication.analysis.findings import RunFindings, findings_to_json
 from replication.backends.registry import load_addon
-from replication.batch import sweeps
-from replication.batch.runs import PlannedRun, place_on_hosts, sweep_values, with_serial_option
+from replication.batch.dispatch import execute_scenario, plan_scenario
+from replication.batch.options import RunOptions
+from replication.batch.runs import PlannedRun, place_on_hosts, sweep_values
 from replication.checker.findings import worst_verdict
-from replication.cli.arguments import resolve_arguments
+from replication.cli.arguments import CommandOptions, resolve_arguments
 from replication.cli.browser import open_if_requested, open_option
 from replication.cli.exit_codes import exit_code
 from replication.cli.options import (
@@ -103,7 +106,7 @@ serial_option = click.option(
 @click.option(  # ``expand_aliases`` replaces it before the command is parsed
     "--simulate", is_flag=True, expose_value=False, help="The same as `replication simulate`."
 )
-def compare_command(**options: Any) -> None:
+def compare_command(**parameters: Any) -> None:
     """Compare a leader-based and a leaderless cluster on real processes.
 
     Without an argument, it runs the whole comparison and writes one report. SUITE is `quick`,
@@ -131,14 +134,14 @@ def compare_command(**options: Any) -> None:
     $ replication compare steady --nodes 3,5,7
     $ replication compare leader-crash --leader my_package.my_module:backend --seed 7
     """
-    _run_on_processes("compare", resolve_arguments(options), options)
+    _run_on_processes(resolve_arguments(CommandOptions(command="compare", **parameters)))
 
 
 @click.command("run")
 @run_options
 @hosts_option
 @serial_option
-def run_command(**options: Any) -> None:
+def run_command(**parameters: Any) -> None:
     """Run SCENARIO like compare, but on one side only.
 
     --side is not needed if you name a system, or if the scenario has only one side.
@@ -148,57 +151,51 @@ def run_command(**options: Any) -> None:
     $ replication run leader-pause --side leader
     $ replication run real-partition --leader attach:shop.toml
     """
-    families = resolve_arguments(options, named_only=True)
-    named = tuple(family for family in families if options[family])
-    if len(families) > 1 and len(named) == 1:
-        families = named
-    if len(families) > 1 and not options["resume"]:
-        families = _only_side_of_scenario(options)
-    _run_on_processes("run", families, options)
+    options = resolve_arguments(CommandOptions(command="run", **parameters), named_only=True)
+    sides = options.sides
+    named = tuple(side for side in sides if side in options.systems)
+    if len(sides) > 1 and len(named) == 1:
+        sides = named
+    if len(sides) > 1 and not options.resume:
+        sides = _only_side_of_scenario(options)
+    _run_on_processes(replace(options, sides=sides))
 
 
-def _only_side_of_scenario(options: dict[str, Any]) -> tuple[Family, ...]:
+def _only_side_of_scenario(options: RunOptions) -> tuple[Family, ...]:
     """Return the side of a one-sided scenario; raise ConfigError if the user has to choose."""
-    from replication.plan.load import find_suite
-
-    if len(options["scenarios"]) == 1 and not find_suite(options["scenarios"][0]):
-        planned = plan_requested_runs("run", tuple(Family), {**options, "control": False})
+    if not options.is_suite:
+        planned = plan_requested_runs(replace(options, control=False))
         if len(sides := {side for run in planned for side in run.families}) == 1:
             return tuple(map(Family, sides))
     problem = "run needs one side: add --side leader or --side leaderless."
     raise ConfigError([problem, f"For both sides: {corrected_command({}, 'compare')}"])
 
 
-def run_if_suite(command: str, families: Sequence[Family], options: dict[str, Any]) -> None:
+def run_if_suite(options: CommandOptions) -> None:
     """Run a suite and exit, unless the command line names exactly one scenario."""
-    from replication.plan.load import find_suite
-
-    names = options["scenarios"]
-    if len(names) != 1 or find_suite(names[0]) or options["resume"]:
+    if options.is_suite:
         from replication.cli.suites import run_suite
 
-        run_suite(command, families, options)
-    if options["section"]:
-        raise click.UsageError(f"--section needs a suite, and {names[0]} is a scenario")
+        run_suite(options)
+    if options.section:
+        raise click.UsageError(f"--section needs a suite, and {options.scenarios[0]} is a scenario")
 
 
-def _run_on_processes(command: str, families: Sequence[Family], options: dict[str, Any]) -> None:
+def _run_on_processes(options: CommandOptions) -> None:
     require_open_files()
-    run_if_suite(command, families, options)
+    run_if_suite(options)
     require_linux()
 
     from replication.cluster.execute import check_prerequisites, describe_resource_needs
 
-    planned = plan_requested_runs(command, families, options)
-    if options["serial"]:
-        planned = [with_serial_option(run) for run in planned]
+    planned = plan_requested_runs(options)
     plans = [(run.scenario.plan, run.scenario.plan.sides(run.families)) for run in planned]
-    if scheduler := options["hosts"]:
+    if scheduler := options.hosts:
         workers = load_addon("hosts.discovery:find_hosts")(scheduler, plans)
         planned = [place_on_hosts(run, scheduler, workers) for run in planned]
     for plan in plans:
         check_prerequisites(*plan)  # before any run begins
-    if not options["quiet"]:
+    if not options.quiet:
         needs = (line for plan in plans for line in describe_resource_needs(*plan))
         for line in dict.fromkeys(needs):
             click.echo(line, err=True)
@@ -206,7 +203,7 @@ def _run_on_processes(command: str, families: Sequence[Family], options: dict[st
 
 
 def print_findings(
-    runs: Sequence[Any],
+    runs: Sequence[RunFindings],
     output: str,
     full: bool = False,
     comparison: Path | None = None,
@@ -252,37 +249,26 @@ def print_findings(
 RUNS_MAX = 200  # each needs a folder and a place on the comparison page
 
 
-def plan_requested_runs(
-    command: str, families: Sequence[Family], options: dict[str, Any]
-) -> list[PlannedRun]:
+def plan_requested_runs(options: RunOptions) -> list[PlannedRun]:
     """Return one planned run for each variant, setting value and seed on the command line.
 
     Raises ConfigError if the scenario is invalid or there would be too many runs.
     """
     values: dict[str, list[str]] = {}
-    for path, _, text in (override.partition("=") for override in options["overrides"]):
+    for path, _, text in (override.partition("=") for override in options.overrides):
         values.pop(path, None)  # a repeated setting applies after those in between
         values[path] = sweep_values(path, text)
-    if options.get("nodes"):
-        values["cluster.nodes"] = options["nodes"].split(",")
-    for family in Family:
-        if options[family]:
-            values[f"cluster.{family}"] = options[family].split(",")
-    seeds, seed = options.get("seeds"), options["seed"]
-    if seeds is not None and seed is not None:
+    if options.nodes:
+        values["cluster.nodes"] = options.nodes.split(",")
+    for side, names in options.systems.items():
+        values[f"cluster.{side}"] = names.split(",")
+    if options.seeds is not None and options.seed is not None:
         raise click.UsageError("--seed and --seeds are mutually exclusive")
-    if seeds is not None and isinstance(seeds[0], str):
-        raise click.UsageError(f"{seeds[0]} is a seed variation; use `replication fuzz` for it")
-    if seed is not None:
-        seeds = [seed]
-    _check_run_count(prod(map(len, values.values())) * len(seeds or [0]))
-    variants = sweeps.expand_variants(options["scenarios"][0], (), values, families)
-    runs = sweeps.plan_runs(command, families, variants, seeds)
-    if options.get("control"):
-        controls = sweeps.plan_control_runs(runs)
-        if not controls:
-            click.echo("--control has no effect: this scenario injects no fault", err=True)
-        runs += controls
+    if isinstance(options.seeds, tuple):
+        problem = f"{options.seeds[0]} is a seed variation"
+        raise click.UsageError(f"{problem}; use `replication fuzz` for it")
+    _check_run_count(prod(map(len, values.values())) * len(options.seed_numbers or [0]))
+    runs = plan_scenario(options, values, partial(click.echo, err=True))
     _check_run_count(len(runs))
     return runs
 
@@ -293,19 +279,15 @@ def _check_run_count(runs: int) -> None:
         raise ConfigError([f"{problem}; `replication fuzz` accepts any number of seeds"])
 
 
-def run_and_report(planned: Sequence[PlannedRun], options: dict[str, Any]) -> NoReturn:
+def run_and_report(planned: Sequence[PlannedRun], options: CommandOptions) -> NoReturn:
     """Execute the runs, write the comparison page, print the results, and exit."""
-    from replication.batch.execute import Batch
-    from replication.report.storage.run_directory import PAGE, write_comparison
+    from replication.report.storage.run_directory import PAGE
 
-    warn_of_unused_systems(options, {side for run in planned for side in run.families})
+    warn_of_unused_systems(options.systems, {side for run in planned for side in run.families})
     warn_of_unused_settings([run.scenario for run in planned])
-    progress = scenario_progress(planned, options["quiet"])
-    with sigterm_interrupts(), progress as (on_progress, advance):
-        batch = Batch(options["runs"], options.get("workers"), on_progress)
-        batch.serial = options.get("serial", False)
-        runs, interrupted = batch.execute_sweep(planned, advance)
-    page = write_comparison(options["runs"], runs) if len(runs) > 1 else None
+    progress = scenario_progress(planned, options.quiet)
+    with sigterm_interrupts():
+        runs, page, interrupted = execute_scenario(options, planned, progress)
     open_if_requested(page or Path(runs[0].folder or "", PAGE))
-    output, full, quiet = options["output"], options["full"], options["quiet"]
+    output, full, quiet = options.output, options.full, options.quiet
     print_findings(runs, output, full, page, interrupted, quiet, announced=[UNUSED_SETTING])

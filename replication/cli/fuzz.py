@@ -14,7 +14,12 @@ from rich.cells import cell_len
 from rich.console import Console
 
 from replication.batch.runs import format_reproduce_command
-from replication.cli.arguments import refuse_databases, resolve_arguments, single_scenario
+from replication.cli.arguments import (
+    CommandOptions,
+    refuse_databases,
+    resolve_arguments,
+    single_scenario,
+)
 from replication.cli.exit_codes import ExitCode, exit_with_error
 from replication.cli.options import (
     JSON,
@@ -38,7 +43,7 @@ from replication.wording.phrases import pluralize
 if TYPE_CHECKING:
     from replication.fuzz.campaign import Campaign
     from replication.fuzz.coverage import CoverageTopic
-    from replication.fuzz.seeds import Seed, SeedResult
+    from replication.fuzz.seeds import SeedResult
     from replication.plan.scenario import Scenario
 
 COVERAGE_TOPICS: "Sequence[CoverageTopic]" = ("faults", "pairs", "states")
@@ -221,7 +226,7 @@ def _failure_json(report: FailureReport) -> dict[str, Any]:
 @runs_option
 @format_option(TEXT, JSON, MARKDOWN)
 @quiet_option
-def fuzz_command(seeds: "Sequence[Seed]", **options: Any) -> None:
+def fuzz_command(**parameters: Any) -> None:
     """Find bugs with random scenarios, in virtual time.
 
     Each seed generates its own cluster, workload and faults, within the limits of [swarm] in
@@ -242,33 +247,31 @@ def fuzz_command(seeds: "Sequence[Seed]", **options: Any) -> None:
     $ replication fuzz flaky-network --seeds 42 --side leader --shrink
     $ replication fuzz storm --seeds 1-300 --vary 1000000 --workers tcp://host:8786
     """
-    families = resolve_arguments(options, named_only=True)
-    run_fuzzer(seeds, families, {**options, "scenario": single_scenario(options, "storm")})
+    options = CommandOptions(command="fuzz", **parameters)
+    run_fuzzer(resolve_arguments(options, named_only=True, one_per_side=True))
 
 
-def run_fuzzer(
-    seeds: "Sequence[Seed]", families: Sequence[Family], options: dict[str, Any]
-) -> NoReturn:
+def run_fuzzer(options: CommandOptions) -> NoReturn:
     """Simulate a random scenario for each seed, print the fuzzing report, and exit."""
     from replication.fuzz.campaign import Campaign
 
-    if options["nodes"]:
-        options["overrides"] = (*options["overrides"], f"swarm.nodes=[{options['nodes']}]")
-    scenario = _load_scenario(options, families)
-    sides = scenario.plan.sides(families)
+    seeds = options.seeds
+    assert seeds is not None, "the fuzzer starts only with seeds"
+    scenario = _load_scenario(options)
+    sides = scenario.plan.sides(options.sides)
     refuse_databases(options, sides)
-    campaign = Campaign(scenario.name, seeds, sides, options["keep_going"], options["vary"])
+    campaign = Campaign(scenario.name, seeds, sides, options.keep_going, options.vary)
     interrupted = _run_campaign(campaign, scenario, options)
     failures = []
     for result in campaign.failed:
         seed = str(result.seed)
         command = format_reproduce_command("fuzz", scenario, [result.family], seed, "--seeds")
         failures.append(FailureReport(result, command))
-    if options["shrink"] and not interrupted:
+    if options.shrink and not interrupted:
         interrupted = _shrink_distinct_failures(failures, scenario, options)
     elif campaign.size == 1 and failures:
         failures[0].timeline = _failure_timeline(failures[0].result, scenario)
-    output = options["output"]
+    output = options.output
     if output == JSON:
         sys.stdout.write(format_json_report(campaign, interrupted, failures))
     else:
@@ -281,23 +284,25 @@ def run_fuzzer(
     raise SystemExit(int(ExitCode.UNKNOWN if _no_guarantee_notes(campaign) else ExitCode.MET))
 
 
-def _load_scenario(options: dict[str, Any], families: Sequence[Family]) -> "Scenario":
+def _load_scenario(options: CommandOptions) -> "Scenario":
     from replication import api
     from replication.cli.overrides import warn_of_unused_settings
     from replication.fuzz.profiles import without_overridden_keys
 
-    systems = [f"cluster.{family}={options[family]}" for family in Family if options[family]]
-    arguments = options["scenario"], [*options["overrides"], *systems]
+    overrides = [*options.overrides]
+    if options.nodes:
+        overrides.append(f"swarm.nodes=[{options.nodes}]")
+    arguments = single_scenario(options, "storm"), [*overrides, *options.system_overrides]
     try:
         scenario = api.load_scenario(*arguments)  # the same campaign key for either side
     except ConfigError:
-        scenario = api.load_scenario(*arguments, families)  # only the other side may be invalid
+        scenario = api.load_scenario(*arguments, options.sides)  # the other side may be invalid
     warn_of_unused_settings([scenario])
-    tables = without_overridden_keys(scenario.plan.scenario, options["overrides"])
+    tables = without_overridden_keys(scenario.plan.scenario, overrides)
     return replace(scenario, plan=replace(scenario.plan, scenario=tables))
 
 
-def _run_campaign(campaign: "Campaign", scenario: "Scenario", options: dict[str, Any]) -> bool:
+def _run_campaign(campaign: "Campaign", scenario: "Scenario", options: CommandOptions) -> bool:
     """Run the remaining seeds of a campaign; return whether it was interrupted."""
     from replication.batch.digests import backend_digests, code_digests
     from replication.batch.workers import open_workers
@@ -309,12 +314,12 @@ def _run_campaign(campaign: "Campaign", scenario: "Scenario", options: dict[str,
     plan = plan_for_seed(raw, name, campaign.seeds[0], campaign.families[0])
     backends = [plan.backends[family].path for family in campaign.families]
     code = code_digests(backends) | backend_digests(backends)
-    console = Console(stderr=True, quiet=options["quiet"])
-    journal = _journal_path(campaign, raw, options["runs"])
+    console = Console(stderr=True, quiet=options.quiet)
+    journal = _journal_path(campaign, raw, options.runs)
     try:
         with (
             open_journal(journal, campaign, code) as written,
-            open_workers(options["workers"], campaign.size - campaign.done, backends) as workers,
+            open_workers(options.workers, campaign.size - campaign.done, backends) as workers,
             console.status("starting") as live,
         ):
             if written.resume_note:
@@ -353,7 +358,7 @@ def _failure_timeline(result: "SeedResult", scenario: "Scenario") -> tuple[str, 
 
 
 def _shrink_distinct_failures(
-    failures: "Sequence[FailureReport]", scenario: "Scenario", options: dict[str, Any]
+    failures: "Sequence[FailureReport]", scenario: "Scenario", options: CommandOptions
 ) -> bool:
     """Shrink one failure per cluster and failed check to a minimal scenario file.
 
@@ -369,7 +374,7 @@ def _shrink_distinct_failures(
         if kind in seen:
             continue
         seen.add(kind)
-        with Console(stderr=True, quiet=options["quiet"]).status("shrinking") as live:
+        with Console(stderr=True, quiet=options.quiet).status("shrinking") as live:
             shrunk = shrink_seed(
                 scenario.plan.scenario,
                 scenario.name,
@@ -381,7 +386,7 @@ def _shrink_distinct_failures(
                 ),
             )
         assert shrunk is not None, "a failure is reproducible from its seed"
-        folder: Path = options["runs"] / "shrunk"
+        folder = options.runs / "shrunk"
         folder.mkdir(parents=True, exist_ok=True)
         stem = scenario.name.replace(":", "-")  # Windows allows no colon in a file name
         path = write_new_file(

@@ -1,12 +1,10 @@
 """Warnings about settings and systems that have no effect."""
 
 from collections.abc import Collection, Mapping, Sequence
-from typing import Any
 
 import click
 
 from replication.plan.scenario import Scenario, unused_setting_notes
-from replication.protocol import Family
 
 
 def warn_of_unused_settings(scenarios: Sequence[Scenario]) -> None:
@@ -18,9 +16,8 @@ def warn_of_unused_settings(scenarios: Sequence[Scenario]) -> None:
         click.echo(f"warning: {note.text}", err=True)
 
 
-def warn_of_unused_systems(options: Mapping[str, Any], sides: Collection[str]) -> None:
+def warn_of_unused_systems(systems: Mapping[str, str], sides: Collection[str]) -> None:
     """Print a warning for each system on the command line whose side is not among ``sides``."""
-    for family in Family:
-        if options[family] and family not in sides:
-            unused = f"{options[family]} is not used: the {family} side does not run"
-            click.echo(f"warning: {unused}", err=True)
+    for side, name in systems.items():
+        if side not in sides:
+            click.echo(f"warning: {name} is not used: the {side} side does not run", err=True)

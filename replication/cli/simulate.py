@@ -1,11 +1,11 @@
 """The ``simulate`` command, which runs a scenario in the deterministic simulator."""
 
-from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any
 
 import click
 
-from replication.cli.arguments import refuse_databases, resolve_arguments
+from replication.cli.arguments import CommandOptions, refuse_databases, resolve_arguments
 from replication.cli.compare import (
     RUNS_MAX,
     plan_requested_runs,
@@ -14,10 +14,8 @@ from replication.cli.compare import (
     run_options,
 )
 from replication.cli.options import WorkersType, combine_options, workers_option
-from replication.protocol import Family
 
 MANY_NODES = 500  # memory is quadratic: each node tracks every other
-FUZZ_OPTION_NAMES = ("vary", "keep_going", "shrink")
 fuzz_options = combine_options(  # hidden options of ``fuzz``, accepted for compatibility
     click.option("--vary", type=click.IntRange(min=0), default=0, hidden=True),
     click.option("--keep-going", is_flag=True, hidden=True),
@@ -33,7 +31,7 @@ fuzz_options = combine_options(  # hidden options of ``fuzz``, accepted for comp
 @workers_option
 @click.option("--jobs", type=WorkersType(), hidden=True)  # alias of --workers, for compatibility
 @fuzz_options
-def simulate_command(**options: Any) -> None:
+def simulate_command(medians: bool, jobs: int | str | None, **parameters: Any) -> None:
     """Run a suite or scenarios in a deterministic simulation.
 
     The arguments are those of `replication compare`: without any, it runs the whole comparison.
@@ -53,37 +51,43 @@ def simulate_command(**options: Any) -> None:
     $ replication simulate leader-crash --seed 7
     $ replication simulate leader-crash --set w=1,2,3 --seeds 1-5 --medians
     """
+    options = resolve_arguments(CommandOptions(command="simulate", **parameters))
+    options = replace(options, workers=jobs or options.workers)
 
     def print_note(text: str) -> None:
-        if not options["quiet"]:
+        if not options.quiet:
             click.echo(text, err=True)
 
-    families = resolve_arguments(options)
-    options["workers"] = options.pop("jobs") or options["workers"]
-    misplaced = [f"--{name.replace('_', '-')}" for name in FUZZ_OPTION_NAMES if options[name]]
-    if misplaced and options["seeds"] is None:
+    fuzzing = {
+        "--vary": options.vary,
+        "--keep-going": options.keep_going,
+        "--shrink": options.shrink,
+    }
+    misplaced = [flag for flag, value in fuzzing.items() if value]
+    if misplaced and options.seeds is None:
         raise click.UsageError(f"{', '.join(misplaced)} needs --seeds A-B")
-    repeats = [f"--{name}" for name in ("medians", "control") if options[name]]
+    repeating = {"--medians": medians, "--control": options.control}
+    repeats = [flag for flag, value in repeating.items() if value]
     if misplaced and repeats:
         problem = f"{misplaced[0]} is for fuzzing and cannot be used with {repeats[0]}"
         raise click.UsageError(problem)
     if not misplaced:
-        run_if_suite("simulate", families, options)
-    elif len(options["scenarios"]) != 1:
+        run_if_suite(options)
+    elif len(options.scenarios) != 1:
         raise click.UsageError(f"{misplaced[0]} is for fuzzing, which needs exactly one scenario")
-    if options["medians"] and options["seeds"] is None:
+    if medians and options.seeds is None:
         raise click.UsageError("--medians needs --seeds A-B")
-    has_plain_seeds = options["seeds"] is not None and not repeats
-    if has_plain_seeds and (misplaced or _is_fuzzing_requested(families, options)):
+    has_plain_seeds = options.seeds is not None and not repeats
+    if has_plain_seeds and (misplaced or _is_fuzzing_requested(options)):
         from replication.cli.fuzz import run_fuzzer
 
         print_note(
             "--seeds starts the fuzzer here, which generates random scenarios; `replication fuzz` "
             "is the command for that. For medians of the scenario itself, add --medians."
         )
-        run_fuzzer(options["seeds"], families, {**options, "scenario": options["scenarios"][0]})
+        run_fuzzer(options)
 
-    if has_plain_seeds and len(options["scenarios"]) == 1:
+    if has_plain_seeds and len(options.scenarios) == 1:
         # The first two releases started the fuzzer here, so a CI job may silently stop fuzzing.
         print_note(
             "--seeds repeats the scenario unchanged; for random faults, use `replication fuzz`. "
@@ -92,7 +96,7 @@ def simulate_command(**options: Any) -> None:
 
     from replication.simulation.sides import uses_external_program
 
-    planned = plan_requested_runs("simulate", families, options)
+    planned = plan_requested_runs(options)
     plans = [(run.scenario.plan, run.scenario.plan.sides(run.families)) for run in planned]
     refuse_databases(options, [*dict.fromkeys(side for _, sides in plans for side in sides)])
     nodes = max(len(plan.nodes) for plan, _ in plans)
@@ -106,10 +110,10 @@ def simulate_command(**options: Any) -> None:
     run_and_report(planned, options)
 
 
-def _is_fuzzing_requested(families: Sequence[Family], options: dict[str, Any]) -> bool:
+def _is_fuzzing_requested(options: CommandOptions) -> bool:
     """Return whether ``--seeds`` asks for fuzzing rather than for repeats of the scenario."""
-    if isinstance(options["seeds"][0], str) or len(options["seeds"]) > RUNS_MAX:
+    seeds = options.seeds
+    if not isinstance(seeds, range) or len(seeds) > RUNS_MAX:
         return True  # a variation, or more runs than fit on one page
-    one_seed = {**options, "seeds": options["seeds"][:1]}
-    first, *_ = plan_requested_runs("simulate", families, one_seed)
+    first, *_ = plan_requested_runs(replace(options, seeds=seeds[:1]))
     return "swarm" in first.scenario.plan.scenario

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import NoReturn
 
 import click
 from rich.console import Console
@@ -14,7 +14,7 @@ from rich.console import Console
 from replication.backends.registry import load_addon
 from replication.batch.dask_cluster import dask_client
 from replication.batch.runs import split_values
-from replication.cli.arguments import refuse_databases, require_installed
+from replication.cli.arguments import CommandOptions, refuse_databases, require_installed
 from replication.cli.browser import open_if_requested
 from replication.cli.exit_codes import exit_code
 from replication.cli.options import CSV, JSON, MARKDOWN, TEXT
@@ -22,7 +22,6 @@ from replication.cli.overrides import warn_of_unused_systems
 from replication.cli.suite_progress import SuiteDisplay
 from replication.errors import ConfigError
 from replication.plan.validation.unused_settings import UNUSED_SETTING
-from replication.protocol import Family
 from replication.report.documents.formats import sanitize_prose
 from replication.report.pages.spreadsheet import rows_as_csv
 from replication.report.storage import run_directory
@@ -38,52 +37,42 @@ from replication.wording.notes import Note
 from replication.wording.phrases import join_names
 
 
-def run_suite(command: str, families: Sequence[Family], options: dict[str, Any]) -> NoReturn:
+def run_suite(options: CommandOptions) -> NoReturn:
     """Run the suite or the scenarios that ``options`` names, write the report, print it, exit."""
-    request = _request(command, families, options)
-    prepare = _resume if options["resume"] else _start
+    _refuse_scenario_options(options)
+    request = make_request(options)
+    prepare = _resume if options.resume else _start
     folder, results, cases = prepare(request, options)
-    results.full_markdown |= options["full"]
+    results.full_markdown |= options.full
     open_if_requested(folder / run_directory.PAGE)
     for override in results.request.overrides:
         if override.startswith(NODES):
             text = f"This run sets {override}; the text may give other sizes."
             results.notes.append(Note("resized", text))
-    output, full = options["output"], options["full"]
-    display = SuiteDisplay(results, prints_rows=output == TEXT and not full, quiet=options["quiet"])
-    if not options["resume"]:
+    output, full = options.output, options.full
+    display = SuiteDisplay(results, prints_rows=output == TEXT and not full, quiet=options.quiet)
+    if not options.resume:
         display.printer.announced.add(UNUSED_SETTING)
-    errors, interrupted = execute_suite(
-        command,
-        folder,
-        results,
-        cases,
-        display,
-        partial(click.echo, err=True),
-        workers=options.get("workers"),
-        resume=bool(options["resume"]),
-    )
+    notify = partial(click.echo, err=True)
+    errors, interrupted = execute_suite(options, folder, results, cases, display, notify)
     print_results(results, folder, output, errors, interrupted, full=full, printer=display.printer)
 
 
-def _start(request: Request, options: dict[str, Any]) -> tuple[Path, Results, list[Case]]:
+def _start(request: Request, options: CommandOptions) -> tuple[Path, Results, list[Case]]:
     """Validate a suite, create its folder, and warn of options that have no effect."""
-    names, control = options["scenarios"], options["control"]
     if request.hosts:
         load_addon("hosts.discovery:require_built_in")(request.systems.values())
     request = _with_workers(request)
     (require_installed if request.real else refuse_databases)(options, request.sides)
 
     def check(suite: Suite, request: Request, cases: Sequence[Case]) -> None:
-        if options["nodes"]:
+        if options.nodes:
             _require_resizable(suite, request, cases)
         _check_dask_clusters(request, cases, options)
 
-    folder, results, cases = start_suite(
-        names, request, options["runs"], options["section"], control, check
-    )
-    warn_of_unused_systems(options, {case.family for case in cases if case.scenario})
-    if control and len(names) < 2:
+    folder, results, cases = start_suite(options, request, check)
+    warn_of_unused_systems(options.systems, {case.family for case in cases if case.scenario})
+    if options.control and len(options.scenarios) < 2:
         click.echo("warning: --control has no effect: a suite defines its control runs", err=True)
     if request.overrides:
         for case in cases:
@@ -102,13 +91,13 @@ def _with_workers(request: Request) -> Request:
     return replace(request, workers=load_addon("hosts.discovery:find_hosts")(request.hosts, ()))
 
 
-def _check_dask_clusters(request: Request, cases: Sequence[Case], options: dict[str, Any]) -> None:
+def _check_dask_clusters(request: Request, cases: Sequence[Case], options: CommandOptions) -> None:
     """Raise ConfigError if the machines of --hosts or --workers cannot run the cases."""
     plans = [(case, case.scenario.plan) for case in cases if case.scenario and case.runs]
     if request.hosts:
         measured = [(plan, [case.family]) for case, plan in plans if case.measure]
         load_addon("hosts.discovery:find_hosts")(request.hosts, measured)
-    if isinstance(scheduler := options.get("workers"), str):
+    if isinstance(scheduler := options.workers, str):
         with dask_client(scheduler, {plan.backends[case.family].path for case, plan in plans}):
             pass
 
@@ -138,9 +127,10 @@ def _require_resizable(suite: Suite, request: Request, cases: Sequence[Case]) ->
         raise ConfigError([refusal, "Use --nodes with one --section, or with a scenario."])
 
 
-def _resume(request: Request, options: dict[str, Any]) -> tuple[Path, Results, list[Case]]:
+def _resume(request: Request, options: CommandOptions) -> tuple[Path, Results, list[Case]]:
     """Plan a stored suite again; raise ConfigError if its runs would not match the stored ones."""
-    folder = run_directory.find_run(options["runs"], options["resume"])
+    assert options.resume, "--resume names a run"
+    folder = run_directory.find_run(options.runs, options.resume)
     if not (folder / run_directory.SUITE_FILE).is_file():
         raise ConfigError([f"{folder} is not a suite, so it cannot be resumed"])
     stored = read_results(folder)
@@ -151,7 +141,7 @@ def _resume(request: Request, options: dict[str, Any]) -> tuple[Path, Results, l
     if not stored.missing:
         _warn_of_changes(folder, stored)
         open_if_requested(folder / run_directory.PAGE)
-        print_results(stored, folder, options["output"], full=options["full"])
+        print_results(stored, folder, options.output, full=options.full)
     keep_runs = stored.request.keep_runs or request.keep_runs
     request = _with_workers(replace(stored.request, keep_runs=keep_runs))
     if len(request.workers) != len(stored.request.workers):
@@ -185,25 +175,19 @@ def _warn_of_changes(folder: Path, stored: Results) -> None:
         click.echo(f"warning: {folder} had finished, and {changes}", err=True)
 
 
-def _request(command: str, families: Sequence[Family], options: dict[str, Any]) -> Request:
-    """Return the user's choices; raise UsageError for options that only one scenario accepts."""
-    systems = {family.value: options[family] for family in Family if options[family]}
-    lists = [f"--{side} {name}" for side, name in systems.items() if "," in name]
-    lists += [f"--set {text}" for text in options["overrides"] if len(split_values(text)) > 1]
-    lists += [f"--nodes {options['nodes']}"] * ("," in (options["nodes"] or ""))
+def _refuse_scenario_options(options: CommandOptions) -> None:
+    """Raise UsageError for options that only one scenario accepts."""
+    lists = [f"--{side} {name}" for side, name in options.systems.items() if "," in name]
+    lists += [f"--set {text}" for text in options.overrides if len(split_values(text)) > 1]
+    if options.nodes and "," in options.nodes:
+        lists.append(f"--nodes {options.nodes}")
     if lists:
         raise click.UsageError(f"{lists[0]}: a list of values needs a single scenario, not a suite")
-    seeds, seed = options["seeds"], options["seed"]
-    if seeds is not None and seed is not None:
+    seeds = options.seeds
+    if seeds is not None and options.seed is not None:
         raise click.UsageError("--seed and --seeds are mutually exclusive")
-    if seeds is not None and (isinstance(seeds[0], str) or len(seeds) > SEEDS_MAX):
+    if seeds is not None and (isinstance(seeds, tuple) or len(seeds) > SEEDS_MAX):
         raise click.UsageError(f"a suite takes a range of at most {SEEDS_MAX} seeds, such as 1-5")
-    choices = {name: options[name] for name in ("seed", "seeds", "section", "control", "keep_runs")}
-    names, overrides = options["scenarios"], options["overrides"]
-    overrides += (NODES + options["nodes"],) if options["nodes"] else ()
-    hosts = options.get("hosts") or ""
-    choices["serial"] = options.get("serial", False)
-    return make_request(command, names, families, systems, overrides, hosts=hosts, **choices)
 
 
 def print_results(

@@ -1,20 +1,20 @@
 """The steps from a suite's name to its report, for the command line and for Python."""
 
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Any
 
 from replication.analysis.metrics.lookup import metrics_row
 from replication.batch.dask_cluster import DaskClusterLost
-from replication.batch.workers import WorkerSpec
+from replication.batch.options import RunOptions
 from replication.errors import ConfigError, DiskFull, is_disk_full
 from replication.plan.load import find_suite
 from replication.plan.stretch import stretch_notice
 from replication.portability import is_linux, shell_join, sigterm_interrupts
 from replication.report.storage import run_directory
-from replication.suite.cases import Case, Request, plan_cases
+from replication.suite.cases import NODES, Case, Request, plan_cases
 from replication.suite.execute import Execution, SuiteProgress
 from replication.suite.folder import locked, prepare_to_resume, space_for_report, write_reports
 from replication.suite.load import DEFAULT_SUITE, load_suite, suite_of_scenarios
@@ -27,68 +27,54 @@ HAS_REAL_PROCESSES = is_linux()
 NOT_LINUX_WARNING = "Real processes need Linux, so all results come from the simulator."
 
 
-def make_request(
-    command: str,
-    names: Sequence[str],
-    sides: Sequence[str],
-    systems: Mapping[str, str],
-    overrides: Sequence[str],
-    *,
-    seed: int | None = None,
-    seeds: Sequence[int] | None = None,
-    section: str | None = None,
-    control: bool = False,
-    keep_runs: bool = False,
-    hosts: str = "",
-    serial: bool = False,
-) -> Request:
-    """Return the request for these options of ``command``, with its command line."""
-    words = ["replication", command, *names]
+def make_request(options: RunOptions) -> Request:
+    """Return what a suite stores of ``options``, with the command line that repeats it."""
+    sides, systems, seeds = options.sides, options.systems, options.seeds
+    overrides = tuple(options.overrides)
+    if options.nodes:
+        overrides += (NODES + options.nodes,)
+    words = ["replication", options.command, *options.scenarios]
     words += ["--side", sides[0]] if len(sides) == 1 else []
     words += (word for side, name in systems.items() for word in (f"--{side}", name))
     words += (word for override in overrides for word in ("--set", override))
     words += ["--seeds", f"{seeds[0]}-{seeds[-1]}"] if seeds else []
-    words += ["--seed", str(seed)] if seed is not None else []
-    words += ["--section", section] if section else []
-    words += ["--control"] if control else []
-    words += ["--hosts", hosts] if hosts else []
-    words += ["--serial"] if serial else []
+    words += ["--seed", str(options.seed)] if options.seed is not None else []
+    words += ["--section", options.section] if options.section else []
+    words += ["--control"] if options.control else []
+    words += ["--hosts", options.hosts] if options.hosts else []
+    words += ["--serial"] if options.serial else []
     return Request(
         shell_join(words),
-        real=command != "simulate" and HAS_REAL_PROCESSES,
+        real=options.real and HAS_REAL_PROCESSES,
         systems=systems,
         overrides=overrides,
-        seeds=list(seeds or ([] if seed is None else [seed])),
+        seeds=list(options.seed_numbers or ()),
         sides=sides,
-        keep_runs=keep_runs,
-        hosts=hosts,
-        serial=serial,
-        sources=[*names] or [DEFAULT_SUITE],
+        keep_runs=options.keep_runs,
+        hosts=options.hosts or "",
+        serial=options.serial,
+        sources=[*options.scenarios] or [DEFAULT_SUITE],
     )
 
 
 def start_suite(
-    names: Sequence[str],
-    request: Request,
-    runs: Path,
-    section: str | None = None,
-    control: bool = False,
-    check: Callable[[Suite, Request, Sequence[Case]], None] | None = None,
+    options: RunOptions, request: Request, check: Callable[[Suite, Request, Sequence[Case]], None]
 ) -> tuple[Path, Results, list[Case]]:
-    """Validate a suite, or several scenarios as one, and create its folder below ``runs``.
+    """Validate a suite, or several scenarios as one, and create its folder in ``options.runs``.
 
     ``check`` may refuse the planned cases, by raising ConfigError.
     """
-    names = names or (DEFAULT_SUITE,)
+    names, runs = request.sources, options.runs
+    if runs is None:
+        raise ConfigError(["a suite needs a folder for its runs, but runs is None"])
     path = find_suite(names[0]) if len(names) == 1 else None
-    suite = load_suite(path) if path else suite_of_scenarios(names, control)
+    suite = load_suite(path) if path else suite_of_scenarios(names, options.control)
     cases = plan_cases(suite, request, f"{path.name}: " if path else "")
-    if section:
-        suite, cases = select_section(suite, cases, section)
+    if options.section:
+        suite, cases = select_section(suite, cases, options.section)
     if cases and not any(case.simulate or case.measure for case in cases):
         raise ConfigError([f"no experiment can run: {cases[0].unavailable}"])
-    if check is not None:
-        check(suite, request, cases)
+    check(suite, request, cases)
     run_directory.require_disk_space(runs)
     first_seed = request.seeds[0] if request.seeds else 1
     folder = run_directory.create(
@@ -106,33 +92,30 @@ def require_chosen_systems(suite: Suite, request: Request, cases: Sequence[Case]
 
 
 def execute_suite(
-    command: str,
+    options: RunOptions,
     folder: Path,
     results: Results,
     cases: Sequence[Case],
     progress: AbstractContextManager[Callable[[SuiteProgress], None]],
     notify: Callable[[str], None],
-    *,
-    workers: WorkerSpec = None,
-    resume: bool = False,
 ) -> tuple[list[str], bool]:
     """Execute the runs that ``results`` lacks, and write the report, even after Ctrl-C.
 
     Return the errors of the runs that failed, and whether the suite was interrupted. ``progress``
     is entered while the runs execute. ``notify`` receives notices, such as of an early end.
     """
-    if command != "simulate" and not HAS_REAL_PROCESSES:
+    if options.real and not HAS_REAL_PROCESSES:
         results.notes.append(Note("simulated-instead", NOT_LINUX_WARNING))
     if notice := stretch_notice(case.scenario.plan.stretch for case in cases if case.scenario):
         notify(notice)
     interrupted = False
     with locked(folder), sigterm_interrupts():
-        if resume:
+        if options.resume:
             prepare_to_resume(folder, results)
         execution = Execution(results, cases, folder)
         try:
             with space_for_report(folder), progress as on_progress:
-                execution.run(workers, on_progress)
+                execution.run(options.workers, on_progress)
         except KeyboardInterrupt:
             interrupted = True
             notify("interrupted; writing the report of the finished runs")
@@ -143,7 +126,7 @@ def execute_suite(
                 raise
             execution.errors.append(f"the disk of {folder} is full; the finished runs are kept")
         if results.missing:
-            words = ["replication", command, "--resume", str(folder)]
+            words = ["replication", options.command, "--resume", str(folder)]
             notify(f"To finish the suite: {shell_join(words)}")
         try:
             write_reports(folder, results)

@@ -6,18 +6,17 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
+from replication.batch.options import RunOptions
 from replication.batch.runs import PlannedRun
 from replication.cli import main
 from replication.cli.compare import plan_requested_runs
 from replication.errors import ConfigError
-from replication.protocol import Family
 from replication.report.storage.run_directory import find_run, find_single_run, read_all_findings
 
 
 def planned_runs(scenario: str, *overrides: str, **options: Any) -> list[PlannedRun]:
-    defaults = {"leader": None, "leaderless": None, "seed": None, "overrides": overrides}
     return plan_requested_runs(
-        "compare", tuple(Family), {**defaults, "scenarios": (scenario,), **options}
+        RunOptions(command="compare", scenarios=[scenario], overrides=overrides, **options)
     )
 
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import click
 
 from replication.addons.cli.publish import SERVING_ADVICE, notify, pyodide_option
-from replication.cli.arguments import resolve_arguments, single_scenario
+from replication.cli.arguments import CommandOptions, resolve_arguments, single_scenario
 from replication.cli.options import runs_option
 from replication.errors import ConfigError
 from replication.portability import is_linux, require_linux, require_open_files, shell_quote
@@ -92,11 +92,12 @@ def live_command(
         require_linux("running clusters", "omit --real for simulated ones")
         serve_page(Server(port, _running_clusters_factory(runs, leader, leaderless)), "", browser)
         return
-    chosen = {"scenarios": scenarios, "leader": leader, "leaderless": leaderless}
-    resolve_arguments(chosen)
+    given = CommandOptions(
+        command="live", scenarios=scenarios, leader=leader, leaderless=leaderless
+    )
+    chosen = resolve_arguments(given, one_per_side=True)
     scenario = single_scenario(chosen, "")
-    systems = [f"cluster.{family}={chosen[family]}" for family in Family if chosen[family]]
-    overrides = (*systems, *overrides)
+    overrides = (*chosen.system_overrides, *overrides)
     InstalledScenarios().plan(scenario, overrides, seed)  # report errors here, not on the page
     if folder is not None:
         from replication.addons.browser.packages import fetch_packages

@@ -1,7 +1,9 @@
 """Collects the notes on a suite into the list that its report and its summary filter."""
 
+from collections import Counter
 from collections.abc import Iterable, Sequence
 
+from replication.analysis.findings import SideFindings
 from replication.plan.plan import NOT_APPLICABLE
 from replication.plan.validation.notes import plan_notes
 from replication.report.pages.capacity import capacity_notes
@@ -39,10 +41,29 @@ def suite_notes(results: Results) -> list[Note]:
             sides = (side for run in runs for side in run.sides.values())
             own = [*variant_notes(runs), *system_notes(sides), *figure_notes(runs)]
             by_case[case_id] = _applicable(own, case.family)
-    sides_by_case = {}
-    for case_id, series in results.series.items():
-        sides_by_case[case_id] = [run.side for run in series.runs]
-    return distinct_notes([*notes, *merge_notes(by_case), *capacity_notes(sides_by_case)])
+    limits = capacity_notes(_capacity_runs_by_label(results))
+    return distinct_notes([*notes, *merge_notes(by_case), *limits])
+
+
+def _capacity_runs_by_label(results: Results) -> dict[str, list[SideFindings]]:
+    """Return the runs of the variants that have a capacity, by their labels in the tables.
+
+    Variants with the same name also name their experiment. Labels are quoted, since a note lists
+    them with commas and they may contain some.
+    """
+    with_capacity = {
+        case_id: series
+        for case_id, series in results.series.items()
+        if any(run.side.capacity for run in series.runs)
+    }
+    name_counts = Counter(series.name for series in with_capacity.values())
+    by_label: dict[str, list[SideFindings]] = {}
+    for case_id, series in with_capacity.items():
+        label = series.label or series.system
+        if name_counts[series.name] > 1:
+            label += f", experiment {case_id.partition('.')[0]}"
+        by_label.setdefault(f'"{label}"', []).extend(run.side for run in series.runs)
+    return by_label
 
 
 def _applicable(notes: Iterable[Note], side: str) -> list[Note]:

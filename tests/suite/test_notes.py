@@ -7,6 +7,10 @@ from click.testing import CliRunner
 
 from replication.cli import main
 from replication.plan.load import load_scenario
+from replication.report.pages.capacity import CAPACITY_LIMIT
+from replication.suite.load import load_suite
+from replication.suite.notes import suite_notes
+from tests.support.harness.suites import run_suite
 from tests.support.notes import note_texts
 
 SCENARIO = """
@@ -66,3 +70,42 @@ def test_a_warning_is_printed_once_and_survives_in_the_stored_run(file: str, war
         assert (output.count(warning), output.count(unused)) == (1, 1), options
     report = Path("runs/latest/report.md").read_text(encoding="utf-8")
     assert report.count(warning.partition(".")[0]) == report.count(unused) == 1
+
+
+CAPACITY_SCENARIO = """
+title = "Steps"
+question = "What is the capacity?"
+run = { duration = "1200ms", warmup = "0s" }
+cluster = { nodes = 3 }
+leaderless.dynamo.versions = "lww"
+[workload]
+arrival = { kind = "steps", rate = "20/s", rate_max = "30/s", percentile = 90, bound = "70ms" }
+"""
+CAPACITY_SUITE = """
+suite = 1
+seeds = 1
+
+[[experiment]]
+name = "steps"
+scenario = "steps.toml"
+
+[[experiment.variant]]
+name = "fast"
+side = "leaderless"
+label = "3 nodes"
+
+[[experiment.variant]]
+name = "far"
+side = "leaderless"
+label = "3 nodes, far apart"
+set = ["simulation.network.delay=50ms"]
+"""
+
+
+def test_the_limits_of_a_capacity_name_the_variants_by_their_labels(tmp_path: Path) -> None:
+    (tmp_path / "steps.toml").write_text(CAPACITY_SCENARIO)
+    (tmp_path / "suite.toml").write_text(CAPACITY_SUITE)
+    notes = suite_notes(run_suite(load_suite(tmp_path / "suite.toml"), tmp_path / "runs"))
+    [limit], [miss] = note_texts(notes, CAPACITY_LIMIT), note_texts(notes, "lowest-rate-missed")
+    assert limit.startswith('"3 nodes": Dynamo')
+    assert miss.startswith('"3 nodes, far apart": Dynamo')

@@ -56,14 +56,15 @@ class RequestQueue(Generic[_T]):
         """Yield the operations of one turn. Those that do not fit into it stay in the queue.
 
         ``read_clock`` must include the time that the caller has spent on the earlier ones.
-        Consecutive refusals for the same reason share one error.
+        Consecutive refusals for the same reason share one error. Refusals don't count against the
+        budget: a node with many of them would otherwise start nothing.
         """
         waiting, wait_ns_max = self._waiting, QUEUE_DELAY_NS_MAX / self.cpu_share
         now_ns = read_clock()
-        end_ns: int | None = None
+        budget_ns: int | None = None
         refusal: Overloaded | None = None
         has_expired = False  # the operation that ``refusal`` was made for
-        while waiting and (end_ns is None or now_ns < end_ns):
+        while waiting and (budget_ns is None or budget_ns > 0):
             operation, since_ns, deadline_ns = waiting.popleft()
             waited_ns, left_ns = now_ns - since_ns, deadline_ns - now_ns
             if 2 * waited_ns >= left_ns or waited_ns > wait_ns_max:
@@ -71,10 +72,12 @@ class RequestQueue(Generic[_T]):
                     refusal, has_expired = refusal_error(waited_ns, left_ns), left_ns <= 0
                 yield operation, deadline_ns, refusal
                 continue
-            if end_ns is None:
-                end_ns = now_ns + self._turn_budget_ns(left_ns)
+            if budget_ns is None:
+                budget_ns = self._turn_budget_ns(left_ns)
+            begin_ns = now_ns if refusal is None else read_clock()
             yield operation, deadline_ns, None
             now_ns, refusal = read_clock(), None
+            budget_ns -= now_ns - begin_ns
 
     def _turn_budget_ns(self, left_ns: int) -> int:
         budget_ns = int(left_ns * self.cpu_share) // BUDGETS_PER_TIMEOUT

@@ -25,6 +25,17 @@ def test_a_turn_starts_only_what_fits_into_its_budget():
     assert turns == [([*range(10)], []), ([*range(10, 20)], []), ([*range(20, 25)], [])]
 
 
+def test_refusals_leave_the_whole_budget_to_the_admitted_operations():
+    queue, decisions = RequestQueue(), []
+    for number in range(30):
+        queue.add(number, 0, 10 * SECOND_NS)
+        for _ in range(3):
+            queue.add("expired", 0, 0)
+    for decision in queue.take_turn(lambda: len(decisions) * TURN_BUDGET_NS_MAX // 10):
+        decisions.append(decision)
+    assert [operation for operation, _, refusal in decisions if refusal is None] == [*range(10)]
+
+
 def test_an_operation_that_is_longer_than_the_budget_is_started():
     queue = RequestQueue()
     queue.add("first", 0, SECOND_NS)

@@ -405,6 +405,8 @@ def _apply_abbreviated_overrides(
     tables: Mapping[str, Any], overrides: Sequence[str]
 ) -> tuple[dict[str, Any], list[str]]:
     """Return ``apply_overrides``, accepting short names such as "w" for backend settings."""
+    if not overrides:
+        return dict(tables), []
     cluster = [override for override in overrides if override.startswith("cluster.")]
     chosen = apply_overrides(tables, cluster)[0]
     document = read_document(chosen, Problems(""))

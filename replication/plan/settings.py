@@ -165,10 +165,6 @@ def changes_to_model(chosen: SelectedBackend) -> dict[str, Any]:
     return {name: given[field] for name, field in names.items() if given[field] != own[field]}
 
 
-def _is_optional(kind: type[Settings], field: str) -> bool:
-    return getattr(kind(), field) is None
-
-
 def parse_settings(
     kind: type[Settings],
     table: Mapping[str, Any],
@@ -181,7 +177,8 @@ def parse_settings(
     If the settings are invalid, adds the errors to ``problems`` and returns None. ``members`` is
     the number of nodes, or None if it is unknown.
     """
-    optional = {name for name, field in setting_names(kind).items() if _is_optional(kind, field)}
+    defaults = kind()
+    optional = {key for key, name in setting_names(kind).items() if getattr(defaults, name) is None}
     table = {key: value for key, value in table.items() if key not in optional or value != UNSET}
     parsed = read_table(settings_schema(kind), table, problems.at(*path))
     settings = kind(**{name: getattr(parsed, key) for key, name in setting_names(kind).items()})

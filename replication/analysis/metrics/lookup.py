@@ -280,7 +280,7 @@ def _find_named(children: Iterable[tuple[object, Any]], part: str) -> Any:
 
 def path_segment(name: str) -> str:
     """Return a name as it is spelled in a metric path."""
-    return re.sub("[ .-]", "_", name)
+    return name.replace(" ", "_").replace(".", "_").replace("-", "_")
 
 
 def _format_count(value: float) -> str:

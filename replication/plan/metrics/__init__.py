@@ -22,6 +22,7 @@ A metric whose name begins with ``fault-`` covers all faults; ``fault2-`` select
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from functools import lru_cache
 
 from replication.plan.metrics.catalogue import METRICS
 from replication.plan.metrics.definition import (
@@ -80,6 +81,7 @@ _WINDOW = re.compile(r"^windows\.(?:before|during|after)[^.]*")
 _POSITION = re.compile(r"(?<=\.)(-1|[0-9]+)(?=\.)")
 
 
+@lru_cache(maxsize=4096)
 def find_metric(name: str) -> Metric | None:
     """Return the metric with this name or path, or None if there is no such metric.
 

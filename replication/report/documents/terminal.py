@@ -94,7 +94,15 @@ def _encodable(text: str, console: Console) -> str:
 def blocks_to_text(blocks: Iterable[Block], width: int = WIDTH_MAX) -> str:
     """Return what a terminal shows for ``blocks``, without colours."""
     stream = StringIO()
-    console = Console(file=stream, width=width, color_system=None, force_jupyter=False)
+    # Without a height, Rich asks the terminal for its size for every line.
+    console = Console(
+        file=stream,
+        width=width,
+        height=25,
+        color_system=None,
+        force_jupyter=False,
+        legacy_windows=False,
+    )
     print_blocks(blocks, console)
     return stream.getvalue()
 

@@ -5,6 +5,7 @@ import signal
 
 import pytest
 from hypothesis import settings
+from hypothesis.internal.conjecture import providers
 
 pytest_plugins = ["pytester", "tests.support.levels"]
 
@@ -23,7 +24,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     )
 
 
-def pytest_configure() -> None:
+def pytest_configure(config: pytest.Config) -> None:
+    # Hypothesis also draws the constants of all imported modules. Parsing them takes seconds, and
+    # makes a test's examples depend on which other tests were collected.
+    if config.getoption("--hypothesis-profile") != "extended":
+        providers.is_local_module_file = lambda path: False
     # A script's background job ignores SIGINT, and so would the commands that tests interrupt.
     signal.signal(signal.SIGINT, signal.default_int_handler)
 

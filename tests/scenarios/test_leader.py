@@ -13,6 +13,7 @@ from tests.support.harness.scenario_seeds import (
     load_checked_scenario,
     simulated_metric,
 )
+from tests.support.harness.shipped_runs import TABLES
 
 SCENARIOS = (
     "old-leader-returns",
@@ -24,7 +25,7 @@ SCENARIOS = (
     "lagging-follower",
 )
 VARIANTS = [
-    f"{base}:{variant}" for base in SCENARIOS for variant in load_checked_scenario(base).variants
+    f"{base}:{variant['name']}" for base in SCENARIOS for variant in TABLES[base]["variant"]
 ]
 
 

@@ -20,8 +20,6 @@ from tests.support.harness.suites import part_of_suite, plan_suite, run_suite, s
 from tests.support.notes import note_texts
 from tests.support.published import read_stored, render_pages
 
-COMPARISON = shipped_suite("comparison")
-CLAIMS = [claim for section in COMPARISON.section for claim in section.claim if claim.holds]
 ASYNCHRONOUS = ["cluster.leader=primary_backup", "leader.primary_backup.mode=async"]
 DISTANT_CLIENTS = ["simulation.network.client_delay=20ms"]
 COSTLY_REQUESTS = ["simulation.processor.request=100us"]
@@ -45,6 +43,12 @@ OTHER_VERDICT = {
     "Across regions, Dynamo": ['workload.placement=["n1"]'],
     "Across regions, EPaxos": ['workload.placement=["n1"]'],
 }
+
+
+@pytest.fixture
+def claims():
+    sections = shipped_suite("comparison").section
+    return [claim for section in sections for claim in section.claim if claim.holds]
 
 
 @pytest.mark.long
@@ -155,21 +159,20 @@ def test_the_readme_and_the_manual_show_the_stored_results():
         assert page.read_text(encoding="utf-8") == text
 
 
-def test_every_claim_has_a_counter_experiment_and_a_setting_that_changes_its_verdict():
-    assert all(counter.evidence for claim in CLAIMS for counter in claim.counter)
-    assert all(claim.counter for claim in CLAIMS)
-    assert len(CLAIMS) == len(OTHER_VERDICT)
+def test_every_claim_has_a_counter_experiment_and_a_setting_that_changes_its_verdict(claims):
+    assert all(counter.evidence for claim in claims for counter in claim.counter)
+    assert all(claim.counter for claim in claims)
+    assert len(claims) == len(OTHER_VERDICT)
     assert all(
-        claim.text.startswith(start) for claim, start in zip(CLAIMS, OTHER_VERDICT, strict=True)
+        claim.text.startswith(start) for claim, start in zip(claims, OTHER_VERDICT, strict=True)
     )
 
 
 @pytest.mark.long
 @pytest.mark.core_cases("A leader gives")
-@pytest.mark.parametrize(
-    ("claim", "start"), [*zip(CLAIMS, OTHER_VERDICT, strict=False)], ids=OTHER_VERDICT
-)
-def test_a_setting_changes_the_verdict(claim, start, tmp_path):
+@pytest.mark.parametrize("start", OTHER_VERDICT)
+def test_a_setting_changes_the_verdict(start, claims, tmp_path):
+    claim = dict(zip(OTHER_VERDICT, claims, strict=True))[start]
     published = read_stored()["simulated_verdicts"][claim.text]
     needed = [r.case_id for text in claim.holds for r in parse_condition(text).references]
     # By default, a capacity has too few repetitions for a verdict.
@@ -189,10 +192,10 @@ def test_a_setting_changes_the_verdict(claim, start, tmp_path):
         ({"leader": "multi_leader"}, "If W + R", "With a leader, no update"),
     ],
 )
-def test_a_system_is_tested_only_against_claims_about_its_design(systems, kept, left_out):
+def test_a_system_is_tested_only_against_claims_about_its_design(systems, kept, left_out, claims):
     suite = part_of_suite("comparison", ["steady"])
     results = start_results(suite, Request("", False, {}), plan_suite(suite, **systems))
-    texts = [claim.text for claim in claims_about_the_systems(CLAIMS, results)]
+    texts = [claim.text for claim in claims_about_the_systems(claims, results)]
     assert any(text.startswith(kept) for text in texts)
     assert left_out is None or not any(text.startswith(left_out) for text in texts)
 

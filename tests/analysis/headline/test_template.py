@@ -12,13 +12,13 @@ from replication.analysis.metrics.lookup import format_metric
 from replication.analysis.records.windows import ALL_CLIENTS, RequestMetrics, WindowMetrics
 from replication.backends.registry import load_backend
 from replication.history import MachineReport
-from replication.plan.load import list_scenarios, load_scenario
+from replication.plan.load import load_scenario
 from replication.plan.metrics import METRICS, Unit, answer_template_errors, unit_ns
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
 from replication.simulation.execute import simulate
 from tests.support.findings_sample import leader_crash
-from tests.support.harness.shipped_runs import WITH_FAULTS
+from tests.support.harness.shipped_runs import NAMES, WITH_FAULTS
 
 OUTAGE = "Writes were unavailable [for {write-outage} with {system}]."
 
@@ -208,9 +208,7 @@ def test_the_path_of_every_duration_names_its_unit() -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(
-    "name", [entry.name for entry in list_scenarios() if entry.name not in WITH_FAULTS]
-)
+@pytest.mark.parametrize("name", [name for name in NAMES if name not in WITH_FAULTS])
 def test_every_scenario_is_answered_from_its_run(name: str) -> None:
     """Use a lighter workload: the template only has to be filled in.
 

@@ -11,13 +11,16 @@ from replication import api
 from replication.backends.registry import load_backend
 from replication.batch import sweeps
 from replication.checker.findings import Verdict
-from replication.plan.load import list_scenarios, load_scenario
+from replication.plan.files import read_toml
+from replication.plan.load import list_scenarios
 from replication.protocol import Family
 from replication.report.pages.verdicts import conclusion
 
 BOTH = tuple(Family)
-NAMES = [scenario.name for scenario in list_scenarios()]
-WITH_FAULTS = [name for name in NAMES if load_scenario(name).plan.faults]
+# Collection needs these names, so the files are read without being validated.
+TABLES = {scenario.name: read_toml(scenario.path) for scenario in list_scenarios()}
+NAMES = list(TABLES)
+WITH_FAULTS = [name for name in NAMES if TABLES[name].get("fault")]
 ASYNCHRONOUS = [
     "cluster.leader=primary_backup",
     "leader.primary_backup.mode=async",

@@ -20,9 +20,12 @@ cluster = { nodes = 3, leaderless = "SYSTEM" }
 workload = { arrival = { kind = "open", rate = "60/s" }, keys = { count = 5 } }
 fault = [{ kind = "wipe", at = "1s", for = "300ms", target = "all" }]
 """
+LEADER_DISKS = ALL_DISKS.replace("SYSTEM", "dynamo").replace("run = {", 'run = { side = "leader",')
 
 
-@pytest.mark.parametrize("system", ["dynamo", "like:cassandra"])
+@pytest.mark.parametrize(
+    "system", ["dynamo", pytest.param("like:cassandra", marks=pytest.mark.long)]
+)
 def test_the_loss_of_all_disks_is_beyond_what_both_sides_tolerate(tmp_path, system):
     [run] = simulate_text(tmp_path, ALL_DISKS.replace("SYSTEM", system))
     for side in run.sides.values():
@@ -36,7 +39,7 @@ def test_the_loss_of_all_disks_is_beyond_what_both_sides_tolerate(tmp_path, syst
 
 
 def test_the_same_loss_within_the_tolerance_is_a_violation(tmp_path):
-    [run] = simulate_text(tmp_path, ALL_DISKS.replace("SYSTEM", "dynamo"), keep=True)
+    [run] = simulate_text(tmp_path, LEADER_DISKS, keep=True)
     history = read_history(tmp_path / run.folder / "leader")
     for tolerance in WipeTolerance(every_guarantee=3), None:
         side = analyse(replace(history, wipe_tolerance=tolerance))
@@ -45,7 +48,7 @@ def test_the_same_loss_within_the_tolerance_is_a_violation(tmp_path):
 
 def test_a_users_expectation_on_durability_still_fails(tmp_path):
     expect = 'expect = [{ side = "leader", check = "durability" }]'
-    [run] = simulate_text(tmp_path, ALL_DISKS.replace("SYSTEM", "dynamo") + expect)
+    [run] = simulate_text(tmp_path, LEADER_DISKS + expect)
     assert run.verdict is Verdict.VIOLATED
 
 

@@ -11,7 +11,7 @@ from replication.suite.results import read_results
 from replication.suite.schema import ClaimTable, ConclusionTable, CounterTable, StatementTable
 from replication.suite.text import conclusion_lines, true_statement
 from replication.suite.verdicts import claims_table, evidence_lines, judge_claims
-from tests.support.harness.small_suite import SCENARIO, invoke
+from tests.support.harness.small_suite import SCENARIO, findings_only, invoke
 
 SUITE = """
 suite = 1
@@ -56,7 +56,8 @@ def write(folder, text=SUITE):
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory):
     folder = tmp_path_factory.mktemp("claims")
-    result = invoke("simulate", write(folder), "--out", folder / "runs", "--workers", 1)
+    with findings_only():
+        result = invoke("simulate", write(folder), "--out", folder / "runs", "--workers", 1)
     assert result.exit_code == 0, result.output
     return folder / "runs" / "latest"
 

@@ -1,6 +1,7 @@
 """Synthetic findings, generated from a seed, for testing and previewing reports."""
 
 from collections.abc import Callable
+from copy import deepcopy
 from dataclasses import replace
 from functools import cache
 from random import Random
@@ -113,18 +114,32 @@ def respond_during_replica_crash(rng: Random, at_ns: int, kind: str) -> tuple[st
     return "ok", base * (1.25 if FAULT_AT <= at_ns < HEALED_AT else 1)
 
 
+@cache
+def statistics(seed: int, respond: Respond) -> dict[str, object]:
+    """Return the fields of a side that follow from its points."""
+    found = points(seed, respond)
+    reads = [point for point in found if point.kind == "get"]
+    writes = [point for point in found if point.kind != "get"]
+    groups = {"reads": availability("reads", reads), "writes": availability("writes", writes)}
+    outcomes = [point.outcome for point in found]
+    return {
+        "reads": percentiles(reads),
+        "writes": percentiles(writes),
+        "availability": groups,
+        "throughput_per_s": outcomes.count("ok") / 12,
+        "operations": {name: outcomes.count(name) for name in ("ok", "fail", "unknown")},
+    }
+
+
 def side(
     family: str,
-    found: list[LatencyPoint],
+    seed: int,
+    respond: Respond,
     faults: list[FaultRecord],
     every_nth_point: int = 17,
     **changes: object,
 ) -> SideFindings:
     """Return a side with everything that follows from its points; ``changes`` replace fields."""
-    reads = [point for point in found if point.kind == "get"]
-    writes = [point for point in found if point.kind != "get"]
-    groups = {"reads": availability("reads", reads), "writes": availability("writes", writes)}
-    outcomes = [point.outcome for point in found]
     leader = family == "leader"
     fields: dict[str, object] = {
         "family": family,
@@ -141,18 +156,14 @@ def side(
         "settle_end_ns": SETTLE_END,
         "verdict": Verdict.VALID,
         "findings": {},
-        "reads": percentiles(reads),
-        "writes": percentiles(writes),
-        "availability": groups,
+        **deepcopy(statistics(seed, respond)),
         "failovers": [],
         "conflicts": ConflictReport(),
         "convergence": ConvergenceReport(HEALED_AT, HEALED_AT + 212 * MS, 212 * MS, 200, 31),
         "faults": faults,
         "roles": [],
         # Drawing the points is most of a report's cost, so a sample keeps few unless it is asked.
-        "latency_points": found[::every_nth_point],
-        "throughput_per_s": outcomes.count("ok") / 12,
-        "operations": {name: outcomes.count(name) for name in ("ok", "fail", "unknown")},
+        "latency_points": points(seed, respond)[::every_nth_point],
         "messages_per_operation": 3.12 if leader else 5.87,
         "bytes_per_operation": 812.4 if leader else 1480.0,
         "cpu_us_per_operation": 612.0 if leader else 940.0,
@@ -302,7 +313,8 @@ def leader_crash(every_nth_point: int = 17) -> RunFindings:
     """Return a passing run with 4,080 operations per side and the leader killed at 4 s."""
     leader = side(
         "leader",
-        points(7, respond_during_leader_crash),
+        7,
+        respond_during_leader_crash,
         [kill_record("kill the leader (n3)")],
         every_nth_point,
         findings=passing_findings(),
@@ -311,7 +323,8 @@ def leader_crash(every_nth_point: int = 17) -> RunFindings:
     )
     leaderless = side(
         "leaderless",
-        points(7, respond_during_replica_crash),
+        7,
+        respond_during_replica_crash,
         [kill_record("kill n3")],
         every_nth_point,
         findings=passing_findings(linearizable=stale_read()),
@@ -414,7 +427,8 @@ def split_writers(versions: str = "dvv") -> RunFindings:
     """A partition with clients on both sides; with ``lww`` writes are lost."""
     leader = side(
         "leader",
-        points(11, minority_refused),
+        11,
+        minority_refused,
         [partition_record()],
         findings=passing_findings(),
         failovers=[replace(crash_failover(leader=True), words=partition_record().words)],
@@ -427,7 +441,8 @@ def split_writers(versions: str = "dvv") -> RunFindings:
     loses = versions == "lww"
     leaderless = side(
         "leaderless",
-        points(11, both_sides_serve),
+        11,
+        both_sides_serve,
         [partition_record()],
         findings=passing_findings(linearizable=stale_read()),
         failovers=[],
@@ -570,7 +585,8 @@ def nothing_measured() -> RunFindings:
     """A run that was interrupted before its first operation."""
     empty = side(
         "leader",
-        points(7, respond_during_leader_crash),
+        7,
+        respond_during_leader_crash,
         [],
         reads=Percentiles(),
         writes=Percentiles(),

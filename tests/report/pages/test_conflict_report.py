@@ -8,7 +8,7 @@ from replication.analysis.metrics.lookup import metric_value
 from replication.report.pages import conflict_report
 from replication.report.storage.run_directory import read_findings
 from replication.suite.results import read_results
-from tests.support.harness.small_suite import invoke
+from tests.support.harness.small_suite import findings_only, invoke
 from tests.support.paths import TESTS
 
 SUITE = """
@@ -34,7 +34,8 @@ of = ["cart"]
 def series(tmp_path_factory):
     folder = tmp_path_factory.mktemp("conflicts")
     (folder / "suite.toml").write_text(SUITE)
-    result = invoke("simulate", folder / "suite.toml", "--out", folder / "runs", "--workers", 1)
+    with findings_only():
+        result = invoke("simulate", folder / "suite.toml", "--out", folder / "runs", "--workers", 1)
     assert result.exit_code == 0, result.output
     return read_results(folder / "runs/latest").series
 

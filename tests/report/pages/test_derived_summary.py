@@ -47,7 +47,7 @@ def test_a_harm_that_both_sides_have_is_in_the_headline_and_in_the_first_rows(tm
     assert [group[0].name for group in groups[:2]] == ["write-outage", "read-outage"]
 
 
-@pytest.mark.parametrize("healthy", [1, 7])
+@pytest.mark.parametrize("healthy", [1, pytest.param(7, marks=pytest.mark.long)])
 @pytest.mark.parametrize("template", ["", 'answer = "[{system} took {write-p50}]."'])
 def test_a_variant_that_fails_its_reads_does_not_look_best(tmp_path, healthy, template):
     text = template + ONE_OF_TWO_CRASHES + variants('"r=2"', *['"r=1"'] * healthy)
@@ -145,7 +145,7 @@ def number_after(pattern: str, text: str) -> float:
     return float(match[1].replace(",", "")) * (1000 if match[2] == " s" else 1) if match else 0
 
 
-@sample_sizes(16, 300)
+@sample_sizes(8, 300)
 def test_the_summary_agrees_with_an_independent_recount(tmp_path, size):
     seen = set()
     for seed in range(size):

@@ -280,7 +280,7 @@ def test_differing_settings_are_separate_from_common_ones() -> None:
     assert blocks[2].line[1].text == ": nodes 5, sync on"
 
 
-def test_hostile_text_reaches_no_terminal(run: RunFindings) -> None:
+def test_hostile_text_reaches_no_terminal() -> None:
     text = terminal(sample.hostile(), 100)
     assert "\x1b" not in text
     assert "\u202e" not in text

@@ -1,5 +1,7 @@
 """A small suite that runs in about a second, and a way to run it as a user does."""
 
+from unittest.mock import patch
+
 from click.testing import CliRunner
 
 from replication.cli import main
@@ -77,3 +79,8 @@ def write_suite(folder):
 
 def invoke(*arguments):
     return CliRunner().invoke(main, [*map(str, arguments)], catch_exceptions=False)
+
+
+def findings_only():
+    """Let simulated runs keep only their findings, as in a large suite. It halves their cost."""
+    return patch("replication.suite.execute.SIMULATIONS_WITH_FILES_MAX", 0)

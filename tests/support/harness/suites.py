@@ -8,6 +8,7 @@ from replication.suite.cases import Request, plan_cases
 from replication.suite.execute import Execution
 from replication.suite.load import load_suite
 from replication.suite.results import start_results
+from tests.support.harness.small_suite import findings_only
 
 
 @cache
@@ -44,6 +45,7 @@ def run_suite(suite, folder, overrides=(), seeds=(), measure_only=False, **syste
     results = start_results(suite, request, cases)
     folder.mkdir(parents=True, exist_ok=True)
     execution = Execution(results, cases, folder)
-    execution.run(1, lambda progress: None)
+    with findings_only():
+        execution.run(1, lambda progress: None)
     assert execution.errors == []
     return results

@@ -173,6 +173,7 @@ def test_a_notebook_runs_in_a_jupyter_kernel_and_can_be_interrupted(
         assert "report.html" in output.data["text/html"]
 
 
+@pytest.mark.long
 def test_every_function_takes_a_string_as_a_path(tmp_path):
     folder = str(shutil.copytree(ROOT / "tests/earlier/d679dd64/run", tmp_path / "run"))
     assert check(f"{folder}/leader/history.jsonl").verdict == "valid"

@@ -64,6 +64,7 @@ def release(request: pytest.FixtureRequest) -> Path:
     return Path(request.param)
 
 
+@pytest.mark.long
 def test_stored_run_can_be_analysed_again(release: Path, tmp_path: Path) -> None:
     run = copytree(release / "run", tmp_path / "run")
     before = read_findings(run)
@@ -185,6 +186,7 @@ def results(release: Path, tmp_path: Path) -> Path:
     return path
 
 
+@pytest.mark.long
 def test_the_views_of_a_database_keep_its_runs(release: Path, results: Path) -> None:
     new = read_findings(release / "run")
     for _ in range(2):
@@ -412,6 +414,7 @@ def test_a_course_of_3887bec4_grades_its_submission(tmp_path: Path) -> None:
     assert (row["student"], row["lab"], row["points"]) == ("fay", "11-resend", "10")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("release", [FITTED, WITH_COURSES], ids=lambda release: release.name)
 def test_released_protocol_and_suite_run(
     release: Path, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
@@ -455,6 +458,7 @@ def test_report_opens_a_suite_of_an_earlier_format(
     assert run_command("simulate", "--resume", folder) == run_command("report", folder)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("release", "is_complete"), [(UNFITTED, True), (FITTED, False), (WITH_COURSES, False)]
 )

@@ -138,6 +138,7 @@ class Foreign:
         assert len([*walk(self.outside)]) == 4, command
 
 
+@pytest.mark.long
 @pytest.mark.needs("linux")
 @pytest.mark.core_cases("1", "2")
 @pytest.mark.parametrize("seed", range(1, 21))
@@ -209,6 +210,7 @@ def run_each_twice(commands, foreign, root):
         scatter_lookalikes(foreign, root)
 
 
+@pytest.mark.long
 @pytest.mark.needs("linux")
 @pytest.mark.core_cases("1")
 @pytest.mark.parametrize("seed", range(1, 11))

@@ -581,6 +581,7 @@ def test_replicas_of_one_process_share_nothing(
     assert find_definition_line(SHARES, "Shares.everything") == 7
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("body", "message"),
     [

@@ -26,6 +26,7 @@ STORED: Table = json.loads(FILE.read_bytes())
 ALWAYS_ZERO = {"failed-visible", "gossip-unheard", "resurrected-elements", "capacity"}
 
 
+@pytest.mark.long
 def test_stored_histories_give_the_same_values_under_the_same_version() -> None:
     computed = compute_table()
     assert forbidden_changes(STORED, computed) == [], RAISE_THE_VERSION

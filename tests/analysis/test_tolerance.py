@@ -63,6 +63,7 @@ def test_only_lease_reads_depend_on_bounded_drift(read, drift_ppm, is_excess):
     assert bool(history.excess_drift) == is_excess
 
 
+@pytest.mark.long
 def test_a_node_that_stops_after_a_power_loss_without_syncs_is_no_error():
     plan = load_scenario("torn-write", ["cluster.sync=off"]).plan
     side = analyse(simulate(plan, Family.LEADER).history)

@@ -31,6 +31,7 @@ def test_a_busy_round_is_replaced_by_smaller_ones(share, tries, tmp_path, monkey
     assert [str(path) for path in tmp_path.glob("2*")] == [findings.folder]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("share", "count"), [("nodes_waited_share", 3), ("disk_stalled_share", 4)])
 def test_a_machine_that_stays_busy_blames_no_system(share, count, tmp_path, monkeypatch):
     rounds = imitate_drivers(monkeypatch, lambda history: setattr(history.machine, share, 0.5))
@@ -47,6 +48,7 @@ def test_a_violation_in_a_busy_round_is_kept(tmp_path, monkeypatch):
     assert (compare(tmp_path).verdict, len(rounds)) == ("violated", 1)
 
 
+@pytest.mark.long
 def test_replicas_that_converge_too_slowly_in_a_busy_round_get_another_run(tmp_path, monkeypatch):
     def lag(history):
         if history.machine.concurrent_with:
@@ -59,6 +61,7 @@ def test_replicas_that_converge_too_slowly_in_a_busy_round_get_another_run(tmp_p
     assert (compare(tmp_path).verdict, len(rounds)) == ("valid", 3)
 
 
+@pytest.mark.long
 def test_a_passing_disturbance_leaves_the_pairs_side_by_side(tmp_path, monkeypatch):
     def disturb(history):
         history.machine.nodes_waited_share = 0.5 if len(rounds) == 2 else 0
@@ -80,6 +83,7 @@ def test_later_rounds_shrink_only_after_a_second_busy_one(tmp_path, monkeypatch)
     assert [*map(len, rounds)] == [2, 1, 1, 2, 1, 1, 1, 1]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("serial", [False, True])
 def test_the_report_says_what_ran_together(serial, tmp_path, monkeypatch):
     rounds = imitate_drivers(monkeypatch)

@@ -44,6 +44,7 @@ def test_sides_with_equal_plans_run_once() -> None:
     assert planned == [("leader", "leaderless"), ("leaderless",), ("leaderless",)]
 
 
+@pytest.mark.long
 def test_systems_and_variants_can_be_swept() -> None:
     leaders = {"leader": ["raft", "primary_backup"], "rate": "50/s"}
     rows = sweep(load_scenario("steady", SHORT), leaders, families=["leader"], workers=1)

@@ -247,6 +247,7 @@ def test_report_prints_a_stored_run_again_with_its_exit_code(tmp_path: Path) -> 
     assert [row["folder"] for row in json.loads(out)] == [str(folder)]
 
 
+@pytest.mark.long
 def test_simulate_is_deterministic_and_reports_like_compare(tmp_path: Path) -> None:
     short = ("--set", "run.duration=2s", "--set", "fault[1].at=600ms", "--set", "fault[1].for=1s")
     histories = []

@@ -156,6 +156,7 @@ def check_mix_and_keys(case: Case, history: History) -> None:
     assert is_likely(sum(rank <= popular for rank in ranks), len(ranks), probability)
 
 
+@pytest.mark.long
 @sample_sizes(4, 48)
 def test_a_run_has_the_regions_leader_load_and_keys_of_its_scenario(size: int) -> None:
     for seed in range(size):

@@ -59,6 +59,7 @@ def test_the_variant_meets_its_expectations(name: str) -> None:
         assert result.verdict == "valid", f"{result.words}: {result.observed}"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", [name for name in ANOMALIES if ":" in name])
 def test_each_variant_has_its_own_expectations(name: str) -> None:
     base, _, weak = name.partition(":")
@@ -86,6 +87,7 @@ def test_the_quorum_table_shows_what_w_and_r_cost() -> None:
     assert r1 < r2 < r3
 
 
+@pytest.mark.long
 def test_refusals_at_the_sibling_limit_leave_a_run_conclusive() -> None:
     overrides = ["leaderless.dynamo.siblings_max=60", "run.duration=4s", "workload.keys.count=1"]
     (run,) = shipped_runs.simulate("sibling-explosion:version-vector", overrides, [7])

@@ -49,6 +49,7 @@ def databases_cases(name, *selectors):
     return {case.id: case for case in plan_cases(part_of_suite(name, [*selectors]), request)}
 
 
+@pytest.mark.long
 @pytest.mark.needs("linux")
 @pytest.mark.usefixtures("measurable")
 def test_cassandra_runs_every_variant_whose_needs_it_meets():
@@ -76,6 +77,7 @@ def test_a_read_level_becomes_a_setting_or_a_part_of_each_request():
     assert [case.runs for case in cases.values()] == [True, False, True]
 
 
+@pytest.mark.long
 @pytest.mark.needs("linux")
 @pytest.mark.usefixtures("measurable")
 def test_nothing_runs_that_cannot_be_observed_or_compared():

@@ -71,6 +71,7 @@ def claim(own, *counters):
     return ClaimTable(holds=[own], counter=[CounterTable(holds=[c], only_if=c) for c in counters])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("conditions", "outcome", "needs"),
     [
@@ -88,6 +89,7 @@ def test_the_verdict_follows_from_the_claim_and_its_counter_experiments(
     assert (verdict.outcome, [c.only_if for c, _ in verdict.conditions]) == (outcome, needs)
 
 
+@pytest.mark.long
 def test_a_verdict_has_its_condition_and_its_evidence(results):
     [judged] = judge_claims(results.suite.section, results)
     [condition] = claims_table([judged], results).rows[0][2]
@@ -96,6 +98,7 @@ def test_a_verdict_has_its_condition_and_its_evidence(results):
     assert condition.startswith("Only if W < N. W = N acknowledged 0 %")
 
 
+@pytest.mark.long
 def test_the_ranges_have_the_denominator_and_the_control(results):
     series = results.series["crash.w3"]
     [row] = ranges_table([(series, "fault-failed-or-slow")]).rows
@@ -104,6 +107,7 @@ def test_the_ranges_have_the_denominator_and_the_control(results):
     assert [*map(plain_text, row[1:])] == expected
 
 
+@pytest.mark.long
 def test_the_surprises_come_first(results):
     tested = [claim(TRUE), claim(TRUE, FALSE), claim(FALSE), claim("crash.w2.elected > 0")]
     section = results.suite.section[0].model_copy(update={"claim": tested})
@@ -111,6 +115,7 @@ def test_the_surprises_come_first(results):
     assert outcomes == [Outcome.DID_NOT_HOLD, Outcome.ONLY_IF, Outcome.HELD, Outcome.NOT_TESTED]
 
 
+@pytest.mark.long
 def test_a_statement_changes_with_the_verdict_that_it_rests_on(results):
     statement = StatementTable(text="Choose it", claims=["available"])
     assert plain_text(true_statement(statement, results)) == "Choose it"
@@ -118,6 +123,7 @@ def test_a_statement_changes_with_the_verdict_that_it_rests_on(results):
     assert true_statement(statement, results) is None
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("lead", "expected"), [(TRUE, "Choose it if a; c."), (FALSE, "Choose it: Not here.")]
 )
@@ -130,17 +136,20 @@ def test_a_conclusion_has_only_its_true_clauses(results, lead, expected):
     assert [*map(plain_text, conclusion_lines(results))] == [expected]
 
 
+@pytest.mark.long
 def test_repetitions_take_the_choices_in_turn(results):
     sides = [run.side for run in results.series["crash.w2"].simulated]
     assert [(side.seed, side.faults[0].nodes) for side in sides[1:3]] == [(2, ["n2"]), (3, ["n1"])]
 
 
+@pytest.mark.long
 def test_variants_that_differ_only_in_their_faults_share_a_control_run(results):
     w2, paused, w3 = ([run.href for run in s.controls] for s in results.series.values())
     assert len(w2) == len(w3) == 1
     assert w2 == paused != w3
 
 
+@pytest.mark.long
 def test_a_ratio_divides_runs_of_the_same_choice(results):
     base, other = results.series["crash.w2"], results.series["crash.w3"]
     assert [other.value(run, "ratio.throughput") for run in other.runs] == [
@@ -150,6 +159,7 @@ def test_a_ratio_divides_runs_of_the_same_choice(results):
     assert base.figure("ratio.throughput") is None
 
 
+@pytest.mark.long
 def test_no_outage_never_stands_alone(results):
     figure = results.series["crash.paused"].figure("write-outage")
     writes = figure.median.run.side.availability["writes"]

@@ -40,6 +40,7 @@ def test_a_small_suite_keeps_the_pages_and_histories_of_its_runs(finished):
     assert invoke("check", (folder / pages[0]).parent).exit_code == 0
 
 
+@pytest.mark.long
 def test_in_a_large_suite_a_run_keeps_only_its_findings_and_its_command(suite_file, monkeypatch):
     monkeypatch.setattr(execute, "SIMULATIONS_WITH_FILES_MAX", 1)
     folder = simulate(suite_file, "--seed", 1, "--side", "leader")

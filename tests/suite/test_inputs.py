@@ -135,6 +135,7 @@ def test_other_options_are_shown_next_to_the_stored_ones(monkeypatch):
     assert "--seed 2" in message
 
 
+@pytest.mark.long
 def test_comments_and_other_files_may_change_and_a_finished_suite_warns(monkeypatch):
     interrupt(monkeypatch, *COMMAND)
     edit("mine.toml", "seeds = 1", "seeds = 1  # one is enough")

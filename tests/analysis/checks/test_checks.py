@@ -89,6 +89,7 @@ def test_a_defect_in_a_leaderless_store_is_found_and_named(name: str, defect: De
         assert operations <= set(finding.witnesses[0].operations), finding.witnesses[0].words
 
 
+@pytest.mark.long
 def test_no_check_fires_on_valid_registers() -> None:
     for seed in range(FIRST_SEED, FIRST_SEED + VALID_SAMPLES):
         history = valid_register(Random(seed), operations=30, swaps=0.2 * (seed % 2))
@@ -97,6 +98,7 @@ def test_no_check_fires_on_valid_registers() -> None:
             assert is_clean(finding), (seed, checker.name, finding)
 
 
+@pytest.mark.long
 def test_no_check_fires_on_valid_leaderless_stores() -> None:
     """Except the single-copy checks: siblings violate them, and they are not guaranteed."""
     for seed in range(FIRST_SEED, FIRST_SEED + VALID_SAMPLES):

@@ -314,6 +314,7 @@ def test_no_check_passes_where_a_weaker_one_fails(size: int, promises: Promises)
     assert all(broke[name] > 1 for name in ORDER), broke
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("promises", [REGISTER, SIBLINGS, LAST_WRITE_WINS])
 def test_the_index_of_newest_writes_changes_no_causal_finding(
     promises: Promises, monkeypatch: pytest.MonkeyPatch

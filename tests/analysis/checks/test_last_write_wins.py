@@ -51,6 +51,7 @@ def test_the_winner_has_a_higher_timestamp_and_lacks_the_lost_item(
         assert describe_discard(view, discard)[0].startswith("Last-write-wins kept")
 
 
+@pytest.mark.long
 def test_both_diagrams_contain_the_lost_write_and_the_winner(history: History) -> None:
     view = View(history)
     witness = check_conflicts(view).witnesses[0]

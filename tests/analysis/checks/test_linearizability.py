@@ -127,6 +127,7 @@ def test_generated_compare_and_sets_are_linearizable(size: int) -> None:
         assert finding.verdict is Verdict.VALID, (seed, finding.witnesses)
 
 
+@pytest.mark.long
 def test_a_stale_final_read_is_caught_among_compare_and_sets() -> None:
     caught = 0
     for seed in range(60):
@@ -382,6 +383,7 @@ def test_one_hot_key_is_checked_completely() -> None:
     assert check(history).verdict is Verdict.VALID
 
 
+@pytest.mark.long
 def test_renaming_shifting_and_permuting_changes_no_verdict() -> None:
     for seed in range(150):
         rng = Random(seed)

@@ -16,6 +16,7 @@ CART = [
 ]  # fmt: skip
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("family", "versions", "returns"),
     [("leader", "dvv", False), ("leaderless", "lww", False), ("leaderless", "dvv", True)],

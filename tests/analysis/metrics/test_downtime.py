@@ -23,6 +23,7 @@ def script_with_fault(fault_ms, **fields):
     return script
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(8))
 def test_a_fault_ten_times_as_long_has_the_same_downtime(seed):
     """Some clients suffer until they have adapted, and then a probe fails now and then."""

@@ -266,6 +266,7 @@ def test_the_diagram_shows_election_messages_and_client_redirects() -> None:
     assert {step.name: step.at_ns for step in report.steps}["clients redirected"] == at(2_370)
 
 
+@pytest.mark.long
 def test_a_diagram_reports_its_omissions() -> None:
     script = failover_script()
     for start in range(OPERATIONS_MAX + 50):

@@ -35,17 +35,20 @@ def test_a_write_is_fastest_in_the_region_of_the_leader(sides: dict[str, SideFin
     assert metric_value(side, f"regions.{path_segment(REGIONS[1])}.writes.p50_ms") in latencies
 
 
+@pytest.mark.long
 def test_tables_have_a_row_for_each_region(sides: dict[str, SideFindings]) -> None:
     columns = [Series.of([side]) for side in sides.values()]
     labels = [row.label for row in headline_rows(columns, ["write-p50-by-region"])]
     assert [f"Write latency, median, from {region}" in labels for region in REGIONS] == [True] * 3
 
 
+@pytest.mark.long
 def test_only_a_side_with_a_leader_reports_its_region(sides: dict[str, SideFindings]) -> None:
     headline = build_headline("[{system}'s leader was in {leader-region}].", sides)
     assert headline == f"Raft's leader was in {sides['leader'].leader_regions[0]}."
 
 
+@pytest.mark.long
 def test_cross_region_bytes_are_counted(sides: dict[str, SideFindings]) -> None:
     """Each node has its own region, so all node traffic and some responses cross regions."""
     for side in sides.values():

@@ -150,6 +150,7 @@ def test_latencies_of_single_replica_quorums(legs: WarsDelays, read: float, writ
     assert sum(writes) / len(writes) == pytest.approx(write, rel=0.03)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("legs", "w", "expected"),
     [(DISK_LEGS, 2, 21.05), (DISK_LEGS, 3, 112.6), (YMMR_LEGS, 2, 437), (YMMR_LEGS, 3, 1_868)],

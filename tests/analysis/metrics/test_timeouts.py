@@ -166,6 +166,7 @@ def test_a_ratio_keeps_the_remarks_and_has_no_lower_bound_as_its_divisor():
     assert healthy.figure("ratio.write-p99") is None
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("timeout", "verdict"), [("100ms", "unknown"), ("160ms", "violated")])
 def test_a_percentile_among_timeouts_passes_no_upper_limit(tmp_path, timeout, verdict):
     path = tmp_path / "objective.toml"
@@ -183,6 +184,7 @@ def test_a_percentile_among_timeouts_passes_no_upper_limit(tmp_path, timeout, ve
     assert ("write-p50",) not in marked
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("settings", "count"),
     [([CLOSED_LOOP], 1), ([CLOSED_LOOP, "fault=[]"], 0), ([], 0)],

@@ -85,6 +85,7 @@ def test_before_and_after_contain_no_other_fault():
         assert tuple(due[period + suffix] for period in ("before", "during", "after")) == counts
 
 
+@pytest.mark.long
 def test_an_isolated_region_reaches_the_headline_and_the_tables(tmp_path):
     path = tmp_path / "region.toml"
     path.write_text(REGION_OUTAGE)

@@ -23,6 +23,7 @@ def simulate(folder, name, settings, *words):
     return result, (folder / "latest" / "report.html").read_text(encoding="utf-8")
 
 
+@pytest.mark.long
 def test_run_shows_its_capacity_and_its_curves(tmp_path):
     result, page = simulate(tmp_path, "steady", STEPS, "--side", "leader")
     findings = json.loads((tmp_path / "latest" / "findings.json").read_text(encoding="utf-8"))

@@ -70,6 +70,7 @@ def test_a_strict_quorum_is_blamed_only_if_a_fallback_exists(tmp_path: Path, nod
     assert causes == (["leaderless"] if nodes > 3 else [])
 
 
+@pytest.mark.long
 def test_read_modify_write_method_appears_in_every_output(tmp_path: Path) -> None:
     findings = run(tmp_path, COUNTER)
     for text in (
@@ -92,6 +93,7 @@ def test_each_transfer_client_is_named_once(tmp_path: Path) -> None:
     assert not any(remark.startswith(("Transfer", "Read-modify-write")) for remark in others)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("w", "needs_slow_replica"), [(2, False), (3, True)])
 def test_slow_disk_remark_names_the_cause(tmp_path: Path, w: int, needs_slow_replica: bool) -> None:
     (remark,) = note_texts(client_notes([run(tmp_path, SLOW_DISK, f"leaderless.dynamo.w={w}")]))
@@ -100,6 +102,7 @@ def test_slow_disk_remark_names_the_cause(tmp_path: Path, w: int, needs_slow_rep
     assert ("needed n2 for their quorum" in remark) == needs_slow_replica
 
 
+@pytest.mark.long
 def test_slow_disk_that_the_quorum_masks_gets_no_remark(tmp_path: Path) -> None:
     assert (
         note_texts(client_notes([run(tmp_path, SLOW_DISK, 'workload.placement=["n1", "n3"]')]))
@@ -115,6 +118,7 @@ def test_forwarding_is_named_only_where_requests_are_forwarded(tmp_path: Path, n
     assert ["forwarding adds a round trip" in remark for remark in remarks] == [True] * (nodes > 3)
 
 
+@pytest.mark.long
 def test_dynamo_acknowledges_every_request_under_message_loss(tmp_path: Path) -> None:
     loss = 'fault=[{kind="loss", loss=0.1, target="all", at="0.2s", for="1.7s"}]'
     scenario = (loss, "cluster.nodes=5", "run.side=leaderless")

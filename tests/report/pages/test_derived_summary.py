@@ -58,6 +58,7 @@ def test_a_variant_that_fails_its_reads_does_not_look_best(tmp_path, healthy, te
     assert "unavailable for reads" in shown
 
 
+@pytest.mark.long
 def test_a_long_template_cannot_push_an_outage_out_of_the_summary(tmp_path):
     template = f'answer = "{"All is well. " * 60}"\n'
     assert "for reads for at least" in summary_text(
@@ -76,6 +77,7 @@ def test_a_run_without_harm_gives_its_latencies_and_no_rows_of_zeros(tmp_path):
     assert not any(row.cells[0][0].text == "0" for group in groups for row in group)
 
 
+@pytest.mark.long
 def test_a_slow_leader_is_a_harm(tmp_path):
     text = MAJORITY_CRASHES.partition("fault")[0]
     text += 'fault = [{ kind = "delay", at = "1s", delay = "60ms", target = "leader" }]'
@@ -145,6 +147,7 @@ def number_after(pattern: str, text: str) -> float:
     return float(match[1].replace(",", "")) * (1000 if match[2] == " s" else 1) if match else 0
 
 
+@pytest.mark.long
 @sample_sizes(8, 300)
 def test_the_summary_agrees_with_an_independent_recount(tmp_path, size):
     seen = set()
@@ -203,6 +206,7 @@ fault = [
 """
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("text", "workload", "note"),
     [
@@ -218,6 +222,7 @@ def test_a_figure_that_could_mislead_comes_with_its_explanation(tmp_path, text, 
     assert note in summary_text(*simulate_text(tmp_path, text))
 
 
+@pytest.mark.long
 def test_the_variants_without_harm_are_named(tmp_path):
     harmed = [f'"r=2", "rate={rate}/s"' for rate in range(50, 57)]
     text = ONE_OF_TWO_CRASHES.replace("workload = {", "workload = { mix = { get = 1 },")
@@ -225,6 +230,7 @@ def test_the_variants_without_harm_are_named(tmp_path):
     assert "Dynamo (v7) had none of these harms." in summary_text(*runs)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("hint_window", "is_repaired_by_us"), [("1s", True), ("1h", False)])
 def test_repairs_by_the_final_reads_are_not_passed_off_as_convergence(
     tmp_path, hint_window, is_repaired_by_us
@@ -239,6 +245,7 @@ fault = [{{ kind = "kill", at = "0s", for = "4s", target = "n3" }}]
     assert ("still differed" in summary_text(*simulate_text(tmp_path, text))) is is_repaired_by_us
 
 
+@pytest.mark.long
 def test_a_stall_that_changes_no_percentile_is_named(tmp_path):
     text = """
 run = { duration = "20s", warmup = "0s", side = "leaderless" }
@@ -264,6 +271,7 @@ workload = { route = "pinned", arrival = { kind = "open", rate = "50/s" } }
     assert "not compared with the product for the route `pinned`" in shown
 
 
+@pytest.mark.long
 def test_a_variant_can_keep_the_defaults(tmp_path):
     runs = simulate_text(tmp_path, ONE_OF_TWO_CRASHES + variants("", '"r=2"'))
     assert [run.sides["leaderless"].settings["r"] for run in runs] == [1, 2]

@@ -36,6 +36,7 @@ def priorities(run: RunFindings, kind: str) -> list[Priority]:
     return [note.priority for note in collect_notes([run]) if note.kind == kind]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seeds", [1, 3])
 def test_each_output_has_the_notes_of_its_priorities_once(seeds: int) -> None:
     run = replace(sample.leader_crash(), scenario_notes=NOTES)

@@ -74,6 +74,7 @@ def test_every_renderer_shows_the_same_text_and_numbers(run: RunFindings) -> Non
         assert not {cell for cell in missing if name != "terminal" or len(cell) < 60}, name
 
 
+@pytest.mark.long
 def test_the_conditions_of_a_database_accompany_its_results() -> None:
     run = sample.leader_crash()
     phrase = "Redis: Its Sentinels promote a replica."
@@ -197,6 +198,7 @@ def test_violated_guarantees_come_first_then_other_anomalies_then_passes() -> No
     assert {finding.verdict for finding in results[len(kinds) :]} == {Verdict.VALID}
 
 
+@pytest.mark.long
 def test_caveats_name_each_reason_to_distrust_the_results() -> None:
     run = sample.leader_crash()
     side = run.sides["leader"]

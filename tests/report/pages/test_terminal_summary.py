@@ -51,6 +51,7 @@ def test_variants_of_the_same_systems_share_a_row() -> None:
     assert [row[:2] for row in table.rows] == [[f"v0{n}", "347 ms / 9.00 ms"] for n in range(3)]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("count", [1, 3])
 @pytest.mark.parametrize("disks", ["own", "fuse", "simulator"])
 def test_a_self_reported_power_loss_is_flagged_next_to_the_result(count: int, disks: str) -> None:

@@ -72,6 +72,7 @@ def test_csv_has_a_row_for_each_side_and_no_formula() -> None:
     assert {*rows[0]} >= {measure.name for measure in METRICS}
 
 
+@pytest.mark.long
 def test_the_overview_chart_can_be_exported_as_svg(tmp_path: Path) -> None:
     for scenario in ("one", "two"):
         folder = create(tmp_path, scenario, 7, 0)

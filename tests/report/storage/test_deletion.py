@@ -158,6 +158,7 @@ def test_runs_stay_as_long_as_their_comparison(tmp_path, delete):
     assert (delete(), os.listdir(tmp_path)) == ({}, [])
 
 
+@pytest.mark.long
 def test_a_sweep_keeps_its_runs_while_it_runs(tmp_path, delete, monkeypatch):
     kept, write_reports = [], execute.write_reports
 

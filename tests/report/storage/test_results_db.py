@@ -236,6 +236,7 @@ def test_importing_again_removes_obsolete_rows(path: Path) -> None:
     assert results_db.read_verdicts(path) == {RUN: "valid"}
 
 
+@pytest.mark.long
 def test_concurrent_imports_are_all_kept(path: Path) -> None:
     run = sample.nothing_measured()
     ready = threading.Barrier(6)

@@ -54,6 +54,7 @@ def test_each_variant_runs_with_each_seed() -> None:
 @pytest.mark.long
 def test_the_same_node_is_killed_for_each_value(tmp_path: Path) -> None:
     settings = ["--set", "run.duration=3s", "--set", "run.warmup=0s", "--set", "expect=[]"]
+    settings += ["--set", "rate=20/s"]
     swept = ["--set", "w=1,2", "--set", "fault[1].for=300ms", "--workers", "1"]
     swept += ["--out", str(tmp_path)]
     result = CliRunner().invoke(main, ["simulate", "leader-crash", *settings, *swept])

@@ -7,7 +7,6 @@ import pytest
 from replication.batch.capacity import estimate_demand
 from replication.errors import ConfigError
 from replication.history import OperationKind
-from replication.plan.load import find_suite
 from replication.suite.cases import Request, plan_cases
 from replication.suite.load import load_suite
 from tests.support.harness.small_suite import invoke
@@ -27,7 +26,8 @@ def test_a_database_is_not_simulated_and_says_so(suite_file):
 
 @pytest.mark.long
 def test_a_system_without_quorums_runs_only_the_first_variant_and_with_its_defaults():
-    cases = cases_of(find_suite("conflicts"), leaderless="epaxos")
+    planned = plan_suite(part_of_suite("conflicts", ["cart"]), leaderless="epaxos")
+    cases = {case.id: case for case in planned}
     assert (cases["cart.siblings"].generic, cases["cart.siblings"].label) == (True, "")
     assert not cases["cart.lww"].runs
     assert cases["cart.lww"].unavailable == "EPaxos has no settings N, W and R"

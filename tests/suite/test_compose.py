@@ -32,7 +32,7 @@ from replication.suite.schema import ChartTable
 from replication.suite.terminal import AnswerPrinter
 from replication.suite.text import conclusion_lines, fill_text, true_statement
 from replication.suite.verdicts import judge_claims
-from tests.support.harness.small_suite import invoke
+from tests.support.harness.small_suite import findings_only, invoke
 
 
 def with_figure(results, **changes):
@@ -271,7 +271,8 @@ def test_full_gives_the_collapsed_tables_in_every_format(suite_file):
     suite_file.write_text(suite_file.read_text().replace('{ metric = "write-outage"', result))
     runs = suite_file.parent / "runs"
     options = ("--out", runs, "--full", "--format")
-    printed = invoke("simulate", suite_file, "--seed", 1, "--workers", 1, *options, "md").stdout
+    with findings_only():
+        printed = invoke("simulate", suite_file, "--seed", 1, "--workers", 1, *options, "md").stdout
     assert label in printed
     assert label in invoke("report", *options, "text").stdout
     assert label not in invoke("report", "--out", runs, "--fresh", "--format", "md").stdout

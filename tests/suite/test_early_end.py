@@ -16,7 +16,7 @@ from replication.analysis.metrics.lookup import metrics_row
 from replication.runner import disk_space
 from replication.suite import folder as suite_folder
 from replication.suite.results import read_results
-from tests.support.harness.small_suite import SCENARIO, SUITE, invoke
+from tests.support.harness.small_suite import SCENARIO, SUITE, findings_only, invoke
 
 pytestmark = pytest.mark.long
 
@@ -88,7 +88,8 @@ def test_an_interrupt_while_the_report_is_written_does_not_lose_it(suite_file, m
 
     monkeypatch.setattr(suite_folder, "compose", interrupted_once)
     runs = suite_file.parent / "runs"
-    result = invoke("simulate", suite_file, "--out", runs, "--workers", 1, "--seed", 1)
+    with findings_only():
+        result = invoke("simulate", suite_file, "--out", runs, "--workers", 1, "--seed", 1)
     assert result.exit_code == 130
     assert (runs / "latest/report.html").is_file()
 

@@ -15,7 +15,7 @@ from replication.suite.conditions import evaluate
 from replication.suite.load import load_suite
 from replication.suite.results import read_results
 from replication.suite.text import fill_text
-from tests.support.harness.small_suite import SUITE, invoke, write_suite
+from tests.support.harness.small_suite import SUITE, findings_only, invoke, write_suite
 
 
 @pytest.mark.parametrize(
@@ -75,7 +75,8 @@ def test_a_scenario_has_the_same_figures_alone_in_a_sweep_and_in_a_suite(
     # The second value runs without a leader-based side, as the suite's leaderless runs do.
     invoke("simulate", scenario, "--medians", "--set", "w=3,2", *options)
     sweep = read_all_findings(find_run(folder / "runs", "latest"))
-    invoke("simulate", suite, *options)
+    with findings_only():
+        invoke("simulate", suite, *options)
     results = read_results(folder / "runs" / "latest")
     sides = [("leader", "leader", sweep[:count]), ("leaderless", "w2", sweep[count:])]
     for (side, variant, swept), name in product(sides, (metric.name for metric in METRICS)):

@@ -11,7 +11,7 @@ import pytest
 from replication.report.storage.run_directory import list_runs, read_findings
 from replication.suite import execute
 from replication.suite.results import read_results
-from tests.support.harness.small_suite import SUITE, invoke
+from tests.support.harness.small_suite import SUITE, findings_only, invoke
 
 SECTION = """
 [[section]]
@@ -67,7 +67,8 @@ def test_every_run_keeps_its_files_on_request(suite_file, monkeypatch):
 def test_a_section_alone_runs_only_its_cases_and_has_the_same_figures(suite_file, finished):
     unneeded = '[[experiment]]\nname = "other"\nscenario = "steady"\n'
     suite_file.write_text(SUITE + SECTION + unneeded)
-    results = read_results(simulate(suite_file, "--section", "only the"))
+    with findings_only():
+        results = read_results(simulate(suite_file, "--section", "only the"))
     assert [section.title for section in results.suite.section] == ["Only the quorum"]
     assert [*results.cases] == ["crash.leader", "crash.w2"], "the leader's node is the target"
     whole = read_results(finished[1]).series["crash.w2"]

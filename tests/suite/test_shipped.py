@@ -1,5 +1,7 @@
 """The built-in suites are fair, and each of their claims can come out the other way."""
 
+from functools import cache
+
 import pytest
 
 from replication import api
@@ -45,6 +47,11 @@ OTHER_VERDICT = {
 }
 
 
+@cache
+def planned_cases(name):
+    return plan_suite(shipped_suite(name))
+
+
 @pytest.fixture
 def claims():
     sections = shipped_suite("comparison").section
@@ -66,7 +73,7 @@ def test_compare_measures_the_main_tables_and_simulates_no_measured_variant(name
 @pytest.mark.parametrize("name", ["quick", "comparison", "failover", "conflicts"])
 def test_every_leaderless_variant_has_a_counterpart_with_the_same_copies_and_clients(name):
     suite = shipped_suite(name)
-    cases = {case.id: case for case in plan_suite(suite)}
+    cases = {case.id: case for case in planned_cases(name)}
     assert [case.id for case in cases.values() if case.unavailable not in ("", NEEDS_SEEDS)] == []
     for experiment in suite.experiment:
         setups = {"leader": set(), "leaderless": set()}
@@ -106,7 +113,7 @@ def test_the_refusal_of_five_copies_suggests_what_gives_every_variant_five(monke
 @pytest.mark.long
 @pytest.mark.parametrize("name", ["quick", "comparison", "failover"])
 def test_no_baseline_keeps_blind_writes_to_shared_keys_as_siblings(name):
-    for case in plan_suite(shipped_suite(name)):
+    for case in planned_cases(name):
         plan = case.scenario.plan
         if describe_setup(plan, case.family)["conflicts"] == "siblings":
             is_deliberate = case.experiment in ("writers", "ledger")
@@ -128,7 +135,7 @@ def test_the_quick_suite_keeps_the_variants_of_earlier_releases():
     released |= {f"partition.{name}" for name in ("leader", "follower", "majority")}
     for fault in ("crash", "pause", "slow"):
         released |= {f"{fault}.{name}" for name in ("leader", "follower", "leaderless")}
-    assert released <= {case.id for case in plan_suite(shipped_suite("quick")) if case.runs}
+    assert released <= {case.id for case in planned_cases("quick") if case.runs}
 
 
 @pytest.mark.long

@@ -401,7 +401,7 @@ def test_a_leaderless_side_has_no_election_steps() -> None:
     script.fault("kill", ["n1"], 4_000, 7_000)
     script.event(4_510, "n3", "peer_suspected", peer="n1", silence_ns=510 * MS)
     script.event(4_200, "n3", "peer_suspected", peer="n2", silence_ns=510 * MS)
-    add_steady_writes(script, (0, 10_000))
+    add_steady_writes(script, (0, 10_000), every=50)
     (report,) = analyse(script.history).failovers
     assert step_times_ms(report) == {
         "detected": 510,

@@ -6,7 +6,12 @@ from pathlib import Path
 import pytest
 
 from replication import api
+from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import metric_value
+from replication.history.files import write_history
+from replication.plan.scenario import make_plan
+from replication.protocol import Family
+from replication.simulation.execute import simulate
 from tests.support.oracles import recount
 
 SHORT = ("run.duration=3s", "run.warmup=0s", "expect=[]", "moment=[]")
@@ -60,10 +65,11 @@ def test_metrics_match_a_recount_from_the_history(
     tmp_path: Path,
 ) -> None:
     scenario = api.load_scenario(name, [*SHORT, *settings], [side])
-    findings = api.simulate(scenario, 1, tmp_path, families=[side])
-    run = recount.read_records(Path(findings.folder or "") / side / "history.jsonl")
+    history = simulate(make_plan(scenario, 1), Family(side)).history
+    write_history(history, tmp_path)
+    findings, run = analyse(history), recount.read_records(tmp_path / "history.jsonl")
     recounted = {metric: RECOUNTS[metric](run) for metric in metrics}
-    assert {metric: metric_value(findings.sides[side], metric) for metric in metrics} == recounted
+    assert {metric: metric_value(findings, metric) for metric in metrics} == recounted
     assert all(recounted[metric] > 0 for metric in nonzero), recounted
     availability = recount.fault_writes_acknowledged(run) if run.faults else None
-    assert metric_value(findings.sides[side], "fault-writes-acknowledged") == availability
+    assert metric_value(findings, "fault-writes-acknowledged") == availability

@@ -7,6 +7,7 @@ import pytest
 from click.testing import CliRunner
 
 from replication.cli import main
+from tests.support.harness.small_suite import findings_only
 
 SLOW_NODES = "simulation.processor={request='16ms',message='0s',turn='0s',entry='0s'}"
 STEPS = [
@@ -51,7 +52,8 @@ def test_lower_bound_decides_only_a_lower_limit(tmp_path, bound, verdict):
 @pytest.mark.long
 def test_suite_has_a_row_and_a_curve_for_each_workload(tmp_path):
     settings = [*STEPS, "workload.arrival.rate_max=60/s"]
-    result, page = simulate(tmp_path, "capacity", settings, "--workers", "1")
+    with findings_only():
+        result, page = simulate(tmp_path, "capacity", settings, "--workers", "1")
     assert result.exit_code == 0
     assert result.stdout.count("/s") >= 6
     assert page.count("objective: 70") == 3

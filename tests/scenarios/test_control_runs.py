@@ -41,7 +41,7 @@ DAMAGING_VARIANT = {"split-brain": "fencing-off"}
 
 
 @pytest.mark.long
-@pytest.mark.core_cases("leader-partition", "follower-crash")
+@pytest.mark.core_cases("leader-partition")
 @pytest.mark.parametrize("name", WITH_FAULTS)
 def test_the_headline_survives_its_control_run(name):
     scenario = load_scenario(name)

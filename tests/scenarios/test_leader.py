@@ -30,7 +30,15 @@ VARIANTS = [
 
 
 @pytest.mark.long
-@pytest.mark.core_cases(*(name for name in VARIANTS if not name.startswith("lagging-follower")))
+@pytest.mark.core_cases(
+    "election-timeouts:short",
+    "leader-flapping:without-pre-vote",
+    "majority-lost:available",
+    "old-leader-returns:raft",
+    "one-way-leader:without-check-quorum",
+    "reads-from-followers:local",
+    "reads-from-followers:read-index",
+)
 @pytest.mark.parametrize("name", VARIANTS)
 def test_the_variant_meets_its_expectations(name: str) -> None:
     results = leader_expectation_results(name, seed=3)
@@ -39,8 +47,7 @@ def test_the_variant_meets_its_expectations(name: str) -> None:
         assert result.verdict == "valid", f"{result.words}: {result.observed}"
 
 
-@pytest.mark.long
-@pytest.mark.core_cases("1")
+@pytest.mark.extended
 @pytest.mark.parametrize("seed", [1, 8])
 def test_a_follower_that_received_a_snapshot_needs_no_second_one(seed: int) -> None:
     """With these seeds the leader finishes its next snapshot before the follower catches up."""

@@ -27,6 +27,9 @@ def side_of(name: str, *overrides: str) -> SideFindings:
 
 
 @pytest.mark.long
+@pytest.mark.core_cases(
+    "outage-beyond-window-convergence-weak0-remedy0", "mixed-cas-linearizability-weak2-remedy2"
+)
 @pytest.mark.parametrize(
     ("name", "check", "weak", "remedy"),
     [

@@ -208,6 +208,7 @@ def test_the_path_of_every_duration_names_its_unit() -> None:
 
 
 @pytest.mark.long
+@pytest.mark.core_cases("steady", "real-transfers", "several-leaders-conflict", "write-skew")
 @pytest.mark.parametrize("name", [name for name in NAMES if name not in WITH_FAULTS])
 def test_every_scenario_is_answered_from_its_run(name: str) -> None:
     """Use a lighter workload: the template only has to be filled in.

@@ -26,6 +26,7 @@ def write_availability(script):
 
 
 @pytest.mark.long
+@pytest.mark.core_cases("1-2", "1-150", "300-2", "300-150")
 @pytest.mark.parametrize("rate", [2, 15, 150, 600])
 @pytest.mark.parametrize("latency_ms", [1, 300])
 def test_neither_idle_time_nor_normal_latency_is_an_outage(rate, latency_ms):

@@ -278,10 +278,11 @@ def test_a_shrunk_scenario_keeps_its_cpu_costs() -> None:
     assert tomllib.loads(shrunk.toml())["simulation"]["processor"] == {"turn": "100us"}
 
 
-@pytest.mark.parametrize("seed", range(1, 21))
-def test_every_seed_of_storm_has_fixed_cpu_costs(seed: int) -> None:
-    tables = draw_scenario(load_scenario("storm").plan.scenario, "storm", seed)
-    assert tomllib.loads(to_toml(tables))["simulation"]["processor"]["turn"] == "100us"
+def test_every_seed_of_storm_has_fixed_cpu_costs() -> None:
+    storm = load_scenario("storm").plan.scenario
+    for seed in range(1, 21):
+        tables = tomllib.loads(to_toml(draw_scenario(storm, "storm", seed)))
+        assert tables["simulation"]["processor"]["turn"] == "100us", seed
 
 
 @pytest.mark.long

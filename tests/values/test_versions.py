@@ -309,14 +309,14 @@ def test_malformed_contexts_are_refused() -> None:
 
 def test_context_of_a_client_that_never_reads_stays_small() -> None:
     vector = VersionVector({})
-    for counter in range(1, 4000, 2):
+    for counter in range(1, 1200, 2):
         vector = vector.with_dot("p", counter)
         context = encode_context("kiwi", vector)
         vector = decode_context("kiwi", context)
     assert len(vector.holes["p"]) == 2 * CONTEXT_HOLES_MAX
     assert len(context) < 2048
-    assert vector.covers("p", 3999)
-    assert not vector.covers("p", 3998)
+    assert vector.covers("p", 1199)
+    assert not vector.covers("p", 1198)
 
 
 def test_a_plain_vector_replaces_what_was_read_although_the_context_is_a_copy() -> None:

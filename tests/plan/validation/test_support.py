@@ -125,9 +125,9 @@ def test_a_timeout_below_a_round_trip_gets_a_warning(settings, count):
 def test_the_mean_latency_grows_with_the_write_quorum_as_order_statistics_do(tmp_path):
     """The coordinator has one copy, and waits for the faster or the slower of two others."""
     text = """
-run = { duration = "100s", warmup = "0s", side = "leaderless", operation_timeout = "2s" }
+run = { duration = "35s", warmup = "0s", side = "leaderless", operation_timeout = "2s" }
 cluster = { nodes = 3 }
-workload = { clients = 1, arrival = { kind = "closed", think = "1s" }, mix = { put = 1 } }
+workload = { clients = 1, arrival = { kind = "closed", think = "250ms" }, mix = { put = 1 } }
 simulation = { network = { delay = { low = "0ms", high = "100ms" } } }
 variant = [{ name = "two", set = ["w=2"] }, { name = "three", set = ["w=3"] }]
 """

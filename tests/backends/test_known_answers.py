@@ -152,6 +152,7 @@ def last_write_s(history: History) -> float:
     return (max(t for t in times_ns if t < history.load_end_ns) - history.load_start_ns) / SECOND_NS
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("value_bytes", "is_promoted"), [(100_000, False), (100, True)])
 def test_patroni_promotes_no_standby_that_is_far_behind(
     value_bytes: int, is_promoted: bool
@@ -170,6 +171,7 @@ def test_patroni_in_synchronous_mode_goes_on_without_its_standby() -> None:
     assert last_write_s(history) > 35
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("kind", "serves"), [("stop", True), ("kill", False)])
 @pytest.mark.parametrize("target", ["leader", "follower"])
 def test_the_last_galera_node_serves_if_the_others_have_shut_down(
@@ -184,6 +186,7 @@ def test_the_last_galera_node_serves_if_the_others_have_shut_down(
     assert not serves or side.availability["writes"].longest_outage_ns < SECOND_NS
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("min_replicas", "accepts_s"), [(0, 40), (1, 10)])
 def test_an_isolated_redis_master_stops_with_min_replicas(
     min_replicas: int, accepts_s: int

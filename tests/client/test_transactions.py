@@ -147,6 +147,7 @@ def test_transactions_preserve_the_total_balance(backend: Backend) -> None:
     assert "fit one order" in found["isolation"].summary
 
 
+@pytest.mark.long
 def test_naive_transfers_lose_updates_without_violating_a_guarantee() -> None:
     history = run_transfers(Family.LEADER, "workload.transfer=naive")
     found = run_checks(history)
@@ -165,6 +166,7 @@ def test_transfers_without_transactions_expose_wrong_totals() -> None:
     assert found["money"].counts["wrong_sums"] > 10
 
 
+@pytest.mark.long
 def test_total_balance_is_unknown_without_final_reads() -> None:
     plan = load_scenario("transfers", ["run.duration=1s", "run.warmup=0s", "fault=[]", "moment=[]"])
     money = run_checks(simulate(plan.plan, Family.LEADER, load_only=True).history)["money"]
@@ -236,6 +238,7 @@ def test_write_skew_depends_on_which_keys_the_client_checks(
     assert level in found["isolation"].summary
 
 
+@pytest.mark.long
 def test_transactional_read_refreshes_the_context_of_the_next_write() -> None:
     """Regression: nine of ten writes were rejected because they carried a stale context."""
     shorter = ("run.duration=1s", "run.warmup=0s", "workload.update.leader=put")

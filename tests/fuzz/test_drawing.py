@@ -54,6 +54,7 @@ def test_a_profile_replaces_its_keys_and_keeps_the_others():
     assert drawn["leader"]["raft"] == {"pre_vote": True, "check_quorum": False}
 
 
+@pytest.mark.long
 def test_a_key_on_the_command_line_applies_to_every_profile():
     sets = ["swarm.nodes=[7]", "swarm.leader.raft.append_entries_max=[2]"]
     raw = without_overridden_keys(storm(Family.LEADER, "raft", *sets), sets)
@@ -78,6 +79,7 @@ def test_invalid_limits_name_their_cause(swarm, message):
         draw_scenario({**BASE, "swarm": swarm}, "t", 1)
 
 
+@pytest.mark.long
 def test_a_failure_with_triggered_faults_is_shrunk_and_replayed_from_its_file():
     swarm = {
         "nodes": [3],

@@ -378,6 +378,7 @@ def test_regression_variations_of_storm_pass(family: Family, seed: str) -> None:
     assert run_seed(storm, "storm", seed, family).failure is None
 
 
+@pytest.mark.long
 def test_a_late_commit_makes_converged_replicas_diverge_briefly() -> None:
     simulated = simulate(load_scenario("tests/support/late_writes.toml").plan, Family.LEADER)
     differing = [bool(sample.differing) for sample in simulated.history.samples]

@@ -210,6 +210,7 @@ kinds = st.sampled_from("PSRO")
 steps = st.lists(st.one_of(st.lists(kinds, max_size=6), st.just("sync")), max_size=30)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("virtual", [False, True], ids=["real", "virtual"])
 @given(steps=steps)
 def test_order_and_durability_hold_whenever_syncs_end(

@@ -212,6 +212,7 @@ def test_messages_for_an_unresponsive_peer_are_dropped_until_it_acknowledges(
     with_peer(scenario)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("last", [b"\0\0\0\3why", b"HTTP/1.1 400 Bad Request", b""])
 def test_link_reconnects_after_the_peer_closes_the_connection(last: bytes) -> None:
     async def scenario(peer: FakePeer, link: Link) -> None:
@@ -233,6 +234,7 @@ def hello(challenge, sender="n2", secret=SECRET):
     return peer_pb2.Hello(sender=sender, proof=peer_proof(secret, challenge))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("answer", "error_text"),
     [
@@ -300,6 +302,7 @@ def test_messages_reach_all_peers(tmp_path: Path) -> None:
     asyncio.run(run())
 
 
+@pytest.mark.long
 def test_connection_without_a_hello_times_out_and_peers_stay_connected(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -323,6 +326,7 @@ async def set_faults(client: Client, *faults: event_pb2.LinkFault) -> None:
     await client.control.SetLinkFaults(request, metadata=await client.proof())
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("inbound", [False, True])
 def test_one_way_partition_drops_and_counts_messages_until_healed(
     tmp_path: Path, inbound: bool
@@ -467,6 +471,7 @@ def test_partition_also_drops_queued_messages() -> None:
     with_peer(scenario)
 
 
+@pytest.mark.long
 def test_link_reconnects_to_a_restarted_peer(tmp_path: Path) -> None:
     async def run() -> None:
         with reserve_ports(2) as ports:

@@ -62,6 +62,7 @@ def test_a_field_may_reach_its_limit_but_not_exceed_it(make: Any, limit: int, su
     assert problem.endswith(f"expected at most {limit}")
 
 
+@pytest.mark.long
 def test_too_many_siblings_to_send_can_still_be_replaced() -> None:
     siblings = pb.GetResponse(versions=[pb.Version(value=bytes(MIB))] * 30, context=b"\xff\0")
     error, _ = limit_reply_size(siblings)

@@ -48,6 +48,7 @@ async def wait_for_probes(client: Client, min_count: int = 5) -> list[peer_pb2.P
     return found
 
 
+@pytest.mark.long
 def test_probes_reach_every_node_with_ascending_timestamps(tmp_path: Path) -> None:
     before_ns = time.monotonic_ns()
 
@@ -98,6 +99,7 @@ def test_a_probe_waits_for_the_disk_as_messages_do(tmp_path: Path) -> None:
     with_nodes(tmp_path, scenario, probes=True)
 
 
+@pytest.mark.long
 def test_probe_includes_the_delay_between_regions(tmp_path: Path) -> None:
     async def scenario(nodes: Nodes, client: Client) -> None:
         faults = [event_pb2.LinkFault(peer=peer, delay_ns=150 * MS) for peer in ("n2", "n3")]
@@ -124,6 +126,7 @@ def test_clock_fault_does_not_affect_probes(tmp_path: Path) -> None:
     with_nodes(tmp_path, scenario, probes=True)
 
 
+@pytest.mark.long
 def test_pipeline_response_carries_its_timestamp(tmp_path: Path) -> None:
     async def scenario(_: Nodes, client: Client) -> None:
         stream: Any = client.storage.Pipeline()

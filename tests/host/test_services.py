@@ -236,6 +236,7 @@ def test_health_and_reflection_answer(tmp_path: Path) -> None:
     run_on_one_node(tmp_path, scenario)
 
 
+@pytest.mark.long
 def test_storage_health_follows_the_core_status(tmp_path: Path) -> None:
     async def scenario(nodes: Nodes, client: Client) -> None:
         node = nodes.processes["n1"].node
@@ -255,6 +256,7 @@ def test_storage_health_follows_the_core_status(tmp_path: Path) -> None:
     run_on_one_node(tmp_path, scenario)
 
 
+@pytest.mark.long
 def test_a_client_that_goes_away_does_not_disturb_the_node(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:

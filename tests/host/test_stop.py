@@ -76,6 +76,7 @@ def test_stopping_node_rejects_new_operations_with_a_definite_error(
     run_on_one_node(tmp_path, scenario)
 
 
+@pytest.mark.long
 def test_busy_stream_has_no_indefinite_result_across_restarts(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -205,6 +205,7 @@ def write_commits(path: Path, count: int) -> list[tuple[int, Contents]]:
     return states
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("skip_syncs")
 def test_log_truncated_at_any_byte_recovers_exactly_the_complete_commits(path: Path) -> None:
     states = write_commits(path, 8)

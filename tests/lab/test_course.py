@@ -130,6 +130,7 @@ def test_exception_before_the_first_election_gets_no_election_hint(tmp_path: Pat
     assert not result.failure.hint
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("part", "hook", "wrong"),
     [
@@ -303,6 +304,7 @@ def test_service_requirements_determine_the_correct_cluster(lab: Lab, question: 
         assert (problem is None) is (side == question.side), problem
 
 
+@pytest.mark.long
 def test_every_lesson_in_the_guide_has_captions() -> None:
     lessons = re.findall(r"^\| \d+ \| [^|]+ \| ([a-z-]+) \|", render_guide(), re.MULTILINE)
     assert lessons

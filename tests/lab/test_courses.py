@@ -120,6 +120,7 @@ def test_students_get_no_solution_private_check_or_other_twist(course: Path) -> 
             assert secret not in text, folder
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("code", ["", "autumn26"])
 def test_copy_of_the_built_in_labs_is_a_course_with_the_same_tasks(
     code: str, tmp_path: Path
@@ -165,6 +166,7 @@ def test_submission_cannot_read_the_solution_in_the_course_folder(course: Path) 
     assert "PermissionError" in result.failure.message
 
 
+@pytest.mark.long
 def test_autograder_has_the_private_checks_of_one_lab_and_no_solution(course: Path) -> None:
     assert invoke("lab", "gradescope", "11", "--course", "mine").exit_code == 0
     with zipfile.ZipFile("autograder.zip") as archive:
@@ -209,6 +211,7 @@ def test_verify_rejects_a_starter_that_is_the_solution(course: Path) -> None:
     assert (result.exit_code, "starter already gets full points" in result.output) == (1, True)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("changes", "needs_solution"),
     [

@@ -139,6 +139,7 @@ def test_added_field_that_no_check_needs_costs_nothing(tmp_path: Path) -> None:
     assert check(only_scripts(ELECTION), source, tmp_path)[0].failure is None
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("old", "new", "observed", "hint"),
     [
@@ -181,6 +182,7 @@ def test_failed_simulation_refers_to_the_part_that_names_the_bug(tmp_path: Path)
     assert (simulated.failure.witness_hint, simulated.simpler_part) == (WRONG_KEY_HINT, 3)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("kind", "edit"),
     [
@@ -199,6 +201,7 @@ def test_twist_may_say_which_replicas_form_a_quorum(tmp_path: Path) -> None:
     assert check(only_scripts(QUORUMS), source, tmp_path, only=2)[1].failure is None
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "lab", [lab for lab in LABS if "answers.toml" in lab.files], ids=lambda lab: lab.name
 )

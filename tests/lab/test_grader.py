@@ -248,6 +248,7 @@ def test_lab_can_be_started_and_submitted(tmp_path: Path, monkeypatch: pytest.Mo
     assert elsewhere.stderr.endswith("name the folder of your lab: quorums\n")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("lab", all_labs(), ids=lambda lab: lab.name)
 def test_scenarios_named_in_the_sheet_exist(
     lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

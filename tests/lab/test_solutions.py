@@ -37,6 +37,7 @@ def copies(folder: str = "choose") -> list[str]:
     return sorted(path.name for path in Path(folder).glob("*.py"))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("options", [(), ("--student", "ada")], ids=["guest", "ada"])
 @pytest.mark.parametrize("parent", [".", "my labs"])
 def test_start_copies_both_solutions(parent: str, options: tuple[str, ...]) -> None:

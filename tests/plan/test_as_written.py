@@ -51,6 +51,7 @@ def stored_and_read(record: dict[str, Any], folder: Path) -> Plan:
     return read_plan(folder / "plan.json")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("system", SYSTEMS)
 def test_faults_rate_and_expectations_reach_the_run_unchanged(system: str, tmp_path: Path) -> None:
     """The system is chosen in the file and by an override; real databases read the stored plan."""
@@ -122,6 +123,7 @@ def test_a_short_fault_causes_a_failover_only_if_it_is_stretched(tmp_path: Path)
     assert describe(scenarios[1].plan)[0] == notice
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "override",
     [
@@ -212,6 +214,7 @@ def test_a_model_keeps_the_route_that_the_scenario_sets(tmp_path: Path) -> None:
         assert {client.route for client in plan.clients_of(Family.LEADER, promises)} == {route}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("stretch", "overrides", "is_stretched"),
     [(False, [], False), (True, [], True), (True, ["fault[1].at=2s"], False)],

@@ -96,6 +96,7 @@ def test_last_write_wins_guarantees_fresh_reads_only_under_its_assumptions(
     assert f"Fresh reads are not guaranteed in this run: {cause}" in found.sentence
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("get", "put"), [("quorum", "quorum"), ("one", "all")])
 def test_the_printed_guarantee_of_a_model_is_checked(get: str, put: str) -> None:
     overrides = [

@@ -102,6 +102,7 @@ def failed_writes(family: Family, since_ns: int, *overrides: str) -> int:
     return sum(op.outcome is not Outcome.OK for op in late)
 
 
+@pytest.mark.long
 def test_a_strict_quorum_survives_the_loss_of_a_region() -> None:
     loss = 'fault=[{kind="kill", target="Dublin", at="200ms"}]'
     assert failed_writes(Family.LEADERLESS, 10**9, loss) == 0

@@ -104,6 +104,7 @@ def test_a_model_covers_a_first_leader_but_no_successors(
     assert [part.name for part in uncovered_parts(plan, Family.LEADER)] == uncovered
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("system", "settings", "round_trip"),
     [
@@ -124,6 +125,7 @@ def test_the_first_leader_may_be_almost_a_timeout_away_from_the_other_nodes(
         assert leaders(run(plan, seed)) == ["n2"], f"seed {seed}"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("priority", ["n2", "n2, n3"])
 @pytest.mark.parametrize(
     ("system", "timeout_max_ms"), [("raft", 600), ("like:etcd", 2000), ("primary_backup", 500)]
@@ -146,6 +148,7 @@ def test_a_placed_leader_is_replaced_within_the_usual_timeout(
         assert second.start_ns - first.end_ns < (timeout_max_ms + 10) * MILLISECOND_NS
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("system", ["raft", "primary_backup"])
 @pytest.mark.parametrize(("round_trip", "warnings"), [("100ms", 0), ("2500ms", 1)])
 def test_the_result_warns_if_another_node_leads_before_any_fault(

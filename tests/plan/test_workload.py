@@ -282,6 +282,7 @@ def test_latest_without_inserts_writes_the_keys_round_robin() -> None:
     assert written[:5] == ["k0002", "k0005", "k0008", "k0011", "k0002"], "every third one is ours"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("insert_fraction", [0.0, 1.0])
 @pytest.mark.parametrize("clients", [1, 80])
 def test_latest_is_zipfian_by_age_for_any_number_of_clients(clients, insert_fraction) -> None:
@@ -350,6 +351,7 @@ YCSB = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", YCSB)
 def test_ycsb_workloads_have_their_mix_and_their_keys(kind: str) -> None:
     work: dict[str, object] = {"kind": kind, "arrival": {"kind": "closed"}, "clients": 2}

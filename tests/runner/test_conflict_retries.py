@@ -53,6 +53,7 @@ def assert_every_update_completed_once(plan, history):
     return side
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", ["set", "counter", "append"])
 @pytest.mark.parametrize(
     ("family", "system"),
@@ -111,6 +112,7 @@ def test_update_latency_runs_from_the_first_read_to_the_acknowledgement():
     assert updates.p99_ms == latencies_ns[-1] / 1e6
 
 
+@pytest.mark.long
 def test_a_closed_loop_finishes_its_updates_and_repeats_with_the_seed():
     plan = contended_plan(100, arrival={"kind": "closed", "think": "10ms"})
     first, second = (simulate(plan, Family.LEADER).history for _ in range(2))
@@ -118,6 +120,7 @@ def test_a_closed_loop_finishes_its_updates_and_repeats_with_the_seed():
     assert analyse(first).updates.completed_share == 1
 
 
+@pytest.mark.long
 def test_a_register_retries_its_compare_and_set():
     plan = contended_plan(
         100,
@@ -129,6 +132,7 @@ def test_a_register_retries_its_compare_and_set():
     assert_every_update_completed_once(plan, simulate(plan, Family.LEADER).history)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("method", ["put", "type"])
 def test_strategies_without_refusals_send_one_write_per_update(method):
     plan = contended_plan(10, kind="counter", update={"leaderless": method})

@@ -55,6 +55,7 @@ def test_a_fault_takes_effect_as_its_entry_says(kind: FaultKind) -> None:
         assert restarted == declared, "set takes_down or restarts if and only if the node restarts"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("key", "names", "counts"),
     [

@@ -42,6 +42,7 @@ def test_the_other_nodes_keep_every_guarantee(nodes, wiped):
     assert f"{nodes - len(wiped)} of {nodes}" in remark.text
 
 
+@pytest.mark.long
 def test_a_run_that_leaves_no_majority_finishes_and_records_the_outage():
     history = simulate(scenario_with_wipe(3, ["n2", "n3"]).plan, Family.LEADERLESS).history
     assert history.problems == []

@@ -64,6 +64,7 @@ def test_a_fixed_number_of_clients_is_kept_and_its_waits_are_counted(workload: d
     assert history.driver.queued_ns_max == max(waits_ns)
 
 
+@pytest.mark.long
 def test_requests_wait_once_the_limit_of_clients_is_reached(monkeypatch) -> None:
     monkeypatch.setattr("replication.runner.load.CLIENTS_MAX", 6)
     history = run(SLOW_LEADER, initial_clients=3)
@@ -87,6 +88,7 @@ def test_an_extra_client_is_partitioned_with_its_planned_client() -> None:
     assert not any(op.outcome is Outcome.OK for op in during if op.client in isolated)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "workload",
     [

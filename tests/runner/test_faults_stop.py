@@ -35,6 +35,7 @@ def event_times_ms(history: History, name: str, node: str | None = None) -> list
     ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("family", Family)
 @pytest.mark.parametrize(("length", "end_ms"), [("", 2000), (', for = "700ms"', 1200)])
 def test_a_stopped_node_is_down_until_the_fault_ends(
@@ -49,6 +50,7 @@ def test_a_stopped_node_is_down_until_the_fault_ends(
     assert analyse(history).findings["durability"].verdict is Verdict.VALID
 
 
+@pytest.mark.long
 def test_a_stopped_leader_hands_over_before_any_election_timeout() -> None:
     stopped, killed = (
         run(f'{{ kind = "{kind}", at = "500ms", target = "leader" }}') for kind in ("stop", "kill")

@@ -81,6 +81,7 @@ def drive(rate, *, adds_clients=True, latency_ns=MILLISECOND_NS, stall_ns=0):
     return driver, driver.report(0, SECONDS)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("adds_clients", [True, False])
 @pytest.mark.parametrize("factor", [2, 10])
 def test_a_generator_that_cannot_keep_up_offers_its_highest_rate(factor, adds_clients):

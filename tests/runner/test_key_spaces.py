@@ -33,6 +33,7 @@ def in_phase(history: History, phase: Phase) -> list[Operation]:
     return [operation for operation in history.operations if operation.phase is phase]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "workload",
     [
@@ -92,6 +93,7 @@ def test_ycsb_has_its_load_phase_or_a_warning(workload: dict, preloads: bool, wa
     assert (plan.preload, bool(note_texts(plan.notes, "no-preload"))) == (preloads, warns)
 
 
+@pytest.mark.long
 def test_closed_loop_clients_of_unequal_speed_read_each_others_finished_inserts() -> None:
     workload = {
         "arrival": {"kind": "closed", "think": "5ms"},

@@ -93,6 +93,7 @@ def test_a_delayed_replica_lags_by_its_delay_at_low_and_high_rates(system: str, 
     assert lag.unreplicated_share == 0
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("system", SYSTEMS)
 def test_without_faults_every_write_is_observed_and_lag_is_small(system: str) -> None:
     history = simulated(*SYSTEMS[system], seconds=1)
@@ -102,6 +103,7 @@ def test_without_faults_every_write_is_observed_and_lag_is_small(system: str) ->
     assert lag.max_ms < 10
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("backend", "settings"), [("primary_backup", {"mode": "sync"}), ("dynamo", {"w": 3})]
 )
@@ -135,6 +137,7 @@ def test_lost_writes_are_censored_and_shown_as_a_lower_bound() -> None:
     assert [result.verdict for result in results] == [Verdict.UNKNOWN, Verdict.VIOLATED]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("backend", ["raft", "dynamo"])
 def test_measuring_changes_nothing_and_unmeasured_lag_is_not_zero(backend: str) -> None:
     kill = {"kind": "kill", "at": "400ms", "for": "200ms", "target": "n3"}

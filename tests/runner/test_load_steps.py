@@ -122,6 +122,7 @@ def test_each_limit_is_named(limit, changes):
     assert isinstance(metric_value(side, "capacity"), LowerBound) == is_lower_bound
 
 
+@pytest.mark.long
 def test_suggested_bound_works_across_continents():
     far = {
         "cluster": {"nodes": 3, "regions": ["Frankfurt", "Tokyo", "us-east"]},
@@ -154,6 +155,7 @@ def test_failed_requests_miss_the_objective_at_any_bound():
     assert side.capacity.steps[-1].percentile_ns is None
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "workload",
     [

@@ -48,6 +48,7 @@ def preloaded_keys(history: History) -> Counter[str]:
     )
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("family", Family)
 def test_every_key_is_written_once_and_no_metric_of_the_load_counts_it(family: Family) -> None:
     history = run(scenario(READ_ONLY, keys=70), family)
@@ -61,6 +62,7 @@ def test_every_key_is_written_once_and_no_metric_of_the_load_counts_it(family: F
     assert findings.findings["durability"].counts["acknowledged"] == 70
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("preload", "target", "verdict"),
     [
@@ -77,6 +79,7 @@ def test_a_read_only_workload_gets_a_durability_verdict(
     assert analyse(history).findings["durability"].verdict is verdict
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "kind", ["counter", "set", "append", "transfers", "orders", "on-call", "posts", "ycsb-f"]
 )
@@ -99,6 +102,7 @@ def test_a_crdt_is_preloaded_with_its_own_update(kind: str, check: str) -> None:
     assert analyse(history).findings[check].verdict is Verdict.VALID
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("context", "versions"), [("true", 1), ("false", 2)])
 def test_overwriting_initial_data_creates_no_sibling(context: str, versions: int) -> None:
     history = run(scenario(f"mix.put = 1\ncontext = {context}", keys=50), Family.LEADERLESS)
@@ -114,6 +118,7 @@ def test_writes_lost_on_the_network_are_retried() -> None:
     assert len(preloaded_keys(history)) == 40
 
 
+@pytest.mark.long
 def test_the_load_does_not_start_without_its_data() -> None:
     history = run(scenario(READ_ONLY, 'simulation.disk.commit = "2s"', keys=1), Family.LEADERLESS)
     (problem,) = history.problems

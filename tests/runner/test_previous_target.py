@@ -8,6 +8,7 @@ from replication.errors import ConfigError
 SHORT = ["run.duration=3s", "fault[1].at=1.1s", "workload.keys.count=100"]
 
 
+@pytest.mark.long
 def test_previous_is_the_isolated_node_even_after_an_election(tmp_path):
     scenario = load_scenario("real-machine-failure", [*SHORT, "fault[2].at=2.5s"])
     partition, kill = simulate(scenario, families=["leader"], runs=tmp_path).sides["leader"].faults

@@ -177,6 +177,7 @@ def test_clients_on_the_minority_side_of_a_partition_are_not_acknowledged() -> N
     assert not acknowledged & isolated
 
 
+@pytest.mark.long
 def test_a_slow_processor_makes_a_leader_saturate() -> None:
     slow = SimulationSettings(processor=ProcessorSettings(request_ns=4 * MS))
     plan = make_plan(seconds=1.0, clients=40, rate_per_s=500)
@@ -213,6 +214,7 @@ def test_progress_is_reported_in_virtual_time() -> None:
     assert loading[-1].ok <= updates[-1].ok == len(simulated.history.operations)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("family", Family)
 def test_no_sync_time_is_recorded_with_sync_off(family: Family) -> None:
     plan = make_plan(seconds=0.5)

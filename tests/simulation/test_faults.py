@@ -137,6 +137,7 @@ def test_a_replaced_node_stays_down_even_without_a_confirmation() -> None:
     assert "n2" not in {replica.node for replica in simulated.history.contents}
 
 
+@pytest.mark.long
 def test_a_fault_for_one_side_is_not_injected_on_the_other() -> None:
     planned = for_one_side(Family.LEADER, fault(1, FaultKind.TRANSFER, 200, 0, "n2"))
     assert run(planned).history.faults == []
@@ -179,6 +180,7 @@ def test_a_fault_on_several_nodes_leaves_evidence_for_each() -> None:
     assert paused.effective, paused
 
 
+@pytest.mark.long
 def test_a_leader_that_stutters_is_slow_and_stays_the_leader() -> None:
     planned = fault(1, FaultKind.STUTTER, 300, 1290, "leader", delay_ns=20 * MILLISECOND_NS)
     slow = run(planned, family=Family.LEADER).history
@@ -243,6 +245,7 @@ def test_a_majorities_ring_takes_effect_and_has_no_sides() -> None:
         assert record(simulated).sides == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("family", Family)
 def test_every_link_fault_counts_the_affected_messages(family: Family) -> None:
     faults = (
@@ -262,6 +265,7 @@ def test_every_link_fault_counts_the_affected_messages(family: Family) -> None:
         assert f" {verb} on " in text
 
 
+@pytest.mark.long
 def test_a_bandwidth_limit_reduces_write_throughput() -> None:
     """Puts of 1,000 bytes over links that carry 4,000 bytes a second: most wait, many are lost."""
     narrow = fault(1, FaultKind.BANDWIDTH, 100, 1400, "leader", bytes_per_s=4_000)

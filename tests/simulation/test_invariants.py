@@ -27,6 +27,7 @@ def scenario(backend: str) -> dict[str, Any]:
     }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("name", "checks"),
     [

@@ -49,6 +49,7 @@ def violations(history):
     return {name: one.promised for name, one in findings if one.verdict is Verdict.VIOLATED}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", CHECK_OF)
 @pytest.mark.parametrize("system", PROTOCOLS)
 def test_retried_updates_are_linearizable(system, kind):
@@ -69,6 +70,7 @@ def test_stale_local_reads_break_no_guarantee():
     assert violations(history) == {"linearizability": False, "counter": False}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("kind", "times"), [("counter", 2), ("counter", 0), ("set", 0)])
 @pytest.mark.parametrize("system", PROTOCOLS)
 def test_one_update_that_all_replicas_double_or_lose_is_detected(monkeypatch, system, kind, times):

@@ -93,6 +93,7 @@ def test_a_new_leader_is_killed_before_or_after_it_announces_itself(effects, is_
     assert bool(followers) is is_announced
 
 
+@pytest.mark.long
 def test_some_effects_end_a_step_at_different_places():
     fault = {"kind": "kill", "target": "leader", "after": "committed", "effects": "some"}
     timing = {"duration": "600ms", "warmup": "0s", "side": "leader"}

@@ -73,6 +73,7 @@ def restart_from_snapshots(cluster):
         cluster.elect("n2")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("kinds", "values"),
     [([INCREMENT], [b"1", b"-3", b"0", b"007"]), ([ADD, REMOVE], [b"a", b"ab", b"\xff"])],

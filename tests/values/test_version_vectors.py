@@ -1,5 +1,6 @@
 """Version vectors with holes are sets of dots: each operation is checked against Python sets."""
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -46,6 +47,7 @@ def test_join_is_the_union(one: Dots, two: Dots) -> None:
     assert joined == second.join(first) == vector_of_dots(one | two)
 
 
+@pytest.mark.long
 @given(DOTS, DOTS)
 def test_join_returns_the_operand_that_includes_the_other(one: Dots, two: Dots) -> None:
     first, second = vector_of_dots(one), vector_of_dots(two)

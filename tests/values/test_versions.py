@@ -103,6 +103,7 @@ def apply_actions(actions: list[tuple[str, str, str, str, int]], kind: Versions)
     return key
 
 
+@pytest.mark.long
 @given(ACTIONS)
 @settings(max_examples=200)
 def test_siblings_are_exactly_the_concurrent_writes(
@@ -113,6 +114,7 @@ def test_siblings_are_exactly_the_concurrent_writes(
         assert key.siblings(replica) == key.concurrent(replica)
 
 
+@pytest.mark.long
 @given(ACTIONS)
 def test_plain_version_vectors_keep_the_concurrent_writes_and_more(
     actions: list[tuple[str, str, str, str, int]],

@@ -62,6 +62,7 @@ from tests.support.advice_sample import (
 )
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("needs", "expected"),
     [

@@ -74,6 +74,7 @@ def test_product_with_too_slow_a_failover_is_not_recommended() -> None:
     assert expected in output_for(Needs(one_order=True))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("needs", [Needs(), SESSIONS], ids=["default", "sessions"])
 def test_alternatives_are_the_advice_for_the_changed_requirements(needs: Needs) -> None:
     """An alternative measures only the designs that can win, but must equal a full comparison."""

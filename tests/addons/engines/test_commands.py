@@ -14,6 +14,7 @@ from replication.cluster.process import process_state
 from replication.system import NodeFailed
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("given", ["", "unread input\n" * 100_000])
 def test_program_may_exit_before_reading_its_input(given: str) -> None:
     async def run() -> None:
@@ -32,6 +33,7 @@ def test_program_reads_only_the_given_input(tmp_path: Path) -> None:
         uvloop.run(host.run("sh", "-c", "echo no >&2; exit 3"))
 
 
+@pytest.mark.long
 def test_exited_proxy_fails_every_request(tmp_path: Path) -> None:
     async def run() -> None:
         proxy = PartitionProxy(["n1"], tmp_path, [-1])

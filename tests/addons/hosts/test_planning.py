@@ -93,6 +93,7 @@ def test_the_report_states_machines_round_trips_uncertainty_and_bottleneck(folde
     assert "&lt;b&gt;vm1 (192.0.2.1)" in to_html(Document("t", [*host_blocks(sides)]))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("driver_share", "is_tested"), [(0.3, True), (0.9, False)])
 def test_a_throughput_that_the_load_driver_limited_tests_no_claim(folder, driver_share, is_tested):
     results = read_results(folder)
@@ -106,6 +107,7 @@ def test_a_throughput_that_the_load_driver_limited_tests_no_claim(folder, driver
     assert evaluate(["crash.leader.lost-writes = 0"], results).truth is Truth.TRUE
 
 
+@pytest.mark.long
 def test_a_ratio_to_such_a_throughput_tests_no_claim_either(folder):
     results = read_results(folder)
     series, baseline = results.series["crash.leader"], results.series["crash.w2"]
@@ -119,6 +121,7 @@ def test_a_ratio_to_such_a_throughput_tests_no_claim_either(folder):
     assert evaluation.untested_reason.endswith(f"throughput of {baseline.name}")
 
 
+@pytest.mark.long
 def test_a_violation_counts_only_if_no_machine_was_lost(folder):
     history = read_history(next(folder.glob("runs/*/leader")))
     history.samples[-1].differing = ["k0001"]

@@ -263,6 +263,7 @@ def test_failing_program_is_reported_with_its_output(
     assert re.search(message, side.problems[0])
 
 
+@pytest.mark.long
 def test_program_for_another_workload_is_reported(write: Write) -> None:
     side = run(write(manual_example()), **SETS)
     assert re.search("n[123] refused topology: error 10, not-supported", side.problems[0])
@@ -325,6 +326,7 @@ def test_followers_may_leave_their_clients_to_time_out(
     assert side.findings["linearizability"].violations == 0
 
 
+@pytest.mark.long
 def test_node_ids_may_start_at_n0(write: Write) -> None:
     program = write("#!/bin/sh\nread line; echo $line >&2; exit 1\n")
     side = run(program, settings={"node": {"first": 0}})

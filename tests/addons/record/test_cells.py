@@ -71,6 +71,7 @@ def test_an_outage_of_zero_is_no_outage(outages_ns, expected):
     assert Results([REDIS], runs).downtime(LOSSY) == expected
 
 
+@pytest.mark.long
 def test_losses_invented_in_a_copy_of_the_published_results_are_not_confirmed():
     databases, real = load_databases(), read_runs(ROOT / "docs")
     invented = [

@@ -86,6 +86,7 @@ def test_the_leader_of_the_highest_term_wins() -> None:
     assert highest_term_leader({"n2": roles["n2"]}) == ""
 
 
+@pytest.mark.long
 def test_healing_reports_why_a_node_does_not_restart(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -87,6 +87,7 @@ def by_search(history: History) -> bool:
     return finding.verdict is Verdict.VALID
 
 
+@pytest.mark.long
 def test_zones_in_columns_agree_with_brute_force() -> None:
     rng, verdicts = Random(FIRST_SEED), {True: 0, False: 0}
     for _ in range(SAMPLES):
@@ -101,6 +102,7 @@ def test_zones_in_columns_agree_with_brute_force() -> None:
     assert min(verdicts.values()) > SAMPLES // 8, verdicts
 
 
+@pytest.mark.long
 def test_zones_in_columns_agree_with_the_general_search() -> None:
     rng, verdicts = Random(FIRST_SEED), {True: 0, False: 0}
     for _ in range(SAMPLES // 10):
@@ -143,6 +145,7 @@ OPERATIONS = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("model", sorted(MODELS))
 def test_the_search_agrees_with_brute_force_for_every_model(model: str) -> None:
     rng, verdicts = Random(FIRST_SEED), {True: 0, False: 0}

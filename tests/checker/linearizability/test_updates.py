@@ -100,6 +100,7 @@ def remove(script, client, start, end, element, outcome=Outcome.OK):
     return write
 
 
+@pytest.mark.long
 def test_verdicts_on_sets_with_removals_agree_with_brute_force():
     """Only a read that is concurrent with both an addition and its removal may be left out."""
     rng, verdicts = Random(1), Counter()

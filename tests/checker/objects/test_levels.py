@@ -60,6 +60,7 @@ def compare_with_oracle(model: str, amount: int, seed: int) -> Counter[tuple[Ver
     return counts
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("model", ["register", "set", "append"])
 def test_no_level_holds_where_a_weaker_one_fails(model: str) -> None:
     counts = compare_with_oracle(model, 300, 1)

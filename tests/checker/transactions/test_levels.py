@@ -122,15 +122,18 @@ def assert_matches_brute_force(history: TransactionHistory, label: str) -> None:
     assert (level if level >= COMMITTED else NONE) is strongest_level(history), label
 
 
+@pytest.mark.long
 def test_random_list_histories_match_brute_force() -> None:
     # In seed 822, only the solver can show that the unobserved appends have no valid order.
     compare_random_histories([*range(150), 822], lists=True)
 
 
+@pytest.mark.long
 def test_random_register_histories_match_brute_force() -> None:
     compare_random_histories(range(100), lists=False)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("store", STORES)
 def test_small_histories_of_simulated_stores_match_brute_force(store: str) -> None:
     """These histories have more unobserved writes, and thus more possible version orders."""
@@ -148,6 +151,7 @@ def test_5000_random_histories_match_brute_force(lists: bool, seeds: int) -> Non
     compare_random_histories(range(seeds), lists=lists)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("lists", [True, False], ids=["lists", "registers"])
 @pytest.mark.parametrize("store", STORES)
 def test_simulated_store_satisfies_exactly_the_level_it_implements(store: str, lists: bool) -> None:

@@ -27,6 +27,7 @@ def test_a_galera_node_without_files_joins_the_others(
     assert "--wsrep-start-position" not in message
 
 
+@pytest.mark.long
 def test_most_advanced_galera_node_bootstraps_after_a_full_outage(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

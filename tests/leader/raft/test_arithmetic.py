@@ -84,6 +84,7 @@ def test_last_not_above_is_what_a_walk_back_finds(terms: list[int], index: int, 
     assert log.last_index_with_term_at_most(index, term) == walk
 
 
+@pytest.mark.long
 @relaxed
 @given(rising, rising, rising)
 def test_backtracking_finds_the_last_match_in_at_most_one_round_trip_per_term(

@@ -222,6 +222,7 @@ def test_m9_a_follower_that_misses_the_sleep_notice_does_not_depose_the_leader(
     assert (cluster.term("n1") == term) is pre_vote
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("core_type", "stuck"), [(ShardedCore, False), (PinsLeaseToOneNode, True)])
 @pytest.mark.parametrize("partitioned", [False, True])
 def test_m10_the_leader_of_a_range_can_serve_it(

@@ -72,6 +72,7 @@ def test_a_removed_node_does_not_mislead_clients(seed: int) -> None:
     assert run_seed(raw, "storm", seed, Family.LEADER).failure is None
 
 
+@pytest.mark.long
 def test_no_range_depends_forever_on_a_removed_node() -> None:
     """Regression: a node that restarted during a change saw no members and removed a voter."""
     raw = tomllib.loads(STORM.read_text())
@@ -373,6 +374,7 @@ def test_a_node_that_restarts_during_a_change_does_not_assume_an_empty_cluster()
     assert cluster.group(leads, "m").core.replica.configuration == Configuration(cluster.names)
 
 
+@pytest.mark.long
 def test_a_node_removed_while_down_does_not_disrupt_the_cluster() -> None:
     """Raft alone cannot prevent it without check-quorum: the node asks for votes for ever."""
     settings = replace(NO_MAINTENANCE, split_at="b,c", pre_vote=False, check_quorum=False)
@@ -415,6 +417,7 @@ def test_a_removed_node_is_no_longer_monitored() -> None:
         assert known == [member for member in remaining if member != node], node
 
 
+@pytest.mark.long
 def test_a_learner_that_missed_its_removal_detects_it_by_timeout() -> None:
     cluster = ShardedCluster(replace(NO_MAINTENANCE, split_at="m", replicas=3), size=4)
     cluster.run(3 * SECOND)
@@ -583,6 +586,7 @@ def test_initial_ranges_keep_the_spread_that_they_began_with(is_spread: bool) ->
     assert voters == (("n2", "n4") if is_spread else ("n2", "n3"))
 
 
+@pytest.mark.long
 def test_ranges_have_the_configured_number_of_replicas() -> None:
     cluster = ShardedCluster(replace(NO_MAINTENANCE, replicas=3, split_at="d,m"), size=5)
     cluster.run(3 * SECOND)

@@ -208,6 +208,7 @@ def test_a_retried_transaction_takes_effect_once() -> None:
     assert cluster.values() == [b"1"] * 3
 
 
+@pytest.mark.long
 def test_a_leader_that_does_not_know_the_next_range_broadcasts() -> None:
     """It joined after the split and is no replica of that range, so the key is not its own."""
     settings = replace(NO_MAINTENANCE, replicas=3, snapshot_entries=5, snapshot_trailing_entries=0)

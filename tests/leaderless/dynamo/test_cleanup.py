@@ -48,6 +48,7 @@ def writes_on_owners_after_heal(cluster: Cluster) -> list[list[str]]:
     ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "settings",
     [
@@ -113,6 +114,7 @@ def test_only_copy_survives_when_its_holder_rejoins() -> None:
     assert ["a1"] in writes_on_owners_after_heal(cluster)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("detector", DetectorKind)
 def test_removed_node_hands_off_its_copy_after_a_long_partition(detector: DetectorKind) -> None:
     cluster = cluster_with_only_copy_on_n1(replace(SETTINGS, detector=detector))

@@ -224,6 +224,7 @@ def test_reply_waits_until_a_majority_has_stored_the_value_it_depends_on(
     assert [version.value for version in cluster.read("n2", KEY).versions] == [b"one"]
 
 
+@pytest.mark.long
 def test_acceptor_state_survives_a_restart() -> None:
     cluster = Cluster(SETTINGS)
     with only_paxos_steps(cluster, "prepare", "promise", "propose"):
@@ -419,6 +420,7 @@ def test_every_seed_is_linearizable() -> None:
     assert events["proposal_recovered"] > 7
 
 
+@pytest.mark.long
 def test_fuzzer_finds_acknowledgement_before_plain_reads_see_the_write() -> None:
     raw = {
         "title": "Chosen, and not stored",

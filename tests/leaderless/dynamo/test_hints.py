@@ -298,6 +298,7 @@ def test_fallback_at_its_hint_limit_does_not_acknowledge() -> None:
     assert refused.hint_refused.reason == "full"
 
 
+@pytest.mark.long
 def test_replay_respects_its_rate_limit() -> None:
     """At 10,000 bytes/s per sender, n3 receives one 2,000-byte key every 200 ms.
 

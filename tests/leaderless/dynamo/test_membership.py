@@ -115,6 +115,7 @@ def test_joined_node_stores_all_keys_that_it_owns() -> None:
     assert moved.partitions_moved.keys >= len(owned)
 
 
+@pytest.mark.long
 def test_node_leaves_and_a_dead_node_is_replaced() -> None:
     cluster = preloaded_cluster()
     run_command(cluster, "n1", add_member_request("n5"))
@@ -128,6 +129,7 @@ def test_node_leaves_and_a_dead_node_is_replaced() -> None:
     assert peers == {"n4", "n5", "n6"}
 
 
+@pytest.mark.long
 def test_writes_during_a_transfer_are_not_lost() -> None:
     cluster = preloaded_cluster(replace(SETTINGS, transfer_bytes_per_s=3000))
     number = cluster.send("n1", add_member_request("n5"), timeout_ns=60 * SECOND)
@@ -148,6 +150,7 @@ def test_writes_during_a_transfer_are_not_lost() -> None:
     assert lost_keys(cluster) == []
 
 
+@pytest.mark.long
 def test_transfer_resumes_after_the_joining_node_is_isolated_and_restarted() -> None:
     cluster = preloaded_cluster(replace(SETTINGS, transfer_bytes_per_s=3000))
     number = cluster.send("n1", add_member_request("n5"), timeout_ns=60 * SECOND)
@@ -250,6 +253,7 @@ def test_paxos_promise_from_before_a_restart_is_not_counted(
     assert any(proposed) == counted
 
 
+@pytest.mark.long
 def test_chunks_of_an_earlier_epoch_are_ignored() -> None:
     cluster = preloaded_cluster()
     run_command(cluster, "n1", add_member_request("n5"))
@@ -276,6 +280,7 @@ def test_ring_change_needs_a_majority_of_the_members() -> None:
     assert cluster.cores["n1"].status().counters["ring_epoch"] == 0
 
 
+@pytest.mark.long
 def test_stale_ring_is_refused_and_refreshed() -> None:
     cluster = preloaded_cluster()
     cluster.blocked_links = {(one, "n4") for one in (*FOUR, "n5", "n6")}
@@ -365,6 +370,7 @@ def keys_lost_after_two_joins(kind: RingChanges) -> list[str]:
     return lost_keys(cluster)
 
 
+@pytest.mark.long
 def test_two_joins_hide_acknowledged_writes_only_with_eager_ring_changes() -> None:
     assert keys_lost_after_two_joins(RingChanges.EAGER)
     assert keys_lost_after_two_joins(RingChanges.JOINT) == []
@@ -393,6 +399,7 @@ def test_former_owners_keep_moved_keys_with_eager_ring_changes() -> None:
     assert before <= {entry.key for entry in cluster.cores["n4"].contents()}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("alive", [True, False])
 def test_rejoining_node_does_not_undo_deletes(alive: bool) -> None:
     """This holds whether it left gracefully or was removed while it was down.

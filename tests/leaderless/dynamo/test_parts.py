@@ -102,6 +102,7 @@ transfer_kinds = pytest.mark.parametrize(
 StartTransfer = Callable[[type[Cluster]], Cluster]
 
 
+@pytest.mark.long
 @transfer_kinds
 @pytest.mark.parametrize("restarted", [["n4"], ["n1", "n2"]], ids=["receiver", "senders"])
 def test_transfer_resumes_after_a_restart(begin: StartTransfer, restarted: list[NodeId]) -> None:

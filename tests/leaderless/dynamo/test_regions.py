@@ -130,6 +130,7 @@ def test_reads_are_stale_across_regions_and_never_within_one() -> None:
     assert analyse(history).findings["freshness"].verdict is Verdict.VIOLATED
 
 
+@pytest.mark.long
 def test_remote_replicas_do_not_make_up_for_a_missing_local_majority() -> None:
     kill = 'fault=[{kind="kill", target=["n3", "n5"], at="200ms"}]'
     history = run(
@@ -228,6 +229,7 @@ def test_each_quorum_is_not_met_by_a_majority_of_all_replicas() -> None:
     assert [quorum.can_use(node, ["a1", "a2", "b1"]) for node in ("a3", "b2")] == [False, True]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("system", ["dynamo", "cassandra"])
 def test_a_cluster_without_regions_is_one_region(system: str) -> None:
     one_region = plan(

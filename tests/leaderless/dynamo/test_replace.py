@@ -163,6 +163,7 @@ def test_read_in_flight_completes_after_its_coordinator_loses_the_key(fanout: Fa
     assert [write_name(version) for version in answer.versions] == [f"a{1 + KEYS.index(key)}"]
 
 
+@pytest.mark.long
 def test_node_that_dies_during_a_join_is_replaced_and_both_changes_finish() -> None:
     """With R = 1 the joining node needs the data of every old owner, and would wait forever."""
     cluster = preloaded_cluster(replace(SETTINGS, r=1, w=2))
@@ -199,6 +200,7 @@ def test_node_that_dies_while_leaving_can_be_replaced() -> None:
     assert missing_keys(cluster, "n7") == []
 
 
+@pytest.mark.long
 def test_spare_that_dies_while_joining_can_be_replaced() -> None:
     cluster = preloaded_cluster(replace(SETTINGS, transfer_bytes_per_s=500))
     joined = start_change(cluster, add_member_request("n6"))

@@ -35,6 +35,7 @@ def test_preference_lists_have_n_distinct_nodes(
         assert set(preference) <= set(members)
 
 
+@pytest.mark.long
 @given(MEMBERS, st.integers(9, 80))
 @settings(max_examples=50)
 def test_every_node_owns_its_share_of_partitions(members: list[str], partitions: int) -> None:

@@ -162,6 +162,7 @@ def test_replicas_with_the_same_updates_converge_to_the_model(
     assert elements_of(merged[0]) == sorted({replicas.tags[tag] for tag in tags})
 
 
+@pytest.mark.long
 @given(
     st.lists(
         st.tuples(

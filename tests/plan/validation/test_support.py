@@ -41,6 +41,7 @@ def rejections(plan, side):
     return sum(operation.error == "InvalidRequest" for operation in history.operations)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("side", "settings"), WITH_REMEDY)
 def test_the_nodes_reject_what_is_refused_and_serve_it_with_the_named_setting(side, settings):
     with pytest.raises(ConfigError) as refusal:
@@ -122,6 +123,7 @@ def test_a_timeout_below_a_round_trip_gets_a_warning(settings, count):
     assert len(note_texts(load("leaderless", settings).notes, "short-timeout")) == count
 
 
+@pytest.mark.long
 def test_the_mean_latency_grows_with_the_write_quorum_as_order_statistics_do(tmp_path):
     """The coordinator has one copy, and waits for the faster or the slower of two others."""
     text = """

@@ -123,6 +123,7 @@ def test_a_side_that_is_left_out_warns_only_of_overrides(tmp_path: Path) -> None
     assert warning.startswith("r in [leaderless.dynamo] has no effect")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("command", ["validate", "show", "simulate"])
 def test_commands_print_the_warning(tmp_path: Path, command: str) -> None:
     path = write_scenario(tmp_path, '[leader.primary_backup]\nmode = "async"\n')
@@ -132,6 +133,7 @@ def test_commands_print_the_warning(tmp_path: Path, command: str) -> None:
     assert result.output.count("mode in [leader.primary_backup] has no effect") == 1
 
 
+@pytest.mark.long
 def test_a_setting_that_one_run_of_a_sweep_uses_causes_no_warning(tmp_path: Path) -> None:
     path = write_scenario(tmp_path, '[leader.primary_backup]\nmode = "sync"\n')
     options = ["--side", "leader", "--leader", "raft,primary_backup", "--workers", "1"]

@@ -155,6 +155,7 @@ def test_an_invalid_file_is_refused_with_the_cause(text: str, start: str) -> Non
     assert problem.startswith(f"w: {start}")
 
 
+@pytest.mark.long
 def test_any_values_give_a_valid_scenario_or_an_error_about_the_file() -> None:
     rng = Random(1)
     names = ["recordcount", "operationcount", "target", "threadcount", "maxexecutiontime"]
@@ -172,6 +173,7 @@ def test_any_values_give_a_valid_scenario_or_an_error_about_the_file() -> None:
         assert all(problem.startswith("w: ") for problem in problems), entries
 
 
+@pytest.mark.long
 def test_the_command_writes_a_scenario_that_runs_and_lists_the_rest(tmp_path: Path) -> None:
     source, path = tmp_path / "my workload", tmp_path / "mine.toml"
     text = exact_with("recordcount=10 operationcount=40 scanproportion=0.1 db.passwd=hunter2")

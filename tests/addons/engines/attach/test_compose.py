@@ -64,6 +64,7 @@ def pair(image: str, command: str = "", **more: Any) -> dict[str, Any]:
     return {name: service(image, command, **more) for name in "ab"}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("project", "engine"),
     [

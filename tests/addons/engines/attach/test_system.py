@@ -332,6 +332,7 @@ def test_partition_isolates_as_few_nodes_as_possible() -> None:
     assert nodes_to_isolate(partition_rules("c1", "n1"), nodes) == {}
 
 
+@pytest.mark.long
 def test_partition_that_the_cut_command_cannot_create_is_rejected(shop: Path) -> None:
     shop.write_text(SHOP + 'cut = "true"\nheal = "true"\n')
     check_scenario(shop, "real-partition")
@@ -360,6 +361,7 @@ def test_release_heals_a_remaining_partition(shop: Path) -> None:
     asyncio.run(exercise())
 
 
+@pytest.mark.long
 def test_command_that_times_out_is_killed_with_its_children(
     shop: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

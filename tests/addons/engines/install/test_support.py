@@ -32,6 +32,7 @@ def test_support_follows_the_release_series(name: str, version: str, today: str,
     assert support_note(name, version, date.fromisoformat(today)) == note
 
 
+@pytest.mark.long
 def test_components_are_listed_and_marked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     machine = fake_machine(tmp_path, monkeypatch)
     assert component_versions("patroni") == component_versions("raft") == {}

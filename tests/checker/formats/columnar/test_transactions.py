@@ -66,6 +66,7 @@ def assert_agreement(path: Path, seeds: range) -> Counter[str]:
     return counts
 
 
+@pytest.mark.long
 def test_fast_path_agrees_with_the_general_checker(tmp_path: Path) -> None:
     counts = assert_agreement(tmp_path / "history", range(-40, 0))
     assert counts["proved"] >= 10
@@ -174,6 +175,7 @@ def test_block_boundaries_and_cache_evictions_do_not_change_the_result(
     assert proofs >= 7
 
 
+@pytest.mark.long
 def test_large_file_takes_the_fast_path_also_when_compressed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

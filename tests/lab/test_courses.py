@@ -15,7 +15,7 @@ from replication.lab.courses import find_lab, open_course, read_course
 from replication.lab.handout import course_files, starter_warnings
 from replication.lab.sheets import render_guide, render_sheet
 from tests.support.harness.small_suite import invoke
-from tests.support.labs import CODING_LABS, LABS, apply_edits, read_solution
+from tests.support.labs import CODING_LABS, LABS, apply_edits, read_solution, skip_hidden_seeds
 from tests.support.paths import TESTS
 
 OWN = Path("mine/11-resend")
@@ -198,14 +198,18 @@ def test_course_verifies(course: Path, folder: str) -> None:
         ("downtime.toml", '"kill"', '"kil"', 2, 'did you mean "kill"'),
     ],
 )
-def test_verify_names_what_is_wrong(course: Path, name, old, new, code, message) -> None:
+def test_verify_names_what_is_wrong(
+    course: Path, monkeypatch, name, old, new, code, message
+) -> None:
+    skip_hidden_seeds(monkeypatch)
     edit(OWN / name, old, new)
     result = invoke("lab", "verify", "mine", "--lab", "11")
     assert (result.exit_code, message in flat(result.output)) == (code, True), result.output
 
 
 @pytest.mark.long
-def test_verify_rejects_a_starter_that_is_the_solution(course: Path) -> None:
+def test_verify_rejects_a_starter_that_is_the_solution(course: Path, monkeypatch) -> None:
+    skip_hidden_seeds(monkeypatch)
     (OWN / "starter.py").write_text((OWN / "solution.py").read_text())
     result = invoke("lab", "verify", "mine", "--lab", "11")
     assert (result.exit_code, "starter already gets full points" in result.output) == (1, True)
@@ -287,7 +291,8 @@ def test_any_other_text_is_a_code_for_the_built_in_labs(course: Path) -> None:
 
 
 @pytest.mark.long
-def test_examples_of_the_guide_form_a_course_that_verifies(course: Path) -> None:
+def test_examples_of_the_guide_form_a_course_that_verifies(course: Path, monkeypatch) -> None:
+    skip_hidden_seeds(monkeypatch)
     listing, changes, *tables = re.findall(r"```toml\n(.*?)```", render_guide(), re.DOTALL)
     script, invariants = re.findall(r"```python\n(.*?)```", render_guide(), re.DOTALL)
     schedules, model, twist, question = tables

@@ -105,6 +105,15 @@ def failures(
                 yield kind, failure
 
 
+def skip_hidden_seeds(monkeypatch) -> None:
+    """Grade in this process without the hidden seeds, which take most of the time."""
+    for name in ("seeds", "schedule_seeds"):
+        seeds = getattr(Task, name)
+        monkeypatch.setattr(
+            Task, name, lambda task, number, part, key=None, seeds=seeds: seeds(task, number, part)
+        )
+
+
 def fork_sandboxes_directly() -> None:
     """Fork sandboxes from this process. That is faster, and there are no seeds to hide here."""
     sandbox.fork_server_context = lambda: multiprocessing.get_context("fork")

@@ -17,7 +17,7 @@ from replication.lab.courses import built_in_course, find_lab
 from replication.lab.unpacking import unpack
 from tests.support.harness.lab_site import LabSite, open_site
 from tests.support.harness.small_suite import invoke
-from tests.support.labs import read_solution
+from tests.support.labs import read_solution, skip_hidden_seeds
 
 pytestmark = pytest.mark.needs("chromium", "npm")
 QUORUMS = find_lab("5")
@@ -87,6 +87,7 @@ def store_work_of_d679dd64(site: LabSite, **changes: Any) -> dict[str, str]:
     return entries
 
 
+@pytest.mark.core_cases("lab=5")
 @pytest.mark.parametrize("fragment", ["lab=5", "scenario"])
 def test_typing_with_three_tabs_and_a_slow_cpu_leaves_exactly_the_typed_text(
     site: LabSite, fragment: str
@@ -280,7 +281,8 @@ def test_a_download_without_python_is_graded(
     with ZipFile(site.download(tmp_path / "submissions")) as archive:
         assert archive.namelist() == [LOCK, QUORUMS.file]
     monkeypatch.chdir(tmp_path)
-    result = invoke("lab", "grade", "submissions")
+    skip_hidden_seeds(monkeypatch)
+    result = invoke("lab", "grade", "submissions", "--workers", 1)
     assert result.exit_code == 0, result.output
     [grade] = csv.DictReader(Path("grades/grades.csv").read_text("utf-8-sig").splitlines())
     assert grade["points"] == "10"

@@ -46,9 +46,15 @@ def order(campaign: Campaign) -> list[int]:
 
 
 @pytest.fixture(scope="module")
-def finished(tmp_path_factory: pytest.TempPathFactory) -> Campaign:
+def journal(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Where ``finished`` keeps its results."""
+    return tmp_path_factory.mktemp("finished") / "file"
+
+
+@pytest.fixture(scope="module")
+def finished(journal: Path) -> Campaign:
     campaign = make_campaign()
-    assert run(campaign, tmp_path_factory.mktemp("finished") / "file") == ""
+    assert run(campaign, journal) == ""
     assert campaign.is_finished
     assert campaign.failed
     return campaign
@@ -81,9 +87,11 @@ def test_a_campaign_starts_over_if_the_code_has_changed(tmp_path: Path) -> None:
     assert campaign.done == 4
 
 
-def test_failed_and_high_coverage_seeds_come_first_next_time(tmp_path: Path) -> None:
-    before, path = make_campaign(), tmp_path / "file"
-    run(before, path)
+def test_failed_and_high_coverage_seeds_come_first_next_time(
+    tmp_path: Path, finished: Campaign, journal: Path
+) -> None:
+    before, path = finished, tmp_path / "file"
+    path.write_bytes(journal.read_bytes())
     failed = [*dict.fromkeys(result.seed for result in before.failed)]
     assert failed != sorted(before.seeds)[: len(failed)], "otherwise the order proves nothing"
     again = make_campaign()

@@ -164,6 +164,7 @@ def inject_faults(shell, application):
         shell.output("fault heal")
 
 
+@pytest.mark.core_cases("raft", "dynamo")
 @pytest.mark.parametrize("system", PROTOCOLS)
 def test_outcomes_are_true_through_four_faults(tmp_path, system):
     with cluster(tmp_path, system, nodes=5 if system == "dynamo" else 3) as shell:

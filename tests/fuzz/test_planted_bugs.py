@@ -189,7 +189,6 @@ QUICK_TO_SHRINK = (
     "sends_before_persist",
     "cuts_what_matches",
     "reads_unconfirmed",
-    "checks_too_early",
     "repair_overwrites",
     "loses_contexts",
 )

@@ -40,12 +40,21 @@ from tests.support.labs import (
 
 EXPERIMENTS = [lab for lab in LABS if lab.is_experiment]
 SLOW_LABS = ("04-primary", "06-table", "10-choose")
+# The full level checks these solutions in ``test_courses.py`` and in ``.ci/core``.
+LABS_CHECKED_ELSEWHERE = ("05-quorums", "07-siblings")
 SLOW_BUGS = {
     "04-primary-answers_alone",
+    "04-primary-reads_without_lease",
+    "06-table-all_replicas_are_safest",
     "06-table-overlap_by_one",
+    "07-siblings-equal_carts_are_one_sibling",
+    "09-gossip-equal_data_is_not_new",
     "09-gossip-tells_what_all_know",
     "10-choose-ignores_wan_latency",
+    "10-choose-takes_the_other_variant",
 }
+# ``test_system_model.py`` runs the same schedules on these bugs.
+SCHEDULE_BUGS = {str(bug) for bug in known_bugs() if bug.freedom and bug.part == len(bug.lab.part)}
 
 
 def check_submission(
@@ -85,7 +94,9 @@ def test_starter_scores_zero_without_crashing(lab: Lab, tmp_path: Path) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.core_cases(*[lab.name for lab in LABS if lab.name not in SLOW_LABS])
+@pytest.mark.core_cases(
+    *[lab.name for lab in LABS if lab.name not in SLOW_LABS + LABS_CHECKED_ELSEWHERE]
+)
 @pytest.mark.parametrize("lab", LABS, ids=lambda lab: lab.name)
 def test_solution_scores_full_points(lab: Lab, tmp_path: Path) -> None:
     for result in check_submission(lab, read_solution(lab), tmp_path):
@@ -173,7 +184,7 @@ def test_solution_with_old_hook_names_scores_full_points(lab: Lab, tmp_path: Pat
 
 
 @pytest.mark.long
-@pytest.mark.core_cases(*{*map(str, known_bugs())} - SLOW_BUGS)
+@pytest.mark.core_cases(*{*map(str, known_bugs())} - SLOW_BUGS - SCHEDULE_BUGS)
 @pytest.mark.parametrize("known_bug", known_bugs(), ids=str)
 def test_known_bug_fails_its_part(known_bug: KnownBug, tmp_path: Path) -> None:
     text = apply_edits(read_solution(known_bug.lab), known_bug.edits)
@@ -297,6 +308,7 @@ CHOICES = [
 
 
 @pytest.mark.long
+@pytest.mark.core_cases("leader-crash:blind-writes")
 @pytest.mark.parametrize(("lab", "question"), CHOICES, ids=[asked.scenario for _, asked in CHOICES])
 def test_service_requirements_determine_the_correct_cluster(lab: Lab, question: Question) -> None:
     for side in Family:

@@ -100,7 +100,7 @@ def test_solution_passes_with_a_crash_after_any_output(lab: Lab) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.core_cases("05-quorums", "08-repair")
+@pytest.mark.core_cases("08-repair")
 @each_lab
 def test_solution_passes_if_it_delays_each_response(lab: Lab) -> None:
     found = failures(lab, read_solution(lab) + SLOW, Task(lab.name), ("script", "schedules"))
@@ -134,7 +134,7 @@ def test_schedules_catch_a_solution_that_is_unsafe_under_one_freedom(freedom: st
 
 
 @pytest.mark.long
-@pytest.mark.core_cases("loss", "repeated-values", "wall-clock")
+@pytest.mark.core_cases("loss", "repeated-values")
 @pytest.mark.parametrize("freedom", get_args(Freedom))
 def test_that_solution_passes_if_the_lab_assumes_the_freedom_away(freedom: str) -> None:
     bug = DEPENDENT_BUGS[freedom]

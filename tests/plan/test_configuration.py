@@ -72,6 +72,7 @@ def test_every_report_shows_the_configuration_and_older_findings_render_without(
 
 
 @pytest.mark.long
+@pytest.mark.core_cases("text-1,2", "md-1")
 @pytest.mark.parametrize("reads", ["1", "1,2"])
 @pytest.mark.parametrize("output", ["text", "md"])
 def test_variants_show_their_configuration_as_columns_and_as_rows(

@@ -104,6 +104,7 @@ def test_a_node_that_cannot_start_reports_the_reason_at_once(tmp_path: Path) -> 
 
 
 @pytest.mark.long
+@pytest.mark.core_cases("raft")
 @pytest.mark.parametrize("backend", ["raft", "dynamo"])
 def test_a_cluster_serves_without_a_corrupt_node_until_it_is_rebuilt(
     tmp_path: Path, backend: str

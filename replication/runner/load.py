@@ -492,13 +492,11 @@ def garbage_collector_disabled() -> Iterator[None]:
         yield
         return
     gc.collect()
-    gc.freeze()
     gc.disable()
     try:
         yield
     finally:
         gc.enable()
-        gc.unfreeze()
 
 
 if not TYPE_CHECKING:

@@ -48,8 +48,8 @@ def suite_notes(results: Results) -> list[Note]:
 def _capacity_runs_by_label(results: Results) -> dict[str, list[SideFindings]]:
     """Return the runs of the variants that have a capacity, by their labels in the tables.
 
-    Variants with the same name also name their experiment. Labels are quoted, since a note lists
-    them with commas and they may contain some.
+    A variant whose label does not identify it names its experiment. Labels are quoted, since a
+    note lists them with commas and they may contain some.
     """
     with_capacity = {
         case_id: series
@@ -59,9 +59,10 @@ def _capacity_runs_by_label(results: Results) -> dict[str, list[SideFindings]]:
     name_counts = Counter(series.name for series in with_capacity.values())
     by_label: dict[str, list[SideFindings]] = {}
     for case_id, series in with_capacity.items():
-        label = series.label or series.system
-        if name_counts[series.name] > 1:
-            label += f", experiment {case_id.partition('.')[0]}"
+        experiment = case_id.partition(".")[0]
+        label = series.label or experiment
+        if series.label and name_counts[series.name] > 1:
+            label += f", experiment {experiment}"
         by_label.setdefault(f'"{label}"', []).extend(run.side for run in series.runs)
     return by_label
 

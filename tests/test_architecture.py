@@ -127,6 +127,7 @@ def test_listed_packages_and_exemptions_exist() -> None:
     assert [name for name in (*PURE, *SHELLS) if not (ROOT / name).exists()] == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("place", PURE)
 def test_pure_packages_use_no_clock_randomness_or_network(place: str) -> None:
     for path in source_files(place):
@@ -170,6 +171,7 @@ SHARED_BASICS = (
 )
 
 
+@pytest.mark.long
 def test_the_core_imports_no_addon() -> None:
     for path in source_files("replication", "leader", "leaderless"):
         if not module_name(path).startswith(ADDONS):
@@ -177,6 +179,7 @@ def test_the_core_imports_no_addon() -> None:
             assert [name for name in used if name.startswith(ADDONS)] == [], relative_path(path)
 
 
+@pytest.mark.long
 @pytest.mark.needs("linux")
 def test_what_the_core_loads_from_the_addons_exists() -> None:
     text = "".join(path.read_text("utf-8") for path in source_files("replication"))
@@ -211,6 +214,7 @@ main(["simulate", "leader-crash", "--set", "rate=10/s"], standalone_mode=False)
     ] == []
 
 
+@pytest.mark.long
 def test_there_are_no_import_cycles() -> None:
     """Neither between modules, even through annotations, nor between packages.
 
@@ -409,6 +413,7 @@ def test_unportable_code_is_recognized(code: str) -> None:
     assert any(map(unportable_use, ast.walk(ast.parse(code))))
 
 
+@pytest.mark.long
 def test_portable_packages_leave_platform_differences_to_one_module() -> None:
     """Use ``replication.portability``, and name the encoding: Windows defaults to a code page."""
     words = [*POSIX_MODULES, *PORTABLE_MEMBERS, *POSIX_METHODS, "open", "read_text", "write_text"]
@@ -423,6 +428,7 @@ def test_portable_packages_leave_platform_differences_to_one_module() -> None:
     assert found == []
 
 
+@pytest.mark.long
 def test_portable_packages_and_backends_can_be_imported_without_linux() -> None:
     """A module that needs Linux as soon as it loads must be imported inside a function."""
 
@@ -485,6 +491,7 @@ def test_top_level_has_only_the_known_folders() -> None:
     assert known <= folders
 
 
+@pytest.mark.long
 def test_simulation_imports_nothing_that_a_browser_lacks() -> None:
     """Simulating a core loads protobuf and the standard library, and works without sockets."""
     code = """

@@ -58,12 +58,14 @@ def run(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return manual.simulate_small_run(tmp_path_factory.mktemp("runs"))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)
 def test_generated_parts_are_current(page: Path) -> None:
     text = page.read_text(encoding="utf-8")
     assert manual.regenerate(text) == text, HOW_TO_REGENERATE
 
 
+@pytest.mark.long
 def test_lab_pages_are_current() -> None:
     paths = [manual.DOCS / "teaching.md", manual.DOCS / FORMAT_PAGE, *manual.DOCS.glob("labs/*")]
     pages = {path.relative_to(manual.DOCS).as_posix(): path.read_text("utf-8") for path in paths}
@@ -119,6 +121,7 @@ def test_sql_examples_run(run: Path, query: str) -> None:
         database.execute(query).fetchall()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("text", examples("toml"))
 def test_toml_examples_are_valid_scenarios_suites_or_clusters(text: str, tmp_path: Path) -> None:
     path, found = tmp_path / "example.toml", tomllib.loads(text)

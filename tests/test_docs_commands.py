@@ -105,6 +105,7 @@ def empty_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("empty_folder")
 @pytest.mark.parametrize("page", all_pages(), ids=page_id)
 def test_every_command_of_a_page_parses(page: Path) -> None:

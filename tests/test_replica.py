@@ -299,6 +299,7 @@ def test_unsupported_request_is_rejected() -> None:
     assert isinstance(reply.result, InvalidRequest)
 
 
+@pytest.mark.long
 def test_contributing_example_runs_and_returns_stale_reads(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -4,6 +4,7 @@ from dataclasses import replace
 from pathlib import Path
 from random import Random
 
+import pytest
 from click.testing import CliRunner
 
 from replication.analysis.analyse import RunHeader, analyse, analyse_run
@@ -101,6 +102,7 @@ def test_explain_prints_the_first_violation_or_says_that_there_is_none(tmp_path:
     assert result.output == "no violation was found\n"
 
 
+@pytest.mark.long
 def test_the_report_draws_the_witness_and_links_to_it(tmp_path: Path) -> None:
     history, _ = stale_read(valid_register(Random(1)))
     history.operations[0].client = "<c&1>"

@@ -23,6 +23,7 @@ fault = [{ kind = "wipe", at = "1s", for = "300ms", target = "all" }]
 LEADER_DISKS = ALL_DISKS.replace("SYSTEM", "dynamo").replace("run = {", 'run = { side = "leader",')
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "system", ["dynamo", pytest.param("like:cassandra", marks=pytest.mark.long)]
 )
@@ -38,6 +39,7 @@ def test_the_loss_of_all_disks_is_beyond_what_both_sides_tolerate(tmp_path, syst
     assert "violated its guarantees" not in shown
 
 
+@pytest.mark.long
 def test_the_same_loss_within_the_tolerance_is_a_violation(tmp_path):
     [run] = simulate_text(tmp_path, LEADER_DISKS, keep=True)
     history = read_history(tmp_path / run.folder / "leader")
@@ -46,12 +48,14 @@ def test_the_same_loss_within_the_tolerance_is_a_violation(tmp_path):
         assert (side.verdict, side.beyond_tolerance) == (Verdict.VIOLATED, "")
 
 
+@pytest.mark.long
 def test_a_users_expectation_on_durability_still_fails(tmp_path):
     expect = 'expect = [{ side = "leader", check = "durability" }]'
     [run] = simulate_text(tmp_path, LEADER_DISKS + expect)
     assert run.verdict is Verdict.VIOLATED
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("read", "drift_ppm", "is_excess"),
     [("lease", -200_000, True), ("lease", -50_000, False), ("linearizable", -200_000, False)],

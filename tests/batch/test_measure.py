@@ -19,6 +19,7 @@ def compare(runs, **options):
     return Batch(runs, **options).execute_one(PlannedRun(scenario(), real=True))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("share", "tries"), [("nodes_waited_share", 1), ("disk_stalled_share", 2)])
 def test_a_busy_round_is_replaced_by_smaller_ones(share, tries, tmp_path, monkeypatch):
     def overload(history):
@@ -38,6 +39,7 @@ def test_a_machine_that_stays_busy_blames_no_system(share, count, tmp_path, monk
     assert (compare(tmp_path).verdict, len(rounds)) == ("unknown", count)
 
 
+@pytest.mark.long
 def test_a_violation_in_a_busy_round_is_kept(tmp_path, monkeypatch):
     def lose_data(history):
         history.machine.nodes_waited_share = 0.5

@@ -34,6 +34,7 @@ def sizes(*arguments):
     return [len(step) for each in rounds(*arguments) for step in each.steps]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("cores", "expected"), [(0, [1] * 6), (1, [1] * 6), (2, [3, 3]), (4, [6])])
 def test_the_number_of_clusters_follows_from_the_cores(cores, expected):
     assert sizes([*row(turn=1), *row(turn=2)], cores) == expected

@@ -155,6 +155,7 @@ def is_excused(case: Case, run: Run) -> bool:
     )
 
 
+@pytest.mark.long
 def test_no_verdict_contradicts_brute_force(tmp_path: Path) -> None:
     counts = Counter[str]()
     for seed in range(40):

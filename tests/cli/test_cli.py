@@ -122,6 +122,7 @@ def completion_environment(line: str) -> dict[str, str]:
     }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("arguments", "variables", "expected"),
     [
@@ -217,6 +218,7 @@ def test_scenarios_lists_each_with_its_question() -> None:
     assert all(row["question"].endswith("?") for row in rows)
 
 
+@pytest.mark.long
 def test_scenarios_shows_a_selection_by_topic_unless_all_are_requested() -> None:
     _, as_json, _ = invoke("scenarios", "--format", "json")
     questions = {row["name"]: row["question"] for row in json.loads(as_json)}

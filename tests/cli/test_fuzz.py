@@ -75,6 +75,7 @@ def test_passing_seeds_get_a_table_and_exit_0(scenario: str) -> None:
     assert rows == {"leader": ["6", "0"], "leaderless": ["6", "0"]}
 
 
+@pytest.mark.long
 def test_a_side_without_guarantees_is_not_checked_but_its_losses_are_reported(
     scenario: str,
 ) -> None:
@@ -144,6 +145,7 @@ def test_a_shrunk_scenario_fails_the_same_check(scenario: str, tmp_path: Path) -
     assert "Contexts only grow" in err
 
 
+@pytest.mark.long
 def test_ctrl_c_prints_the_results_so_far(scenario: str, monkeypatch: pytest.MonkeyPatch) -> None:
     def interrupted_at_3(raw: Any, name: str, seed: int, family: Family) -> SeedResult:
         if seed == 3:

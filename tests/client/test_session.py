@@ -534,6 +534,7 @@ ANSWERS: st.SearchStrategy[Answer | None] = st.one_of(
 )
 
 
+@pytest.mark.long
 @given(
     family=st.sampled_from(list(Family)),
     route=st.sampled_from(list(Route)),

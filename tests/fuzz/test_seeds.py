@@ -114,6 +114,7 @@ STORM_REPLACING: dict[str, Any] = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(1, 60))
 def test_a_generated_scenario_is_valid_and_within_its_limits(seed: int) -> None:
     drawn = draw_scenario(SHORT, "short", seed)

@@ -14,6 +14,7 @@ from tests.support.harness.host_cluster import nodes_in_process, run_on_one_node
 SERVING, NOT_SERVING = HealthCheckResponse.SERVING, HealthCheckResponse.NOT_SERVING
 
 
+@pytest.mark.long
 def test_watcher_gets_every_update_after_another_has_left(tmp_path):
     async def scenario(nodes, client):
         request = HealthCheckRequest(service=STORAGE_SERVICE)

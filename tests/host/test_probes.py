@@ -65,6 +65,7 @@ def test_probes_reach_every_node_with_ascending_timestamps(tmp_path: Path) -> No
     with_nodes(tmp_path, scenario, probes=True)
 
 
+@pytest.mark.long
 def test_no_probes_are_sent_when_disabled(tmp_path: Path) -> None:
     async def scenario(nodes: Nodes, client: Client) -> None:
         await client.put("k")

@@ -159,6 +159,7 @@ def model_of(batches: list[list[Write]]) -> Contents:
     return {space: sorted(pairs.items()) for space, pairs in model.items()}
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("skip_syncs")
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(batches=st.lists(st.lists(writes, max_size=4), max_size=12), syncs=st.sets(st.integers()))

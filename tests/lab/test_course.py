@@ -133,6 +133,7 @@ def test_starter_of_lab_7_leaves_room_on_disk_for_a_counter(tmp_path: Path) -> N
     assert check_submission(lab, text, tmp_path, only=1)[0].failure is None
 
 
+@pytest.mark.long
 def test_exception_before_the_first_election_gets_no_election_hint(tmp_path: Path) -> None:
     lab = LABS[1]
     text = apply_edits(read_solution(lab), [("self.votes = {self.me}", "self.votes = {self.mee}")])
@@ -167,6 +168,7 @@ def test_failed_part_warns_of_a_preference_list_that_is_not_used(tmp_path: Path)
     assert "expected `def preference_list(self, key)`" in " ".join(checker.failure_reasons(result))
 
 
+@pytest.mark.long
 def test_cluster_without_a_leader_gets_the_election_hint(tmp_path: Path) -> None:
     lab = LABS[1]
     [result, *_] = check_submission(lab, lab.starter.read_text(), tmp_path, only=1)

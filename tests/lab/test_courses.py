@@ -334,6 +334,7 @@ def test_twist_changes_the_numbers_of_the_sheet_the_starter_and_the_checks() -> 
     assert (promises.w, promises.r) == (2, 4)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("lab", LABS, ids=lambda lab: lab.name)
 def test_sheet_in_the_browser_advises_only_what_works_there(lab) -> None:
     sheet = render_sheet(Task(lab.name, "ada", "autumn26").assigned(lab), browser=True)

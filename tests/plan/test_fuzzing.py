@@ -8,6 +8,8 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
+import pytest
+
 from replication.api import load_scenario
 from replication.backends.registry import load_backend
 from replication.errors import ConfigError
@@ -93,6 +95,7 @@ def change_value(rng: Random, tables: dict[str, Any]) -> None:
         parent[key] = similar_value(rng, parent[key])
 
 
+@pytest.mark.long
 def test_scenario_parser(tmp_path: Path) -> None:
     samples = [tomllib.loads(summary.path.read_text("utf-8")) for summary in list_scenarios()]
     examples = [

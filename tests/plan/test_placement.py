@@ -130,6 +130,7 @@ def test_every_range_survives_the_loss_of_a_region(round_robin: str) -> None:
     assert failed_writes(Family.LEADER, 6 * 10**9, *overrides) == 0
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("nodes", [3, 4, 7])
 @pytest.mark.parametrize(
     "setting",

@@ -19,6 +19,7 @@ def plan_for(system: str, *changes: str, scenario: str = "transfers") -> tuple[P
     return load_scenario(scenario, [f"cluster.{family}={system}", *changes]).plan, family
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("system", "changes", "client", "isolation"),
     [

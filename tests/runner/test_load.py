@@ -130,6 +130,7 @@ def test_a_failing_call_does_not_stop_the_timer() -> None:
     asyncio.run(work())
 
 
+@pytest.mark.long
 def test_latency_counts_from_the_intended_start_while_the_client_is_stalled() -> None:
     answers: Iterator[Answer] = iter([None, *[storage_pb2.PutResponse()] * 9])
     dues = [0, *[step * 10 * MILLISECOND_NS for step in range(10, 19)]]
@@ -147,6 +148,7 @@ def test_latency_counts_from_the_intended_start_while_the_client_is_stalled() ->
     )
 
 
+@pytest.mark.long
 def test_operations_that_a_busy_client_never_sent_are_counted() -> None:
     driver = drive(
         InstantTarget(lambda _: None),
@@ -181,6 +183,7 @@ def test_a_closed_loop_waits_for_think_time_and_backs_off_after_refusals() -> No
     assert 1 <= len(refused.operations) <= 6
 
 
+@pytest.mark.long
 def test_a_node_that_is_not_connected_is_a_definite_failure() -> None:
     target = InstantTarget()
     target.connected = False
@@ -189,6 +192,7 @@ def test_a_node_that_is_not_connected_is_a_definite_failure() -> None:
     assert (operation.outcome, operation.error) == (Outcome.FAIL, "Unreachable")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("rule", "arrives"),
     [(LinkRule("c1", "n1", loss=1.0), False), (LinkRule("n1", "c1", loss=1.0), True)],

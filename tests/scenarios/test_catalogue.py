@@ -84,6 +84,7 @@ def test_every_documented_scenario_exists() -> None:
     } <= set(NAMES)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", NAMES)
 def test_each_scenario_is_valid_and_expects_only_known_checks_and_metrics(name: str) -> None:
     plan = planned(name)

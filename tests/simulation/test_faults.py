@@ -237,6 +237,7 @@ def test_a_leader_that_only_sends_keeps_its_followers_and_commits_nothing() -> N
     assert len(leaders) > 1, "the others elect a leader that they can reach"
 
 
+@pytest.mark.long
 def test_a_majorities_ring_takes_effect_and_has_no_sides() -> None:
     planned = fault(1, FaultKind.PARTITION, 300, 1200, "all", shape=PartitionShape.MAJORITIES_RING)
     for family in Family:
@@ -347,6 +348,7 @@ def test_a_node_with_a_full_disk_exits_and_acknowledges_no_more_writes() -> None
     assert not during
 
 
+@pytest.mark.long
 def test_a_write_refused_just_as_the_disk_is_healed_still_restarts_the_node() -> None:
     """Regression test: it exited at the moment of healing, and was never restarted."""
     simulated = run(

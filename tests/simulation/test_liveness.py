@@ -34,6 +34,7 @@ def test_a_majority_serves_requests_while_one_node_is_down(system):
     assert find_failure(run("one-down", system)) is None
 
 
+@pytest.mark.long
 def test_a_cluster_that_needs_all_nodes_fails_only_while_one_is_down():
     settings = {"w": 3, "heartbeat": "1s", "suspect_after": "3s"}
     assert find_failure(run("all-up", "dynamo", **settings)) is None

@@ -62,6 +62,7 @@ def test_an_operation_is_refused_if_it_waited_too_long(share, waited_ns, timeout
     assert take_turn(queue, waited_ns)[0] == ["operation"] * is_admitted
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("family", "coordinators"), [(Family.LEADER, 1), (Family.LEADERLESS, 3)])
 def test_at_five_times_its_capacity_a_cluster_keeps_serving(family, coordinators):
     capacity_per_s = 200

@@ -69,6 +69,7 @@ def test_cassandra_runs_every_variant_whose_needs_it_meets():
     assert not siblings.generic, "it would repeat writers.lww"
 
 
+@pytest.mark.long
 @pytest.mark.needs("linux")
 @pytest.mark.usefixtures("measurable")
 def test_a_read_level_becomes_a_setting_or_a_part_of_each_request():

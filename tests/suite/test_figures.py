@@ -18,6 +18,7 @@ from replication.suite.text import fill_text
 from tests.support.harness.small_suite import SUITE, findings_only, invoke, write_suite
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("condition", "holds"),
     [

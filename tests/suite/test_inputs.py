@@ -84,6 +84,7 @@ def project(tmp_path, monkeypatch):
         del sys.modules[name]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("file", "old", "new", "named"),
     [

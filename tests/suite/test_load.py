@@ -9,6 +9,7 @@ from replication.suite.schema import SIDES
 from tests.support.harness.small_suite import SUITE
 
 
+@pytest.mark.long
 def test_the_comparison_has_the_eight_rows_with_a_claim_for_each_side():
     sections = [
         section for section in load_suite(find_suite("comparison")).section if section.claim

@@ -102,6 +102,7 @@ set = ["simulation.network.delay=50ms"]
 """
 
 
+@pytest.mark.long
 def test_the_limits_of_a_capacity_name_the_variants_by_their_labels(tmp_path: Path) -> None:
     (tmp_path / "steps.toml").write_text(CAPACITY_SCENARIO)
     (tmp_path / "suite.toml").write_text(CAPACITY_SUITE)

@@ -129,6 +129,7 @@ def test_a_protocol_without_settings_runs_every_quick_variant_that_needs_none():
     }
 
 
+@pytest.mark.long
 def test_the_quick_suite_keeps_the_variants_of_earlier_releases():
     released = {"steady.leader", "steady.leaderless"}
     released |= {f"writers.{name}" for name in ("cas", "put", "siblings", "lww")}

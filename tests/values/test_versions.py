@@ -184,6 +184,7 @@ def test_replicas_converge_after_a_full_exchange(
     assert len({encode(key.states[replica]) for replica in REPLICAS}) == 1
 
 
+@pytest.mark.long
 @given(ACTIONS, st.sampled_from(Versions))
 def test_siblings_round_trip_through_encoding(
     actions: list[tuple[str, str, str, str, int]], kind: Versions
@@ -192,6 +193,7 @@ def test_siblings_round_trip_through_encoding(
         assert decode(encode(stored)).is_equivalent(stored)
 
 
+@pytest.mark.long
 @given(ACTIONS, st.sampled_from("abc"), st.sampled_from(REPLICAS))
 def test_write_drops_exactly_what_its_context_covers(
     actions: list[tuple[str, str, str, str, int]], client: str, replica: str
@@ -309,6 +311,7 @@ def test_malformed_contexts_are_refused() -> None:
         decode_context("kiwi", encode_context("kiwi", VersionVector({"p": COUNTER_MAX + 1})))
 
 
+@pytest.mark.long
 def test_context_of_a_client_that_never_reads_stays_small() -> None:
     vector = VersionVector({})
     for counter in range(1, 1200, 2):

@@ -54,6 +54,7 @@ def test_a_suite_is_refused_because_it_names_files() -> None:
         require_no_code({"suite": "mine"})
 
 
+@pytest.mark.long
 def test_built_in_scenarios_name_no_code() -> None:
     for scenario in list_scenarios():
         require_no_code(read_toml(scenario.path))

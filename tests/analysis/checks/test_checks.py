@@ -79,6 +79,7 @@ def test_a_defect_in_a_register_is_found_and_named(name: str, defect: Defect) ->
         assert operations <= set(finding.witnesses[0].operations), finding.witnesses[0].words
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("name", "defect"), defect_cases(LEADERLESS_DEFECTS))
 def test_a_defect_in_a_leaderless_store_is_found_and_named(name: str, defect: Defect) -> None:
     for seed in range(10):
@@ -111,6 +112,7 @@ def test_no_check_fires_on_valid_leaderless_stores() -> None:
                 assert is_clean(finding), (seed, checker.name, finding)
 
 
+@pytest.mark.long
 def test_a_defect_is_still_found_when_the_history_is_shuffled() -> None:
     for name, defect in defect_cases(REGISTER_DEFECTS):
         history, _ = defect(valid_register(Random(4)))

@@ -167,6 +167,7 @@ def test_a_stale_read_of_a_leader_is_caught_but_a_local_one_is_not_checked() -> 
     assert finding.witnesses[0].operations == [1, 3]
 
 
+@pytest.mark.long
 @sample_sizes(60, 300)
 def test_nothing_is_found_in_valid_histories(size: int) -> None:
     for seed in range(size):

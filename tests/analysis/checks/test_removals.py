@@ -44,6 +44,7 @@ NATIVE = [
 ]  # fmt: skip
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("family", Family)
 def test_native_sets_remove_elements_that_a_client_has_read(family):
     plan = load_scenario("shopping-cart:dvv", [*NATIVE, "w=2", "r=2"]).plan

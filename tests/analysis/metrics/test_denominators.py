@@ -1,5 +1,7 @@
 """What the metrics of the main figures count, and what they divide by."""
 
+import pytest
+
 from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import metric_value
 from replication.history import Outcome
@@ -17,6 +19,7 @@ def test_an_update_that_timed_out_is_not_acknowledged():
     assert metric_value(analyse(script.history), "acknowledged-updates") == 1
 
 
+@pytest.mark.long
 def test_a_partition_has_its_own_stale_reads_and_its_discarded_writes_count_as_lost():
     timing = ["run.duration=1500ms", "run.warmup=0s", "fault[1].at=500ms", "fault[1].for=500ms"]
     settings = [*timing, "w=1", "r=1", "versions=lww", "workload.keys.count=4"]

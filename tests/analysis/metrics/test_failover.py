@@ -77,6 +77,7 @@ def test_monitors_with_one_timeout_are_predicted_without_a_vote() -> None:
     assert expected.detected_high_ns == pytest.approx(400 * MS - 0.1 * expected.heard_ns, abs=10)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("gap_ns", [1, 10, 50, 400, None])
 def test_time_since_the_last_heartbeat_or_write_matches_sampling(gap_ns: int | None) -> None:
     rng = Random(7)

@@ -48,6 +48,7 @@ def test_an_outage_lasts_from_the_fault_until_a_request_is_served(rate):
     assert result.outage_resolution_ns == pytest.approx(max(50, 4_000 / rate) * MS, rel=0.2)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(3))
 @pytest.mark.parametrize("failing", [0.2, 0.5, 0.7])
 def test_a_run_of_failures_in_a_partially_available_cluster_is_no_outage(seed, failing):
@@ -79,6 +80,7 @@ def test_a_read_modify_write_is_due_when_its_read_is_due():
     assert metric_value(side, "write-max") == pytest.approx(302, abs=1)
 
 
+@pytest.mark.long
 def test_a_closed_loop_has_an_outage_while_all_its_clients_are_blocked():
     script = Script(register=False, load_ms=1_000, closed_loop=True)
     for due in (*range(0, 300, 2), *range(700, 1_000, 2)):

@@ -68,6 +68,7 @@ def side_with(acknowledged=0, timed_out=0, refused=0):
     return analyse(script.history)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(30))
 def test_percentiles_equal_a_recount(seed):
     rng = Random(seed)

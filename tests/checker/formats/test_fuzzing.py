@@ -77,6 +77,7 @@ def check(rng: Random, path: Path, text: str, options: dict[str, Any]) -> str:
         return "refused"
 
 
+@pytest.mark.long
 @pytest.mark.filterwarnings("error")
 def test_edn_parser(tmp_path: Path) -> None:
     def case(rng: Random) -> str:
@@ -96,6 +97,7 @@ def test_edn_parser(tmp_path: Path) -> None:
     assert {"valid", "violated", "refused"} <= set(run_cases(case, 100))
 
 
+@pytest.mark.long
 @pytest.mark.filterwarnings("error")
 def test_table_parser(tmp_path: Path) -> None:
     def case(rng: Random) -> str:

@@ -18,6 +18,7 @@ def final(first: str, second: str | None = None) -> str:
     return f"a;read;{first};20;21;\nb;read;{second or first};20;21;\n"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("rows", "convergence", "eventual", "text"),
     [

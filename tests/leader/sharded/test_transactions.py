@@ -150,6 +150,7 @@ def test_a_delayed_prepare_locks_keys_only_briefly() -> None:
     assert cluster.is_idle()
 
 
+@pytest.mark.long
 def test_a_lock_moves_with_its_key_in_a_split() -> None:
     cluster = Accounts()
     cluster.step_filter = lambda _, step: step.step != Transaction.STEP_PREPARED

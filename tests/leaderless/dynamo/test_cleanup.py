@@ -93,6 +93,7 @@ def test_only_copy_is_handed_off_once_to_owners_with_other_siblings() -> None:
     assert cluster.counters("n1")["hints_delivered"] <= 3
 
 
+@pytest.mark.long
 def test_only_copy_survives_consecutive_ring_changes() -> None:
     cluster = cluster_with_only_copy_on_n1()
     cluster.isolate("n1")

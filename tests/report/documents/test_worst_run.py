@@ -62,6 +62,7 @@ def recount(counts: list[int]) -> list[int]:
     return [max(counts), affected, len(counts)] if affected and len(counts) > 1 else [max(counts)]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(20))
 def test_every_summary_has_the_worst_run_and_the_number_of_runs_with_any(seed: int) -> None:
     rng = Random(seed)

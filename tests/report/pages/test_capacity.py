@@ -24,7 +24,6 @@ def simulate(folder, name, settings, *words):
     return result, (folder / "latest" / "report.html").read_text(encoding="utf-8")
 
 
-@pytest.mark.long
 def test_run_shows_its_capacity_and_its_curves(tmp_path):
     result, page = simulate(tmp_path, "steady", STEPS, "--side", "leader")
     findings = json.loads((tmp_path / "latest" / "findings.json").read_text(encoding="utf-8"))
@@ -36,6 +35,7 @@ def test_run_shows_its_capacity_and_its_curves(tmp_path):
     assert 'id="steps"' in page
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("bound", "verdict"), [("above='25/s'", "valid"), ("below='40/s'", "unknown")]
 )

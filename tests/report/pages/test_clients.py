@@ -63,6 +63,7 @@ def test_difference_is_named(tmp_path: Path, override: str, expected: str) -> No
     assert expected in remark
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("nodes", [3, 4])
 def test_a_strict_quorum_is_blamed_only_if_a_fallback_exists(tmp_path: Path, nodes: int) -> None:
     findings = run(tmp_path, NO_QUORUM, "workload.route=pinned", f"cluster.nodes={nodes}")

@@ -47,6 +47,7 @@ def test_a_harm_that_both_sides_have_is_in_the_headline_and_in_the_first_rows(tm
     assert [group[0].name for group in groups[:2]] == ["write-outage", "read-outage"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("healthy", [1, pytest.param(7, marks=pytest.mark.long)])
 @pytest.mark.parametrize("template", ["", 'answer = "[{system} took {write-p50}]."'])
 def test_a_variant_that_fails_its_reads_does_not_look_best(tmp_path, healthy, template):
@@ -280,6 +281,7 @@ def test_a_variant_can_keep_the_defaults(tmp_path):
 STALE = 'measures = ["stale-reads"]\n'
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("side", "text", "warning"),
     [
@@ -302,6 +304,7 @@ def test_a_result_that_answers_a_narrower_question_has_a_warning(tmp_path, side,
     assert warning in summary_text(*runs) if warning else not scope_warnings(runs)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("system", "is_warned"), [("raft", True), ("like:etcd", False)])
 def test_a_textbook_protocol_does_not_answer_for_a_product(tmp_path, system, is_warned):
     text = 'run = { duration = "1s", warmup = "0s", side = "leader" }\n'

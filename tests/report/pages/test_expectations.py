@@ -2,6 +2,8 @@
 
 from dataclasses import replace
 
+import pytest
+
 from replication.analysis.findings import ExpectationResult, RunFindings, Verdict
 from replication.history import MachineReport
 from replication.report import outputs
@@ -40,6 +42,7 @@ def test_several_runs_say_how_often_an_expectation_was_met() -> None:
     assert lines[0] == (Verdict.VIOLATED, "✘ Raft: outage is below 1s (met in 1 of 2 runs)")
 
 
+@pytest.mark.long
 def test_every_format_names_the_expectations() -> None:
     run = run_with(Verdict.VALID)
     for text in (

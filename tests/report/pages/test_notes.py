@@ -127,6 +127,7 @@ def test_a_shared_machine_is_summarised_if_the_table_has_a_latency() -> None:
     assert priorities(run, "shared-machine") == [Priority.EXPLANATION]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("verdict", Verdict)
 def test_the_note_of_a_check_is_in_the_full_output_once(verdict: Verdict) -> None:
     run = sample.leader_crash()

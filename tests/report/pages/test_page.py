@@ -81,6 +81,7 @@ def test_the_page_is_well_formed_and_has_no_external_links(run: RunFindings) -> 
     assert parser.scripts == 1
 
 
+@pytest.mark.long
 def test_every_drawing_is_well_formed(run: RunFindings) -> None:
     rectangles = [item for drawing in drawings(render_html(run)) for item in drawing.iter("rect")]
     assert rectangles

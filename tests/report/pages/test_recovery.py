@@ -2,6 +2,8 @@
 
 from dataclasses import replace
 
+import pytest
+
 from replication import api
 from replication.report.pages.recovery import recovery_notes
 from replication.wording.amounts import format_duration_ns
@@ -13,6 +15,7 @@ SHORT = [
 ]
 
 
+@pytest.mark.long
 def test_the_wait_for_a_recovery_is_reported_and_so_is_its_absence():
     scenario = api.load_scenario("leader-crash", SHORT)
     [run] = api.simulate_each([api.SimulationRequest(scenario, 1)], runs=None)

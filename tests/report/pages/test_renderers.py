@@ -230,6 +230,7 @@ def test_driver_lag_that_barely_affects_latency_is_not_a_warning() -> None:
     assert [(mark.text[:12], mark.is_warning) for mark in unsent] == [("leader: 5 of", False)]
 
 
+@pytest.mark.long
 def test_requests_that_waited_for_a_client_cause_a_warning() -> None:
     run = sample.leader_crash()
     side = run.sides["leader"]

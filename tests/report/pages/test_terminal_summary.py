@@ -28,6 +28,7 @@ def words(text: str) -> str:
     return " ".join(text.split())
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("count", "sides"),
     [(2, ("leader", "leaderless")), (8, ("leader", "leaderless")), (15, ("leader",))],
@@ -38,6 +39,7 @@ def test_every_variant_is_shown_within_the_limit(count: int, sides: tuple[str, .
     assert all(f"v{index:02}" in text for index in range(count))
 
 
+@pytest.mark.long
 def test_the_notice_of_stretched_variants_is_the_first_line_and_fits() -> None:
     runs = [replace(run, stretch=n) for n, run in enumerate(variants(16, ("leader",)), 1)]
     lines = reports.terminal(*runs).splitlines()
@@ -76,6 +78,7 @@ def test_long_notes_give_way_to_short_ones_and_are_counted() -> None:
     assert f"{6 - shown} more notes" in words(text)
 
 
+@pytest.mark.long
 def test_quiet_prints_no_notes_but_keeps_the_warnings() -> None:
     [run] = variants(1)
     run.remark, run.sides["leader"].faults[0].problem = "A remark.", "the node was already down"

@@ -110,6 +110,7 @@ def test_variants_that_do_not_fit_side_by_side_are_rows_under_their_answers() ->
     assert re.findall(r"v\d", "\n".join(lines[3:])) == ["v0", "v1", "v2"]
 
 
+@pytest.mark.long
 def test_too_many_variants_have_one_answer() -> None:
     text = " ".join(" ".join(printed_lines(60, 6)).split())
     assert text.startswith("Raft (v0) was unavailable for reads for 347 ms. All others were also")

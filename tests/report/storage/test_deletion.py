@@ -72,6 +72,7 @@ def row_counts(database):
     return {name: count for name, count in counts.items() if count}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_upgraded", [False, pytest.param(True, marks=pytest.mark.long)])
 @pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.name)
 def test_a_run_of_every_release_is_deleted_but_not_its_copy_nor_the_rows_of_the_user(

@@ -220,6 +220,7 @@ def test_the_other_views_compare_conflicts_and_costs(path: Path) -> None:
     assert rows["leader"]["messages"] < rows["leaderless"]["messages"]
 
 
+@pytest.mark.long
 def test_importing_again_changes_nothing(path: Path) -> None:
     results_db.import_run(path, "other", sample.split_writers())
     results_db.import_run(path, RUN, sample.leader_crash())
@@ -258,6 +259,7 @@ def test_concurrent_imports_are_all_kept(path: Path) -> None:
     assert sorted(results_db.read_verdicts(path)) == [f"run-{number}" for number in range(6)]
 
 
+@pytest.mark.long
 def test_an_import_that_fails_leaves_the_old_rows(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -160,6 +160,7 @@ TWO_CLUSTERS = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("project", "message"),
     [

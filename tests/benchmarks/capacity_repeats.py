@@ -3,22 +3,34 @@
     uv run python -m tests.benchmarks.capacity_repeats                   # about five minutes
 
 It searches the capacity for writes with several seeds, as ``compare capacity`` does. Then it offers
-0.8 and 1.5 times the median for 20 s, and prints each p99 relative to the objective's bound.
+0.8 and 1.5 times the median in one step of 20 s, and prints each p99 relative to the bound.
 """
 
 import argparse
 import time
 import tomllib
+from math import inf
 from statistics import median
 from tempfile import TemporaryDirectory
+from unittest.mock import patch
 
 from replication import compare
 from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.plan.load import load_scenario
+from replication.runner.load_steps import SteppedLoad
 from tests.support.paths import ROOT
 
 SIDES = ("leader", "leaderless")
-BOUND_MS = 50
+LONG_STEP = "run.duration=20s", "run.warmup=1s", "run.operations_max=5000000"
+
+
+def one_step(rate):
+    """Return a replacement for the search, which offers only ``rate``."""
+
+    async def find_capacity(load, *_):
+        return rate if (await load._run_step(rate)).is_met else 0
+
+    return find_capacity
 
 
 def main():
@@ -29,8 +41,6 @@ def main():
     suite = tomllib.loads((ROOT / "scenarios" / "capacity.toml").read_text(encoding="utf-8"))
     writes = suite["experiment"][0]
     settings = [*writes["set"], *options.set]
-    # In steps the clients take turns. In an open loop a request would wait for its busy client.
-    unlimited = [each.replace(".clients=", ".initial_clients=") for each in settings]
     with TemporaryDirectory() as folder:
 
         def run(seed, *overrides):
@@ -49,13 +59,16 @@ def main():
             spread = f"{min(rates) / middle:.2f} to {max(rates) / middle:.2f}"
             print(f"{name}: {spread} of the median, {middle:,.0f}/s")
             for factor in 0.8, 1.5:
-                arrival = f'workload.arrival={{kind="open",rate="{factor * middle:.0f}/s"}}'
-                timing = "run.duration=20s", "run.warmup=1s"
-                side = run(1, *unlimited, arrival, *timing, f"run.side={name}")[name]
-                failed = 1 - metric_value(side, "writes-acknowledged")
-                ratio = metric_value(side, "write-p99") / BOUND_MS
-                print(f"  at {factor} times: p99 / bound {ratio:.2f}, failed {failed:.1%}", end="")
-                print(f"; {side.timing_doubt}" if side.timing_doubt else "", flush=True)
+                # An open loop's extra clients would share keys, and so add conflicts.
+                with patch.object(SteppedLoad, "_find_capacity", one_step(factor * middle)):
+                    side = run(1, *settings, *LONG_STEP, f"run.side={name}")[name]
+                [step] = side.capacity.steps
+                ratio = (step.p99_ns or inf) / side.capacity.objective.bound_ns
+                print(f"  at {factor} times: {'met' if step.is_met else 'missed'}", end="")
+                print(
+                    f", p99 / bound {ratio:.2f}, failed {step.failed / step.requests:.1%}", end=""
+                )
+                print("; not offered" if step.usage.postponed else "", flush=True)
 
 
 if __name__ == "__main__":

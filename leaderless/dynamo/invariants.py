@@ -243,7 +243,8 @@ class DynamoInvariants(Invariants[DynamoCore]):
         write_id = body.write_id
         before = self._contexts.get((write_id.client_id, write_id.sequence), EMPTY_VECTOR)
         after = decode_context(body.key, result.context)
-        assert after.includes(before.limit_holes(CONTEXT_HOLES_MAX)), (
+        # The write's own dot can add a hole, for which the context drops its oldest dots.
+        assert after.includes(before.join(after).limit_holes(CONTEXT_HOLES_MAX)), (
             f"Contexts only grow: the writer of {body.key} ({_format_write_id(write_id)}) "
             f"had read {before}, but got back the context {after}"
         )

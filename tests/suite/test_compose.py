@@ -229,7 +229,8 @@ def test_the_conclusions_of_a_shipped_suite_hold_with_another_seed(name, tmp_pat
     statements = [s for c in results.suite.conclusion for s in (c, *c.clause)]
     statements += (section.finding[0] for section in results.suite.section)
     assert [s.text for s in statements if not true_statement(s, results)] == []
-    assert result.output.count("\n") <= 40
+    # The number of progress lines on standard error depends on the machine's speed.
+    assert result.stdout.count("\n") <= 40
     if name == "conflicts":
         assert "Version vector" in (tmp_path / "latest" / "report.md").read_text()
 

@@ -27,11 +27,12 @@ ASYNCHRONOUS = [
     "leader.primary_backup.fencing=false",
 ]
 # The simulator cannot run these systems, so the nearest one that it can run takes their place.
+# Their settings are removed, because they would cause a warning.
 SUBSTITUTES = {
     "cassandra-levels": ["cluster.leaderless=like:cassandra"],
-    "postgres-async-failover": ASYNCHRONOUS,
+    "postgres-async-failover": [*ASYNCHRONOUS, "leader.postgresql={}"],
     "raftos-specimen": ["cluster.leader=raft"],
-    "redis-loses-writes": ASYNCHRONOUS,
+    "redis-loses-writes": [*ASYNCHRONOUS, "leader.redis_cluster={}"],
 }
 
 

@@ -25,10 +25,16 @@ from tests.support.published import read_stored, render_pages
 ASYNCHRONOUS = ["cluster.leader=primary_backup", "leader.primary_backup.mode=async"]
 DISTANT_CLIENTS = ["simulation.network.client_delay=20ms"]
 COSTLY_REQUESTS = ["simulation.processor.request=100us"]
+# One key with one copy. Slow nodes keep the rates, and so the simulations, small.
+ONE_COORDINATOR = [
+    *("workload.keys.count=1", "workload.clients=84", "n=1", "w=1", "r=1"),
+    *("simulation.processor.request=1ms", "workload.arrival.rate=25/s"),
+    "workload.arrival.spacing=constant",
+]
 # For the beginning of each claim, settings under which its verdict is another one.
 OTHER_VERDICT = {
     "A leader is a write": [*COSTLY_REQUESTS, "cluster.leader=sharded"],
-    "Leaderless writes scale": ["workload.keys.count=1", "workload.clients=84", *COSTLY_REQUESTS],
+    "Leaderless writes scale": ONE_COORDINATOR,
     "Reads from followers": DISTANT_CLIENTS,
     "A smaller read quorum": DISTANT_CLIENTS,
     "A leader gives": ["leader.raft.default_read=local", "workload.route=reads-at-home"],

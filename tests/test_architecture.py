@@ -466,6 +466,7 @@ def test_portable_packages_and_backends_can_be_imported_without_linux() -> None:
     assert ROOT / "replication/addons/engines/engine.py" in importers, "imports are followed"
 
 
+@pytest.mark.long
 def test_no_pattern_repeats_a_group_possessively() -> None:
     """Debian 12's Python 3.11.2 matches those wrongly. Put the repetition in an atomic group."""
     for path in source_files("replication", "leader", "leaderless"):

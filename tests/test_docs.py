@@ -72,6 +72,7 @@ def test_lab_pages_are_current() -> None:
     assert pages == manual.lab_pages(), HOW_TO_REGENERATE
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "names",
     [

@@ -72,6 +72,7 @@ def test_a_violation_of_a_property_that_is_not_guaranteed_fails_no_run() -> None
     assert result.verdict is Verdict.VALID
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("expected", "verdict"), [("valid", Verdict.VALID), ("violated", Verdict.VIOLATED)]
 )
@@ -149,6 +150,7 @@ def test_an_unknown_result_neither_meets_nor_fails_an_expectation() -> None:
     assert run(sides, expectations[0]).verdict is Verdict.UNKNOWN
 
 
+@pytest.mark.long
 def test_on_a_busy_machine_only_data_anomalies_are_conclusive() -> None:
     expectations = [
         Expectation("expect[1]", LEADER, measure="writes.p99_ms", below=1e9),

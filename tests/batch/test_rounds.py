@@ -72,6 +72,7 @@ def test_a_run_that_would_learn_its_target_too_late_follows_in_a_later_round():
     assert [each.runs for each in rounds([early, source], 8)] == [[source], [early]]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("override", "is_shared"),
     [

@@ -118,6 +118,7 @@ def test_a_file_takes_precedence_over_a_system(planned: Planned) -> None:
     assert planned("simulate epaxos") == ["epaxos raft 5", "epaxos dynamo 5"]
 
 
+@pytest.mark.long
 @pytest.mark.needs("linux")
 @pytest.mark.parametrize(
     ("line", "expected"),

@@ -210,6 +210,7 @@ def test_an_expectation_with_an_unknown_check_is_rejected(tmp_path: Path) -> Non
     assert "linearizability" in err
 
 
+@pytest.mark.long
 def test_scenarios_lists_each_with_its_question() -> None:
     code, out, _ = invoke("scenarios", "--format", "json")
     assert code == 0
@@ -290,6 +291,7 @@ def test_a_simulated_write_with_one_replica_is_durable_when_it_is_acknowledged(
     assert side["conflicts"]["sibling_sets"] > 0
 
 
+@pytest.mark.long
 @pytest.mark.needs("linux")
 def test_too_many_real_nodes_are_rejected_before_anything_starts(
     tmp_path: Path,

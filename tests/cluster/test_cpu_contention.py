@@ -5,6 +5,8 @@ import os
 import subprocess
 import sys
 
+import pytest
+
 from replication.cluster.cpu_contention import (
     CpuContentionMonitor,
     CpuWaitTracker,
@@ -33,6 +35,7 @@ def test_wait_time_counts_only_while_a_node_is_running() -> None:
     assert waits.wait_fraction == (60 + 20 + 20 + 20) / (300 + 100 + 100 + 100)
 
 
+@pytest.mark.long
 def test_the_cpu_time_of_a_run_includes_its_exited_processes() -> None:
     def own_cpu_s() -> float:
         return sum(map(process_cpu_s, process_tree(os.getpid())))

@@ -24,6 +24,7 @@ from tests.support.harness.host_cluster import (
 )
 
 
+@pytest.mark.long
 def test_node_stops_even_if_an_operation_outlasts_the_grace_period(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

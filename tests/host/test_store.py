@@ -107,6 +107,7 @@ def test_power_loss_keeps_only_synced_writes_and_stops_further_ones(path: Path) 
     assert contents_after_reopen(path)["kv"] == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(20))
 def test_a_torn_tail_leaves_the_first_commits_whole(path: Path, seed: int) -> None:
     store = Store(path, "off")
@@ -228,6 +229,7 @@ def test_log_truncated_at_any_byte_recovers_exactly_the_complete_commits(path: P
         assert contents_after_reopen(path)["log"][0] == (b"after", b"cut")
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("skip_syncs")
 def test_damaged_byte_is_corruption_except_in_the_last_commit(
     path: Path,

@@ -64,6 +64,7 @@ def test_number_of_entries_is_limited(name, pack, tmp_path: Path, monkeypatch) -
     assert "more than the limit of 10 files" in problem(tmp_path, name, pack(files | {"i": ""}))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("method", [zipfile.ZIP_DEFLATED, zipfile.ZIP_BZIP2])
 def test_entry_that_understates_its_size_is_not_decompressed(method: int, tmp_path: Path) -> None:
     data = bytearray(make_zip({"quorum.py": bytes(8_000_000)}, method))

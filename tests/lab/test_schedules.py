@@ -65,6 +65,7 @@ def test_branch_repeats_a_schedule_up_to_its_point_and_then_differs() -> None:
     assert trunk[60:] != branch[60:]
 
 
+@pytest.mark.long
 def test_search_branches_only_from_schedules_that_it_has_seen() -> None:
     options = msgspec.structs.replace(ELECTION.part[-1].schedules, count=20, actions=60)
     search, starter, seen = Search(ELECTION, options, 1), import_starter(ELECTION), []

@@ -151,6 +151,7 @@ def test_a_schedule_has_a_random_subset_of_the_allowed_freedoms() -> None:
     assert all("restarts" in subset for subset in subsets if "crash-in-step" in subset)
 
 
+@pytest.mark.long
 @each_lab
 def test_sheet_states_each_freedom_or_its_absence(lab: Lab) -> None:
     sheet = render_sheet(lab)

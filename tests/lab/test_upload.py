@@ -179,6 +179,7 @@ def test_files_that_were_not_graded_are_noted():
     assert (eve["points"], eve["maximum"], eve["platform id"]) == ("0", "", "5")
 
 
+@pytest.mark.long
 def test_both_sheets_are_filled_in_without_grading_again(graded):
     result = grade_class(CLASS | {"sheet.csv": MOODLE}, "--grade-sheet", "class/sheet.csv")
     assert result.exit_code == 0

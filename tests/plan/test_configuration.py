@@ -18,6 +18,7 @@ SHORT = ["--set", "run.duration=400ms", "--set", "run.warmup=0s", "--set", "rate
 RAFT, DYNAMO = "election timeout 300-600 ms", "N=3 R=2 W=2, strict, siblings"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("family", "overrides", "expected"),
     [

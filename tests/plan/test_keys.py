@@ -21,6 +21,7 @@ def fraction_below(found: Counter[int], limit: int) -> float:
     return sum(count for rank, count in found.items() if rank < limit) / found.total()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("theta", [0.0, 0.5, 0.99, 1.0, 1 + 1e-12, 1.3])
 @pytest.mark.parametrize("count", [1, 7, SUMMED_RANKS, SUMMED_RANKS + 1, 3 * SUMMED_RANKS])
 def test_zipfian_ranks_equal_those_of_a_full_table(count: int, theta: float) -> None:

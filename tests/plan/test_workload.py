@@ -185,6 +185,7 @@ def test_zipfian_keys_follow_the_formula(theta: float) -> None:
     assert_shares(found, expected)
 
 
+@pytest.mark.long
 def test_uniform_keys_are_equally_likely() -> None:
     found = Counter(operation.key for operation in take(workload(), 20_000))
     assert_shares(found, {f"k{rank:04d}": 1 / 20 for rank in range(1, 21)})

@@ -33,6 +33,7 @@ def load(history: History) -> list[Operation]:
     return [operation for operation in history.operations if operation.phase is Phase.LOAD]
 
 
+@pytest.mark.long
 def test_a_write_to_a_slow_leader_takes_one_round_trip() -> None:
     history = run(SLOW_LEADER, mix={"put": 1.0})
     writes = load(history)

@@ -121,6 +121,7 @@ def test_the_maximum_is_the_length_of_a_partition(system: str) -> None:
     assert (lag.unreplicated_share, lag.lower_bounds) == (0, [])
 
 
+@pytest.mark.long
 def test_lost_writes_are_censored_and_shown_as_a_lower_bound() -> None:
     loss = {"kind": "loss", "at": "500ms", "for": "500ms", "target": "leader", "loss": 1.0}
     kill = {"kind": "kill", "at": "700ms", "for": "1s", "target": "leader"}

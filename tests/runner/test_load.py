@@ -173,6 +173,7 @@ def test_a_closed_loop_sends_without_pausing_until_the_end() -> None:
     )
 
 
+@pytest.mark.long
 def test_a_closed_loop_waits_for_think_time_and_backs_off_after_refusals() -> None:
     thinking = drive(
         InstantTarget(), {"c1": [None] * 1000}, 100 * MILLISECOND_NS, think_ns=20 * MILLISECOND_NS

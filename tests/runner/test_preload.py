@@ -111,6 +111,7 @@ def test_overwriting_initial_data_creates_no_sibling(context: str, versions: int
     assert {len(op.live) for op in final} == {versions}
 
 
+@pytest.mark.long
 def test_writes_lost_on_the_network_are_retried() -> None:
     lossy = 'simulation.network.loss = "30%"\nleaderless.dynamo.retransmit = "0s"'
     history = run(scenario(READ_ONLY, lossy, keys=40), Family.LEADERLESS)

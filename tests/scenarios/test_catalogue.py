@@ -93,6 +93,7 @@ def test_each_scenario_is_valid_and_expects_only_known_checks_and_metrics(name: 
     assert len(describe(plan)) > 6
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", NAMES)
 def test_every_expected_metric_has_a_label(name: str) -> None:
     expected = tomllib.loads(find_scenario(name).read_text())["expect"]

@@ -52,6 +52,7 @@ def test_equal_seeds_give_equal_histories_whatever_the_hash_seed() -> None:
     assert len({line.split()[2] for line in one}) == 16  # and different seeds differ
 
 
+@pytest.mark.long
 def test_a_history_survives_being_written_and_read(tmp_path: Path) -> None:
     plan = make_plan(seconds=0.5, faults=(fault(1, FaultKind.KILL, 100, 300, "leader"),))
     for family in Family:

@@ -209,6 +209,7 @@ def test_a_target_that_is_already_down_is_reported_as_a_problem() -> None:
     assert record(simulated, 2).problem == "n1 was not running"
 
 
+@pytest.mark.long
 def test_a_leader_that_only_sends_keeps_its_followers_and_commits_nothing() -> None:
     """Heartbeats go out and no acknowledgement comes back: check-quorum has to notice."""
     planned = fault(1, FaultKind.PARTITION, 300, 1300, "leader", shape=PartitionShape.ONE_WAY)
@@ -360,6 +361,7 @@ def test_a_write_refused_just_as_the_disk_is_healed_still_restarts_the_node() ->
     assert record(simulated, 2).evidence == expected
 
 
+@pytest.mark.long
 def test_power_loss_discards_only_unsynced_writes() -> None:
     lost = disk_fault(1, "n1", 900, 1000, DiskFault(DiskEffect.LOSE_UNSYNCED))
     plan = make_plan(seconds=1.5, faults=(lost,), leaderless=ECHO, workload=READS_AND_WRITES)

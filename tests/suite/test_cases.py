@@ -88,6 +88,7 @@ def test_nothing_runs_that_cannot_be_observed_or_compared():
     assert [case.id for case in cases.values() if case.runs] == ["crash.all"]
 
 
+@pytest.mark.long
 def test_a_model_takes_other_quorums_but_keeps_its_conflict_policy():
     suite = part_of_suite("conflicts", ["writers.siblings", "writers.lww", "writers.lww-w1"])
     siblings, lww, _ = plan_suite(suite, leaderless="like:cassandra")

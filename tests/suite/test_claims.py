@@ -191,6 +191,7 @@ def test_an_error_names_its_place(tmp_path, old, new, place):
     assert place in raised.value.problems[0]
 
 
+@pytest.mark.long
 def test_validate_checks_every_choice(tmp_path):
     result = invoke("validate", write(tmp_path, SUITE.replace("target=n2", "target=n9")))
     assert (result.exit_code, "n9" in result.stderr) == (2, True)

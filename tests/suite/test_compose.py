@@ -152,6 +152,7 @@ def test_the_markdown_has_no_links_or_markup_and_aligns_its_numbers(finished):
     assert (len(rows), len({*map(len, rows)})) == (4, 1)
 
 
+@pytest.mark.long
 def test_the_terminal_has_the_table_of_every_section_if_there_is_no_figure(finished, capsys):
     results = read_results(finished[1])
     results.suite = results.suite.model_copy(update={"section": results.suite.section * 9})

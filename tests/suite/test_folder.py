@@ -76,6 +76,7 @@ def test_a_section_alone_runs_only_its_cases_and_has_the_same_figures(suite_file
     assert writes[0] == writes[1]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("old", "new", "options"),
     [

@@ -81,6 +81,7 @@ def test_an_error_names_its_place(extended, old, new, place):
     assert place in raised.value.problems[0]
 
 
+@pytest.mark.long
 @pytest.mark.needs("linux")
 @pytest.mark.parametrize(
     ("after", "addition", "condition", "baselines"),

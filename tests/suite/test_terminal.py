@@ -92,6 +92,7 @@ def test_a_terminal_shows_the_unfinished_table_the_requests_and_the_fault(
     assert all(text in err for text in (outage, PENDING, "123 ok", "kill n2"))
 
 
+@pytest.mark.long
 def test_the_table_is_on_the_last_screen_however_long_the_text_is(results):
     results.suite = results.suite.model_copy(update={"conclusion": results.suite.conclusion * 30})
     assert "Figure" in answer(results, force_terminal=True).splitlines()[-23:]

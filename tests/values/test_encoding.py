@@ -2,6 +2,7 @@
 
 from zlib import crc32
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -37,6 +38,7 @@ def as_message(vector):
     return message
 
 
+@pytest.mark.long
 @given(vectors(), st.none() | vectors(), st.sampled_from([0, 100, 20_000]))
 def test_a_state_has_the_bytes_of_its_message(vector, seen, value_bytes):
     versions = {
@@ -53,6 +55,7 @@ def test_a_state_has_the_bytes_of_its_message(vector, seen, value_bytes):
     assert decode(encode(siblings)).is_equivalent(siblings)
 
 
+@pytest.mark.long
 @given(vectors().filter(lambda vector: vector.tops), vectors(), st.integers(-(2**63), 2**63 - 1))
 def test_a_context_has_the_bytes_of_its_message(vector, other, timestamp_ns):
     message = versions_pb2.Context(

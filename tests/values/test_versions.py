@@ -159,6 +159,7 @@ def test_hybrid_clock_is_never_behind_a_timestamp_it_has_seen() -> None:
 ASSOCIATIVE = [kind for kind in Versions if kind is not Versions.VERSION_VECTOR]
 
 
+@pytest.mark.long
 @given(ACTIONS, st.sampled_from(ASSOCIATIVE))
 def test_merge_is_commutative_associative_and_idempotent(
     actions: list[tuple[str, str, str, str, int]], kind: Versions
@@ -174,6 +175,7 @@ def test_merge_is_commutative_associative_and_idempotent(
     assert merge(q, both) is both or merge(q, both) is q
 
 
+@pytest.mark.long
 @given(ACTIONS, st.sampled_from(Versions))
 def test_replicas_converge_after_a_full_exchange(
     actions: list[tuple[str, str, str, str, int]], kind: Versions

@@ -60,6 +60,7 @@ def test_built_in_scenarios_name_no_code() -> None:
         require_no_code(read_toml(scenario.path))
 
 
+@pytest.mark.long
 def test_the_live_page_opens_only_the_files_and_backends_of_its_site(tmp_path: Path) -> None:
     (tmp_path / "site").mkdir()
     for path in (tmp_path / "site/mine.toml", tmp_path / "other.toml"):

@@ -129,6 +129,7 @@ def test_wrong_options_are_usage_errors(
     assert daemon.requests == []
 
 
+@pytest.mark.long
 def test_fault_and_status_import_nothing_slow() -> None:
     slow = {"asyncio", "google.protobuf", "grpc", "msgspec", "pydantic", "rich"}
     imports = "import sys, replication.addons.cli.fault, replication.addons.cli.status"

@@ -175,6 +175,7 @@ def test_nothing_is_found_in_valid_histories(size: int) -> None:
         assert check_freshness(valid_register(Random(seed))).violations == 0, seed
 
 
+@pytest.mark.long
 @sample_sizes(60, 300)
 def test_every_planted_miss_is_found(size: int) -> None:
     """Remove the newest acknowledged version of its key from the result of a read."""

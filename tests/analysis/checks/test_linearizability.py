@@ -76,6 +76,7 @@ def test_zones_agree_with_brute_force(size: int) -> None:
     assert min(verdicts.values()) > size / 6, verdicts
 
 
+@pytest.mark.long
 @sample_sizes(75, 300)
 def test_zones_agree_with_the_search(size: int) -> None:
     rng, verdicts = Random(6), {True: 0, False: 0}

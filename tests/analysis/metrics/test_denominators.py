@@ -32,6 +32,7 @@ def test_a_partition_has_its_own_stale_reads_and_its_discarded_writes_count_as_l
     assert metric_value(side, "lost-or-discarded") == metric_value(side, "lww-discarded") > 0
 
 
+@pytest.mark.long
 def test_concurrent_blind_puts_in_a_linearizable_run_are_not_lost():
     timing = ["run.duration=300ms", "run.warmup=0s", "fault=[]", "rate=500/s"]
     settings = [*timing, "versions=lww", "workload.keys.count=1", "workload.mix={put=1}"]

@@ -39,6 +39,7 @@ def failover_script(**fields: object) -> Script:
     return script
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("followers", [1, 2, 4, 8])
 def test_predicted_detection_matches_sampled_timeouts(followers: int) -> None:
     mean, low, high = predict_detection_time_ns(300, 600, 50, followers)

@@ -90,6 +90,7 @@ def parse_dots(label):
     return dots
 
 
+@pytest.mark.long
 def test_derived_vectors_are_those_that_the_replicas_hold(run):
     view, stored = run("dvv")
     assert len(stored) > 25
@@ -120,6 +121,7 @@ def test_siblings_are_followed_from_the_partition_to_their_merge(run):
     assert history.outcome.endswith("merged them. Neither write was lost.")
 
 
+@pytest.mark.long
 def test_last_write_wins_shows_both_timestamps_and_the_lost_item(run):
     view, _ = run("lww")
     history = key_history(view)

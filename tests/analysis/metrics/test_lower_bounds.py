@@ -80,6 +80,7 @@ def test_every_format_marks_the_bound(short):
     assert {name for (name,) in names} == {*listed.split()} == {*row["lower-bounds"].split()}
 
 
+@pytest.mark.long
 def test_replicas_that_still_differ_give_a_bound_for_convergence(tmp_path):
     [run] = simulate_text(
         tmp_path,

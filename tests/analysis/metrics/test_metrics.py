@@ -343,6 +343,7 @@ def test_recovery_waits_for_the_baseline_throughput() -> None:
     assert step_times_ms(report)["back to 95 %"] == pytest.approx(3_000, abs=60)
 
 
+@pytest.mark.long
 def test_recovery_must_be_sustained_and_a_backlog_does_not_count() -> None:
     """n4 serves c1 from 4.5 s on, starting with the backlog; c2 is isolated until 7 s."""
     script = Script(load_ms=10_000)

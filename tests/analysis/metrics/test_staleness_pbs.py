@@ -102,6 +102,7 @@ def test_k_staleness_matches_the_table_in_the_paper(
     assert {k: round(probability_within_versions(n, r, w, k), 4) for k in expected} == expected
 
 
+@pytest.mark.long
 def test_overlapping_quorums_never_miss() -> None:
     for n in range(1, 7):
         for r in range(1, n + 1):
@@ -160,6 +161,7 @@ def test_latencies_of_larger_write_quorums(legs: WarsDelays, w: int, expected: f
     assert sum(result) / len(result) == pytest.approx(expected, rel=0.05)
 
 
+@pytest.mark.long
 def test_more_replicas_make_stale_reads_more_likely() -> None:
     assert run_trials(DISK_LEGS, 1, 1, n=2).fresh_at(0) == pytest.approx(0.575, abs=0.008)
     assert run_trials(DISK_LEGS, 1, 1, n=10).fresh_at(0) == pytest.approx(0.210, abs=0.008)

@@ -163,6 +163,7 @@ def test_a_correct_read_never_turns_a_pass_into_a_failure(tmp_path: Path) -> Non
     assert tried > 100
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("fast_path", [False, True])
 @pytest.mark.parametrize(
     ("name", "result"), [("write", 4), ("add", [4]), ("append", [3, 4])], ids=str

@@ -260,6 +260,7 @@ def forms(last: int) -> dict[str, str]:
 STALE, FRESH = forms(1), forms(2)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", STALE)
 def test_every_format_is_read(name: str, tmp_path: Path) -> None:
     assert check_text(tmp_path, FRESH[name], name).verdict is VALID

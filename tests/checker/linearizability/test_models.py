@@ -230,6 +230,7 @@ def test_valid_compare_and_sets_of_many_clients_are_decided() -> None:
         assert finding.verdict is Verdict.VALID, seed
 
 
+@pytest.mark.long
 def test_a_stale_read_is_found_among_compare_and_sets() -> None:
     for seed in range(12):
         calls = cas_history(Random(seed), 90, 5, 0.02)

@@ -51,6 +51,7 @@ def has_order(workload, remaining, applied=()):
     return False
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("workload", ["counter", "set"])
 def test_verdicts_agree_with_brute_force(workload):
     rng, verdicts = Random(1), Counter()

@@ -95,6 +95,7 @@ REGISTERS = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", [*LISTS, *REGISTERS])
 def test_small_history_satisfies_exactly_the_expected_level(name: str) -> None:
     expected, texts = (LISTS | REGISTERS)[name]

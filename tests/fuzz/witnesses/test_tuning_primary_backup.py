@@ -3,6 +3,8 @@
 from collections.abc import Callable
 from dataclasses import replace
 
+import pytest
+
 from leader.primary_backup.settings import Mode
 from leader.v1.primary_backup_pb2 import PrimaryBackupMessage
 from replication.plan.scenario import read_scenario
@@ -145,6 +147,7 @@ def test_an_old_primary_converges_after_it_rejoins() -> None:
     assert cluster.value(old, "k") == cluster.value(successor, "k")
 
 
+@pytest.mark.long
 def test_a_primary_in_another_region_is_replaced() -> None:
     timeouts = {"heartbeat": "140ms", "lease": "560ms", "detection_timeout": "700ms"}
     tables = {

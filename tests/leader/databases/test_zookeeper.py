@@ -13,6 +13,7 @@ from leader.databases.zookeeper import CLIENT_PORT, CONNECTION_RETRY, Zookeeper,
 from replication.addons.engines.host import Host
 
 
+@pytest.mark.long
 def test_cancelled_zookeeper_connect_leaves_no_waiting_thread(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -63,6 +63,7 @@ def test_failover_across_regions_ends_within_three_detection_timeouts(
         assert 0 < outage_ns < 3 * DETECTION_TIMEOUT_NS, f"seed {seed}"
 
 
+@pytest.mark.long
 def test_the_first_primary_is_elected_if_a_round_trip_exceeds_the_first_timeout() -> None:
     round_trips = {"a": {"b": "600ms", "c": "600ms"}, "b": {"c": "600ms"}}
     plan = primary_crash_plan(

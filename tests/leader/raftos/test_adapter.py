@@ -103,6 +103,7 @@ class Cluster:
             core._state.stop()
 
 
+@pytest.mark.long
 def test_raftos_elects_writes_reads_and_redirects(tmp_path: Path) -> None:
     async def scenario() -> None:
         cluster = Cluster(tmp_path, 3)

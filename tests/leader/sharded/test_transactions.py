@@ -100,6 +100,7 @@ def test_a_coordinator_that_crashes_before_deciding_leaves_no_locks() -> None:
     assert cluster.values(cluster.leaders_of("")[-1]) == [b"1"] * 3
 
 
+@pytest.mark.long
 def test_a_decision_survives_the_crash_of_its_coordinator() -> None:
     """No participant has received the decision at the crash, but it is in the log."""
     cluster = Accounts()
@@ -201,6 +202,7 @@ def test_locks_and_decisions_survive_snapshots_and_restarts(decided: bool) -> No
     assert cluster.values(cluster.leaders_of("")[0]) == [b"2" if decided else b"1"] * 3
 
 
+@pytest.mark.long
 def test_a_retried_transaction_takes_effect_once() -> None:
     cluster = Accounts()
     first = cluster.transact("n1", update_all(b"2"))

@@ -122,6 +122,7 @@ def test_exchange_sends_little_more_than_the_differing_data(stale: int) -> None:
     assert sent < (32 * 1024 if stale == 1 else 3 * differing)
 
 
+@pytest.mark.long
 def test_throttle_spreads_the_bytes_over_time() -> None:
     cluster = Cluster(
         DynamoSettings(

@@ -191,6 +191,7 @@ def test_level_any_is_refused_for_reads_and_with_hints_off() -> None:
     assert isinstance(cluster.result("n4", put(KEY, "a1", level=level)), InvalidRequest)
 
 
+@pytest.mark.long
 def test_fallbacks_never_reuse_a_dot() -> None:
     """This holds although they drop the key after each handoff, and across a restart."""
     cluster = cluster_with_dead(SLOPPY, *PRIMARIES)

@@ -217,6 +217,7 @@ def test_repeated_command_gets_the_same_reply() -> None:
     assert run_command(cluster, "n3", add_member_request("n5")) == "n5 has joined"
 
 
+@pytest.mark.long
 def test_concurrent_proposals_yield_one_ring_per_epoch() -> None:
     cluster = preloaded_cluster()
     first = cluster.send("n1", add_member_request("n5"), timeout_ns=20 * SECOND)

@@ -185,6 +185,7 @@ def test_node_that_dies_during_a_join_is_replaced_and_both_changes_finish() -> N
     assert missing_keys(cluster, "n6") == missing_keys(cluster, "n7") == []
 
 
+@pytest.mark.long
 def test_node_that_dies_while_leaving_can_be_replaced() -> None:
     """With W = 1 it may have the only copy of a write, so the others wait until it is replaced."""
     cluster = preloaded_cluster(replace(SETTINGS, r=3, w=1))

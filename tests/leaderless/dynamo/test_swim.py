@@ -86,6 +86,7 @@ def test_node_of_a_large_cluster_announces_itself_to_a_few_peers() -> None:
 # Failure detection.
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("count", [3, 5, 20])
 def test_all_nodes_declare_only_the_stopped_node_dead(count: int) -> None:
     network = SwimNetwork(count)
@@ -128,6 +129,7 @@ def test_node_that_comes_back_is_alive_again() -> None:
     assert network.nodes["n2"].incarnation > 0
 
 
+@pytest.mark.long
 def test_halves_that_declared_each_other_dead_rejoin() -> None:
     network = SwimNetwork(6)
     halves = ("n1", "n2", "n3"), ("n4", "n5", "n6")
@@ -279,6 +281,7 @@ def large_new_cluster() -> tuple[Cluster, str]:
     return cluster, next(key for key in keys if not known & {*node.ring.preference_list(key)})
 
 
+@pytest.mark.long
 def test_node_of_a_large_cluster_serves_before_contacting_the_replicas() -> None:
     """It contacts a few peers at startup, and the others on demand."""
     cluster, key = large_new_cluster()

@@ -141,6 +141,7 @@ steps = st.lists(
 )
 
 
+@pytest.mark.long
 @given(steps)
 def test_replicas_with_the_same_updates_converge_to_the_model(
     drawn: list[tuple[str, str, str, int]],

@@ -60,6 +60,7 @@ def test_heartbeats_for_the_former_disk_do_not_admit_the_new_one():
     assert isinstance(cluster.answer("n2", put("k", b"1")), QuorumUnreachable)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("size", "lost"), [(2, 1), (3, 2), (5, 3), (5, 4), (7, 4), (7, 6)])
 def test_wiped_nodes_do_not_admit_each_other(size, lost):
     cluster = EPaxosCluster(size)

@@ -80,6 +80,7 @@ def test_a_coordinator_adds_nothing_to_a_chain_on_which_it_starves():
     assert cluster.values() == [b"3"] * 3
 
 
+@pytest.mark.long
 def test_an_endless_stream_of_conflicts_is_answered_within_a_few_message_delays():
     cluster = EPaxosCluster()
     for step in range(1, 41):

@@ -3,6 +3,7 @@
 import re
 import tomllib
 
+import pytest
 from click.testing import CliRunner
 
 from replication.backends.registry import installed_backends, load_backend
@@ -58,6 +59,7 @@ def test_the_settings_of_a_backend_are_its_defaults() -> None:
         assert read(backend, defaults_only) == backend.settings_type()
 
 
+@pytest.mark.long
 def test_the_scenarios_readme_is_current() -> None:
     generated = CliRunner().invoke(main, ["settings", "--format", "md"]).stdout
     assert generated == PAGE.read_text(), "replication settings --format md > scenarios/README.md"

@@ -202,6 +202,7 @@ FAULTS = [
 ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("text", "line"), FAULTS, ids=[line for _, line in FAULTS])
 def test_errors_in_faults_are_reported(text: str, line: str) -> None:
     found = validation_errors(VALID_SCENARIO + text)

@@ -38,6 +38,7 @@ def test_a_failover_diagram_has_a_zoomed_election_panel() -> None:
     }  # fmt: skip
 
 
+@pytest.mark.long
 def test_operations_beyond_the_axis_are_not_drawn() -> None:
     run = sample.leader_crash()
     picture_found = run.sides["leader"].failovers[0].picture

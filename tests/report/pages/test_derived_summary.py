@@ -314,6 +314,7 @@ def test_a_textbook_protocol_does_not_answer_for_a_product(tmp_path, system, is_
     assert ("Raft, which was not compared with etcd" in shown) is is_warned
 
 
+@pytest.mark.long
 def test_our_final_reads_are_not_counted_as_read_repairs(tmp_path):
     text = """
 run = { duration = "2s", warmup = "0s", side = "leaderless", settle = "1s" }

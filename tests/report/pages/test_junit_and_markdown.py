@@ -93,6 +93,7 @@ def table_rows(text: str) -> list[list[list[str]]]:
     return [table for table in tables if table]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("build", [sample.leader_crash, sample.hostile, sample.split_writers])
 def test_every_table_row_has_as_many_columns_as_its_header(build: object) -> None:
     tables = table_rows(reports.markdown(build()))  # type: ignore[operator]

@@ -99,6 +99,7 @@ def test_hostile_text_is_escaped() -> None:
     text.encode("utf-8")
 
 
+@pytest.mark.long
 def test_four_thousand_points_a_side_stay_below_the_limit() -> None:
     run = sample.leader_crash(every_nth_point=1)
     assert all(len(side.latency_points) >= 4000 for side in run.sides.values())
@@ -255,6 +256,7 @@ def test_lost_writes_are_marked_where_they_were_acknowledged() -> None:
     assert "3 acknowledged writes lost or overwritten" in chart.html
 
 
+@pytest.mark.long
 def test_a_page_about_latencies_begins_with_their_distribution() -> None:
     run = replace(sample.leader_crash(), measures=["write-p50", "cpu"], answer_form="{write-p50}")
     text = render_html(run)

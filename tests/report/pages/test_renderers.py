@@ -125,6 +125,7 @@ def test_no_line_is_wider_than_the_terminal(width: int, run: RunFindings) -> Non
     assert not [line for line in lines if line != line.rstrip()]
 
 
+@pytest.mark.long
 def test_no_color_loses_no_text(monkeypatch: pytest.MonkeyPatch) -> None:
     run = sample.split_writers("lww")
     monkeypatch.delenv("NO_COLOR", raising=False)
@@ -243,6 +244,7 @@ def test_requests_that_waited_for_a_client_cause_a_warning() -> None:
     assert marks[0].text.startswith("leader: 50 of 1,000 requests waited up to 153 ms")
 
 
+@pytest.mark.long
 def test_a_busy_machine_causes_a_warning_and_disables_comparisons() -> None:
     run = sample.leader_crash()
     assert any(row[2] for row in reports.all_metrics(run).values())

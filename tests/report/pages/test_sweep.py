@@ -5,6 +5,8 @@ import re
 from dataclasses import replace
 from pathlib import Path
 
+import pytest
+
 from replication.analysis.findings import RunFindings
 from replication.report.documents.model import Chart
 from replication.report.pages.summary import main_table
@@ -55,6 +57,7 @@ def test_the_side_that_a_setting_does_not_affect_is_a_level_line(tmp_path: Path)
     assert re.search(r'points="10.00,([\d.]+) 92.00,\1" class="line leader ', html)
 
 
+@pytest.mark.long
 def test_other_variants_are_bars_whose_median_is_that_of_the_table(tmp_path: Path) -> None:
     runs = [
         run_of(tmp_path, name, {"quorum": name, "run": {"seed": seed}}, 100 * seed, seed)

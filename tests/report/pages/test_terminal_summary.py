@@ -67,6 +67,7 @@ def test_a_self_reported_power_loss_is_flagged_next_to_the_result(count: int, di
         assert ("power loss of Raft is self-reported" in words(text)) == (disks == "own")
 
 
+@pytest.mark.long
 def test_long_notes_give_way_to_short_ones_and_are_counted() -> None:
     [run] = variants(1)
     run.sides["leader"].conditions = "The model has no witness."

@@ -173,6 +173,7 @@ def test_a_database_of_an_older_schema_keeps_its_tables_under_other_names(path: 
     assert len(query(path, "SELECT * FROM mine")) == 2
 
 
+@pytest.mark.long
 def test_a_new_field_adds_a_column(path: Path) -> None:
     results_db.import_run(path, "other", run_with_all_records())
     with closing(sqlite3.connect(path)) as connection:
@@ -195,6 +196,7 @@ def test_the_failover_view_has_a_column_for_each_step(path: Path) -> None:
     assert leaderless["failover_write_outage_ms"] == 9
 
 
+@pytest.mark.long
 def test_the_prediction_is_stored_with_the_measurement(path: Path) -> None:
     results_db.import_run(path, RUN, diagrams_sample.leader_crash())
     leader, leaderless = query(path, "SELECT * FROM failover_report ORDER BY side")
@@ -208,6 +210,7 @@ def test_the_prediction_is_stored_with_the_measurement(path: Path) -> None:
     assert leaderless["prediction_detected_ns"] is None
 
 
+@pytest.mark.long
 def test_the_other_views_compare_conflicts_and_costs(path: Path) -> None:
     results_db.import_run(path, RUN, sample.split_writers("lww"))
     rows = {row["side"]: row for row in query(path, "SELECT * FROM conflict_report")}
@@ -304,6 +307,7 @@ def test_the_database_of_another_program_is_not_changed(path: Path, version: int
     assert path.read_bytes() == before
 
 
+@pytest.mark.long
 def test_a_table_or_view_of_the_user_stays_even_with_one_of_our_names(path: Path) -> None:
     results_db.import_run(path, RUN, sample.leader_crash())
     with closing(sqlite3.connect(path)) as connection:
@@ -323,6 +327,7 @@ def test_a_table_or_view_of_the_user_stays_even_with_one_of_our_names(path: Path
     ]
 
 
+@pytest.mark.long
 def test_a_corrupt_file_is_renamed_and_replaced(path: Path) -> None:
     results_db.import_run(path, "old", sample.leader_crash())
     with closing(sqlite3.connect(path)) as connection:

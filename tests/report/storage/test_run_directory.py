@@ -83,6 +83,7 @@ def test_a_folder_called_latest_is_not_destroyed(tmp_path: Path) -> None:
     assert [path.name for path in tmp_path.iterdir()] == ["latest"]
 
 
+@pytest.mark.long
 def test_runs_are_listed_newest_first_with_their_verdicts(tmp_path: Path) -> None:
     first = create(tmp_path, "leader-crash", 7, STARTED_NS)
     run_directory.write_reports(first, sample.leader_crash())
@@ -96,6 +97,7 @@ def test_runs_are_listed_newest_first_with_their_verdicts(tmp_path: Path) -> Non
     assert list_runs(tmp_path / "nowhere") == []
 
 
+@pytest.mark.long
 def test_a_verdict_is_known_without_the_database(tmp_path: Path) -> None:
     folder = create(tmp_path, "split-writers", 7, STARTED_NS)
     run_directory.write_reports(folder, sample.split_writers("lww"))

@@ -64,6 +64,7 @@ def test_a_password_is_not_quoted() -> None:
 NIL, ZERO, STREAM, ENTRIES = b"$-1\r\n", b":0\r\n", b"$1\r\nk\r\n", b"*1\r\n" + array("1-0 a")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("command", "reply", "fires"),
     [

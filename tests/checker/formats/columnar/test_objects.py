@@ -72,6 +72,7 @@ def table(*rows: str, header: str = "op,value,result,start,end") -> str:
     return "".join(f"{line}\n" for line in (header, *rows))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "content",
     [
@@ -115,6 +116,7 @@ def test_outcomes_and_data_types_are_proven(comparison: Comparison, rows: tuple[
     assert comparison.proven == {None}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "rows",
     [
@@ -180,6 +182,7 @@ def test_own_names_are_applied(comparison: Comparison) -> None:
     assert comparison.check(content, outcomes={"E2": "fail"})["verdict"] is Verdict.VALID
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", histories.CHANGES)
 def test_only_the_key_with_a_violation_is_parsed_in_full(
     comparison: Comparison, monkeypatch: pytest.MonkeyPatch, kind: str

@@ -1,6 +1,7 @@
 """The scenarios and systems that the live page offers."""
 
 from collections.abc import Mapping, Sequence
+from functools import cached_property
 from typing import TypeAlias
 
 from replication.backends.models import load_models
@@ -47,12 +48,12 @@ class InstalledScenarios:
         require_simulatable(scenario.plan, tuple(Family))
         return make_plan(scenario, seed)
 
-    @property
+    @cached_property
     def questions(self) -> Mapping[str, str]:
         """The question that each scenario answers, by scenario name."""
         return {scenario.name: scenario.question for scenario in list_scenarios()}
 
-    @property
+    @cached_property
     def systems(self) -> Systems:
         """The overrides that select each system that can be simulated, by family and title."""
         systems: dict[str, dict[str, list[str]]] = {family.value: {} for family in Family}

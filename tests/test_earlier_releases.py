@@ -11,6 +11,7 @@ import runpy
 import sqlite3
 import sys
 import tomllib
+from collections.abc import Iterator
 from contextlib import closing
 from importlib import import_module
 from pathlib import Path
@@ -259,18 +260,17 @@ def test_lab_started_with_an_earlier_release_gets_the_same_points(tmp_path: Path
     assert run_command("lab", "check", tmp_path / "lab").startswith("5 of 5 points")
 
 
-def answer_problems(folder: Path, task: Task | None = None) -> list[str]:
-    """Return the problems with the answers of a submission; ``task`` replaces its lock."""
+def answer_problems(folder: Path, task: Task | None = None) -> Iterator[str]:
+    """Yield the problems with the answers of a submission; ``task`` replaces its lock."""
     task = task or read_task(folder)
     lab = find_lab(task.lab)
     answers = tomllib.loads((folder / "answers.toml").read_text(encoding="utf-8"))
-    return [
-        problem
-        for part in task.parts(lab)
-        for question in part.question
-        if question.since <= task.format
-        and (problem := check_answer(question, answers, lab, task.experiment_seed, task.format))
-    ]
+    for part in task.parts(lab):
+        for question in part.question:
+            if question.since <= task.format and (
+                problem := check_answer(question, answers, lab, task.experiment_seed, task.format)
+            ):
+                yield problem
 
 
 @pytest.mark.long
@@ -286,7 +286,7 @@ def answer_problems(folder: Path, task: Task | None = None) -> list[str]:
     ids=lambda folder: f"{folder.name}-{folder.parts[-3]}",
 )
 def test_numbers_copied_from_an_earlier_run_keep_their_points(folder: Path) -> None:
-    assert answer_problems(folder) == []
+    assert [*answer_problems(folder)] == []
 
 
 @pytest.mark.long
@@ -330,16 +330,16 @@ def test_answers_of_format_3_are_accepted_only_for_their_own_seed_and_format(
 ) -> None:
     folder = UNFITTED / "labs" / submission
     task = read_task(folder)
-    assert answer_problems(folder, replace(task, student="mallory"))
-    assert answer_problems(folder, replace(task, format=4))
+    assert any(answer_problems(folder, replace(task, student="mallory")))
+    assert any(answer_problems(folder, replace(task, format=4)))
 
 
 @pytest.mark.long
 def test_answers_of_format_4_are_accepted_only_for_their_own_seed_and_format() -> None:
     folder = FITTED / "labs/01-one-crash-eve"
     task = read_task(folder)
-    assert answer_problems(folder, replace(task, student="mallory"))
-    assert answer_problems(folder, replace(task, format=5))
+    assert any(answer_problems(folder, replace(task, student="mallory")))
+    assert any(answer_problems(folder, replace(task, format=5)))
 
 
 @pytest.mark.long

@@ -11,6 +11,7 @@ from zipfile import ZIP_DEFLATED, ZipFile
 import pytest
 
 from replication.addons.browser.requests import Requests
+from replication.lab.catalogue import FORMAT
 from replication.lab.courses import find_lab
 
 EARLIER = json.loads((Path(__file__).parents[2] / "earlier/d679dd64/browser.json").read_bytes())
@@ -52,7 +53,7 @@ def test_a_download_of_d679dd64_opens(content: bytes) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("lock_format", "score"), [(1, 1), (4, 0)])
+@pytest.mark.parametrize(("lock_format", "score"), [(1, 1), (FORMAT, 0)])
 def test_opened_work_is_checked_by_the_rules_of_its_lock(lock_format: int, score: int) -> None:
     """Only format 1 accepts a prediction."""
     files = {

@@ -162,6 +162,7 @@ def test_every_command_of_the_tutorial_is_executed() -> None:
 
 
 @pytest.mark.long
+@pytest.mark.core_cases("simulate leader-crash --leader like:postgresql")
 @pytest.mark.parametrize("command", tutorial_commands(*SIMULATIONS), ids=" ".join)
 def test_the_tutorials_simulations_pass(command: list[str], tmp_path: Path) -> None:
     execute(command, tmp_path)

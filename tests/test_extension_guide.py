@@ -123,6 +123,7 @@ def test_the_new_fault_passes_its_test_and_can_be_fuzzed(tmp_path: Path) -> None
 
 
 @pytest.mark.long
+@pytest.mark.core_cases("declaration", "handler")
 @pytest.mark.parametrize(
     ("old", "new", "error"),
     [

@@ -49,6 +49,7 @@ def empty_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.long
+@pytest.mark.core_cases("simulate")
 @pytest.mark.parametrize("verb", ["simulate", pytest.param("compare", marks=pytest.mark.processes)])
 def test_the_scenario_shows_the_outage_that_it_asks_about(verb: str) -> None:
     Path("mine.toml").write_text(example("toml"), encoding="utf-8")

@@ -96,6 +96,7 @@ def frozen(process: "subprocess.Popen[bytes]") -> Iterator[None]:
 
 @pytest.mark.long
 @pytest.mark.processes
+@pytest.mark.core_cases("worker")
 @pytest.mark.parametrize("victim", ["worker", "scheduler"])
 def test_a_frozen_dask_process_is_named_before_and_during_jobs(
     victim: str, cluster: Cluster, monkeypatch: pytest.MonkeyPatch

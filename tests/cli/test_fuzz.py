@@ -202,6 +202,7 @@ def test_simulate_rejects_contradictory_options(
     assert expected in err
 
 
+@pytest.mark.core_cases("argv0", "argv1")
 @pytest.mark.parametrize("argv", [(), ("--keep-going",), ("--vary", "1"), ("--shrink",)])
 @pytest.mark.long
 def test_simulate_with_fuzzing_options_behaves_like_fuzz_and_points_to_it(

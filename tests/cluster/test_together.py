@@ -171,6 +171,7 @@ def test_a_death_on_one_side_spares_the_other_and_the_next_run(victim, tmp_path,
     assert_no_process_left(tmp_path)
 
 
+@pytest.mark.core_cases("2-130")
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGKILL, -9)])
 def test_a_signal_leaves_no_process_and_keeps_the_finished_runs(number, code, tmp_path):
     (tmp_path / "suite.toml").write_text(SUITE)

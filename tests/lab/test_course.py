@@ -47,6 +47,7 @@ SLOW_BUGS = {
     "04-primary-reads_without_lease",
     "06-table-all_replicas_are_safest",
     "06-table-overlap_by_one",
+    "06-table-overlap_is_always_fresh",
     "07-siblings-equal_carts_are_one_sibling",
     "09-gossip-equal_data_is_not_new",
     "09-gossip-tells_what_all_know",

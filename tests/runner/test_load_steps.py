@@ -52,7 +52,7 @@ def test_capacity_with_constant_spacing_is_the_service_rate():
     assert capacity == pytest.approx(1 / 0.016, rel=0.05)
 
 
-@pytest.mark.long
+@pytest.mark.extended
 def test_capacity_with_poisson_arrivals_is_that_of_an_m_d_1_queue():
     """The steps are long, because the latencies in a queue are correlated."""
     rates = (tenths / 10 for tenths in range(1, 625))

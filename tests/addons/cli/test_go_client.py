@@ -20,7 +20,9 @@ GRPC = "google.golang.org/grpc"
 MODULES = (f"{PROTOBUF}@v1.36.12", f"{GRPC}@v1.86.0", f"{GRPC}/cmd/protoc-gen-go-grpc@v1.6.2")
 
 
-def build_client(folder):
+@pytest.fixture(scope="module")
+def client(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("go")
     module = folder / "replication"
     environment = {**os.environ, "PATH": f"{folder}{os.pathsep}{os.environ['PATH']}"}
     # Without a C compiler, inlining or debug information, gRPC builds much faster.
@@ -43,21 +45,21 @@ def build_client(folder):
 
 
 @pytest.mark.needs("go")
-def test_a_round_robin_client_continues_through_a_pause_and_a_crash(tmp_path):
-    client = build_client(tmp_path)
-    for backend in ("raft", "dynamo", "epaxos"):
-        with cluster(tmp_path, f"{backend} --listen 127.0.0.1") as shell:
-            status = json.loads(shell.output("status --format json"))["cluster"]
-            token = (shell.folder / "up" / backend / "token").read_text().strip()
-            command = [client, token, *(node["url"] for node in status["nodes"].values())]
-            pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
-            with subprocess.Popen(command, text=True, **pipes) as running:
-                print(file=running.stdin, flush=True)
-                assert running.stdout.readline() == "3\n", backend
-                node = status["leader"] or "n1"
-                shell.output(f"fault pause {node}")
-                print(file=running.stdin, flush=True)
-                # The client may also avoid a follower that has failed during the election.
-                assert running.stdout.readline() in ("1\n", "2\n"), backend
-                shell.output(f"fault kill {node}")
-                assert running.communicate("\n")[0] in ("1\n", "2\n"), backend
+@pytest.mark.core_cases("raft")
+@pytest.mark.parametrize("backend", ["raft", "dynamo", "epaxos"])
+def test_a_round_robin_client_continues_through_a_pause_and_a_crash(backend, client, tmp_path):
+    with cluster(tmp_path, f"{backend} --listen 127.0.0.1") as shell:
+        status = json.loads(shell.output("status --format json"))["cluster"]
+        token = (shell.folder / "up" / backend / "token").read_text().strip()
+        command = [client, token, *(node["url"] for node in status["nodes"].values())]
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+        with subprocess.Popen(command, text=True, **pipes) as running:
+            print(file=running.stdin, flush=True)
+            assert running.stdout.readline() == "3\n"
+            node = status["leader"] or "n1"
+            shell.output(f"fault pause {node}")
+            print(file=running.stdin, flush=True)
+            # The client may also avoid a follower that has failed during the election.
+            assert running.stdout.readline() in ("1\n", "2\n")
+            shell.output(f"fault kill {node}")
+            assert running.communicate("\n")[0] in ("1\n", "2\n")

@@ -207,6 +207,14 @@ def test_custom_backend_runs_without_a_scenario(
     assert page.find_facts("leaderless", "ended", outcome="ok")
 
 
+@pytest.mark.core_cases(
+    *(
+        f"{side}-{title}"
+        for side, titles in INSTALLED.systems.items()
+        for title in titles
+        if "modelled on" not in title or title.endswith(("Patroni", "Cassandra"))
+    )
+)
 @pytest.mark.parametrize(
     ("side", "title"),
     [(side, name) for side, titles in INSTALLED.systems.items() for name in titles],

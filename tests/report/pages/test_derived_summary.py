@@ -48,7 +48,7 @@ def test_a_harm_that_both_sides_have_is_in_the_headline_and_in_the_first_rows(tm
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("healthy", [1, pytest.param(7, marks=pytest.mark.long)])
+@pytest.mark.parametrize("healthy", [1, pytest.param(7, marks=pytest.mark.extended)])
 @pytest.mark.parametrize("template", ["", 'answer = "[{system} took {write-p50}]."'])
 def test_a_variant_that_fails_its_reads_does_not_look_best(tmp_path, healthy, template):
     text = template + ONE_OF_TWO_CRASHES + variants('"r=2"', *['"r=1"'] * healthy)

@@ -43,7 +43,7 @@ def test_random_operations_match_the_ext4_model(tmp_path: Path) -> None:
     )
 
 
-@pytest.mark.long
+@pytest.mark.extended
 def test_many_random_operations_match_the_ext4_model(tmp_path: Path) -> None:
     assert run_in_namespace("oracles.disk_model", tmp_path, 101, 300) == ["[]"], (
         "seeds that differ from the model"

@@ -24,6 +24,7 @@ from tests.support.history_files import (
     history_count,
     random_case,
 )
+from tests.support.levels import sample_sizes
 from tests.support.random_tables import random_table
 
 HEADER = "client,op,key,value,start,end\n"
@@ -201,10 +202,11 @@ def test_only_the_key_with_a_violation_is_parsed_in_full(
 
 
 @pytest.mark.long
+@sample_sizes(120, 300)
 def test_random_tables_get_the_same_finding(
-    comparison: Comparison, monkeypatch: pytest.MonkeyPatch
+    size: int, comparison: Comparison, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    count, limit = history_count(300), graph.OPERATIONS_MAX
+    count, limit = history_count(size), graph.OPERATIONS_MAX
     monkeypatch.setattr(meanings, "_BATCH_ROWS", 16)
     monkeypatch.setattr(spans, "_BLOCK_BYTES", 700)
     tally = Counter[tuple[str, bool]]()  # by verdict, and whether the fast path proved keys

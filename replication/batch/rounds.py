@@ -1,6 +1,6 @@
 """Divides runs on real processes into rounds, whose clusters run at the same time.
 
-Clusters of one round share the machine's noise, but also raise each other's latency. So runs whose
+Clusters of one round share the machine's noise, but can change each other's latency. So runs whose
 latencies are compared get rounds of equal size.
 """
 

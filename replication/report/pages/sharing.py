@@ -22,7 +22,7 @@ def describe_sharing(sides: Iterable[SideFindings]) -> str:
                 f"In {len(together)} of {len(measured)} measured runs, up to "
                 f"{max(map(len, rounds))} clusters ran at the same time"
             )
-        sentences.append(f"{subject}, which raises their latencies.")
+        sentences.append(f"{subject}, which can change their latencies.")
     if reused := sum(side.machine.earlier_runs > 0 for side in measured):
         subject = "This run" if len(measured) == 1 else pluralize(reused, "run")
         sentences.append(f"{subject} reused a cluster that had recovered from an earlier run.")

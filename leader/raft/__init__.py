@@ -22,7 +22,8 @@ chunk number → ``SnapshotChunk``), space ``meta`` (``hard_state``, ``log_start
 index is saved along with entries and may lag. A restarted node loads its snapshot, applies the log
 up to the saved commit index, and the rest when it hears from a leader.
 
-Guarantees, as long as a majority can talk and at most a minority of disks is lost:
+Guarantees, as long as a majority can talk and at most a minority of disks is lost (a node that
+returns without its disk has forgotten its votes, which can break them):
 
 * Election Safety, Leader Append-Only, Log Matching, Leader Completeness and State Machine Safety
   (Raft figure 3), under loss, duplication, reordering, delay, pauses, crashes and any clock.
@@ -51,6 +52,8 @@ Differences from the paper, and why:
   request raises no node's term.
 * A refused AppendEntries names the last entry that can still match, and the leader skips whole
   terms too, as etcd does. The paper sketches only the follower's half (§5.3).
+* A follower that has lost acknowledged entries, with its disk or by a restore from a backup, gets
+  them again. From its first rejection on, only the entries that it has count (``Progress``).
 * Heartbeats continue while appends are in flight, and every AppendEntries has the number of a read
   round: no extra message confirms a leader.
 * The commit index travels with the next append or heartbeat, never in a message of its own.

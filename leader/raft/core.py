@@ -82,6 +82,7 @@ class RaftCore:
         self.leader: Leader | None = None
         self.candidacy: Candidacy | None = None
         self._known_leader: NodeId = ""
+        self._lacks_entries = False  # according to the last message of a leader
         self._leader_heard_ns: int | None = None  # no vote for others soon after
         self._last_contact_ns = 0  # of any leader, or the start of the node
         self._election_due_ns = 0
@@ -94,6 +95,11 @@ class RaftCore:
     def known_leader(self) -> NodeId:
         """The leader of the current term as far as this node knows; empty if unknown."""
         return self._known_leader
+
+    @property
+    def is_catching_up(self) -> bool:
+        """Whether this node follows a leader and is known to lack some of its entries."""
+        return self._lacks_entries and self.leader is None
 
     @property
     def has_heard_leader(self) -> bool:
@@ -214,9 +220,11 @@ class RaftCore:
         return self.replica.take_effects()
 
     def status(self) -> control_pb2.NodeStatus:
-        return build_node_status(
+        status = build_node_status(
             self.replica, self._known_leader, self.leader, self.candidacy, self._peer_heard_ns
         )
+        status.catching_up = self.is_catching_up
+        return status
 
     def leadership(self) -> dict[str, tuple[int, int]]:
         """Return the term and the commit index if this node leads, for triggered faults."""
@@ -321,6 +329,7 @@ class RaftCore:
                 self._on_append_entries(sender, message.append_entries)
             case "install_snapshot":
                 self._record_leader_contact(sender)
+                self._lacks_entries = True
                 follower.handle_install_snapshot(self.replica, sender, message.install_snapshot)
             case "install_snapshot_result" if self.leader is not None:
                 progress = message.install_snapshot_result
@@ -341,6 +350,7 @@ class RaftCore:
     def _on_append_entries(self, sender: NodeId, append: raft_pb2.AppendEntries) -> None:
         self._record_leader_contact(sender)
         follower.handle_append_entries(self.replica, sender, append)
+        self._lacks_entries = follower.lacks_entries(self.replica, append)
 
     def _record_leader_contact(self, sender: NodeId) -> None:
         assert self.leader is None, "a term has one leader at most (Raft §5.2)"

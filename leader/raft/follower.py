@@ -36,6 +36,12 @@ def handle_append_entries(replica: Replica, leader: NodeId, append: raft_pb2.App
     replica.send(leader, message)
 
 
+def lacks_entries(replica: Replica, append: raft_pb2.AppendEntries) -> bool:
+    """Return whether this node, having handled ``append``, lacks earlier or committed entries."""
+    has_gap = replica.log.last_index < append.prev_log_index
+    return has_gap or replica.commit_index < append.commit_index
+
+
 def reject_stale_leader(replica: Replica, sender: NodeId) -> None:
     """Send the current term to a stale leader, so that it steps down (Raft §5.1)."""
     result = raft_pb2.AppendEntriesResult()

@@ -256,30 +256,49 @@ class Leader:
         follower = self.followers.get(sender)
         if follower is None:
             return  # it was removed
-        log = self.replica.log
+        if result.round < follower.first_valid_round:
+            return
         if result.success:
-            match_index = result.match_index
-            assert match_index <= log.handed_index, "a follower cannot match an unsent entry"
-            # One more copy of a committed entry changes nothing.
-            if follower.on_append_accepted(match_index) and match_index > self.replica.commit_index:
-                self._advance_commit_index()
-            if follower.state is State.SNAPSHOT and follower.match_index >= log.start_index:
-                follower.end_snapshot_transfer(follower.match_index)
+            self._on_append_accepted(follower, result.match_index)
         else:
-            next_index = 1 + log.last_index_with_term_at_most(result.hint_index, result.hint_term)
-            follower.on_append_rejected(result.prev_log_index, next_index)
+            self._on_append_rejected(follower, now_ns, result)
         self._record_contact(follower, now_ns, result.round, result.clock_ns)
+
+    def _on_append_accepted(self, follower: Progress, match_index: Index) -> None:
+        log = self.replica.log
+        assert match_index <= log.handed_index, "a follower cannot match an unsent entry"
+        if follower.on_append_accepted(match_index):
+            follower.match_round = self.reads.round
+            # One more copy of a committed entry changes nothing.
+            if match_index > self.replica.commit_index:
+                self._advance_commit_index()
+        if follower.state is State.SNAPSHOT and follower.match_index >= log.start_index:
+            follower.end_snapshot_transfer(follower.match_index)
+
+    def _on_append_rejected(
+        self, follower: Progress, now_ns: int, result: raft_pb2.AppendEntriesResult
+    ) -> None:
+        index = self.replica.log.last_index_with_term_at_most(result.hint_index, result.hint_term)
+        # The hint is the lower of the two if it precedes the start of this log.
+        match_index_max = min(index, result.hint_index)
+        if follower.has_lost_entries(result.round, match_index_max):
+            follower.on_entries_lost(match_index_max, self.reads.round)
+            # Only the responses to a new round count, so begin one with the next flush.
+            self._heartbeat_due_ns = now_ns
+        else:
+            follower.on_append_rejected(result.prev_log_index, index + 1)
 
     def on_snapshot_response(
         self, now_ns: int, sender: NodeId, result: raft_pb2.InstallSnapshotResult
     ) -> None:
         follower = self.followers.get(sender)
-        if follower is None:
+        if follower is None or result.round < follower.first_valid_round:
             return
         install = follower.install
         of_this = install is not None and install.snapshot.header.index == result.index
         if install is not None and of_this and install.on_response(result, self.reads.round):
             follower.end_snapshot_transfer(result.index)
+            follower.match_round = self.reads.round
             compaction.report_snapshot_sent(self.replica, follower.node, install)
             self._advance_commit_index()
         self._record_contact(follower, now_ns, result.round, result.clock_ns)

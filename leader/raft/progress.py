@@ -83,7 +83,9 @@ class SnapshotTransfer:
 class Progress:
     """The leader's record of one follower's replication progress and in-flight messages.
 
-    ``match_index`` never decreases, and is always less than ``next_index``.
+    ``match_index`` is always less than ``next_index``. It decreases only if the follower has lost
+    entries that it acknowledged, because its disk was emptied or restored from a backup. The paper
+    excludes that case. Heartbeat rounds tell it from a response that was delayed or duplicated.
     """
 
     def __init__(
@@ -97,6 +99,9 @@ class Progress:
         self.node = node
         self.state = State.PROBE
         self.match_index: Index = 0
+        self.match_round = 0  # the leader's newest round when ``match_index`` last increased
+        # Responses to earlier rounds may describe a log that the follower has lost.
+        self.first_valid_round = 0
         self.next_index = next_index
         self.round_confirmed = 0
         self.heard_ns = now_ns  # when it last answered this leader
@@ -166,6 +171,22 @@ class Progress:
             self.next_index = max(min(prev_index, next_index), self.match_index + 1)
         self._probing = False
         return True
+
+    def has_lost_entries(self, rejected_round: int, match_index_max: Index) -> bool:
+        """Return whether a rejection proves that the follower has lost acknowledged entries.
+
+        According to the rejection, the logs match at most up to ``match_index_max``. That proves a
+        loss only if the rejected message was sent after the acknowledgement had arrived.
+        """
+        return match_index_max < self.match_index and rejected_round > self.match_round
+
+    def on_entries_lost(self, match_index_max: Index, newest_round: int) -> None:
+        """Forget the follower's acknowledgements, also those in flight, and probe it again."""
+        self._enter_probe_state()
+        self.install = None
+        self.match_index = 0
+        self.next_index = match_index_max + 1
+        self.first_valid_round = newest_round + 1
 
     def begin_snapshot_transfer(self, snapshot: CompleteSnapshot, now_ns: int) -> SnapshotTransfer:
         """Start sending ``snapshot``, because the follower needs entries that were compacted."""

@@ -100,6 +100,7 @@ class NodeStatus(_message.Message):
     PEERS_FIELD_NUMBER: _builtins.int
     KEYS_FIELD_NUMBER: _builtins.int
     COUNTERS_FIELD_NUMBER: _builtins.int
+    CATCHING_UP_FIELD_NUMBER: _builtins.int
     node: _builtins.str
     backend: _builtins.str
     role: _event_pb2.Role.ValueType
@@ -112,6 +113,8 @@ class NodeStatus(_message.Message):
     applied_index: _builtins.int
     keys: _builtins.int
     """number of live keys and tombstones"""
+    catching_up: _builtins.bool
+    """the node knows that it lacks writes that it should have"""
     @_builtins.property
     def peers(self) -> _containers.RepeatedCompositeFieldContainer[Global___PeerStatus]: ...
     @_builtins.property
@@ -133,10 +136,11 @@ class NodeStatus(_message.Message):
         peers: _abc.Iterable[Global___PeerStatus] | None = ...,
         keys: _builtins.int = ...,
         counters: _abc.Mapping[_builtins.str, _builtins.int] | None = ...,
+        catching_up: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["applied_index", b"applied_index", "backend", b"backend", "commit_index", b"commit_index", "counters", b"counters", "keys", b"keys", "last_index", b"last_index", "leader", b"leader", "node", b"node", "peers", b"peers", "role", b"role", "serving", b"serving", "term", b"term"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["applied_index", b"applied_index", "backend", b"backend", "catching_up", b"catching_up", "commit_index", b"commit_index", "counters", b"counters", "keys", b"keys", "last_index", b"last_index", "leader", b"leader", "node", b"node", "peers", b"peers", "role", b"role", "serving", b"serving", "term", b"term"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

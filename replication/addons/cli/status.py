@@ -38,7 +38,8 @@ Json = Mapping[str, Any]
 @click.option(
     "--wait",
     type=click.Choice(["leader", "healthy"]),
-    help="First wait for a leader that no fault affects, or until all nodes serve without faults.",
+    help="First wait for a leader that no fault affects, or until there is no fault and all nodes "
+    "serve and have caught up.",
 )
 @click.option(
     "--timeout",
@@ -179,11 +180,17 @@ def _format_alive_peers(status: Json) -> str:
 
 
 def _format_follower_lag(status: Json) -> str:
-    """Format by how many log entries each follower lags, as in "n2 4"; "" if not a leader."""
+    """Format by how many log entries each follower lags, as in "n2 4", or this node's lag."""
+    if status.get("catching_up"):
+        return "catching up"
     if status.get("role") != "ROLE_LEADER":
         return ""
     last, matched = _number("last_index")(status), _number("match_index")
-    lags = [(peer["node"], last - matched(peer)) for peer in status.get("peers", ())]
+    # A node with several logs has no last index, and reports the sum of the lags.
+    lags = [
+        (peer["node"], _number("lag_entries")(peer) or last - matched(peer))
+        for peer in status.get("peers", ())
+    ]
     return ", ".join(f"{node} {lag}" for node, lag in lags if lag > 0) or "none"
 
 

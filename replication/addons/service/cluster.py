@@ -224,8 +224,12 @@ class ManagedCluster:
         return overview.no_leader_reason(self._timeline.leader, statuses, cut_off)
 
     async def _unhealthy_reason(self) -> str:
-        """Return a fault that is in effect or why a node does not serve; "" if there is neither."""
-        return "; ".join(self._describe_faults()) or await self._deployment.not_ready_reason()
+        """Return a fault in effect, or a node that does not serve or is behind; "" if none."""
+        reason = "; ".join(self._describe_faults()) or await self._deployment.not_ready_reason()
+        if reason:
+            return reason
+        statuses = await self._deployment.statuses(STATUS_TIMEOUT_S)
+        return overview.catching_up_reason(self._nodes, statuses)
 
     def _detached_nodes(self) -> list[NodeId]:
         """Return the nodes that replicate with no other node: the silent and the fenced ones."""

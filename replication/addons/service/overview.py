@@ -86,6 +86,18 @@ def no_leader_reason(
     return ""
 
 
+def catching_up_reason(
+    nodes: Sequence[NodeId], statuses: Mapping[NodeId, control_pb2.StatusResponse]
+) -> str:
+    """Return which node is catching up, or may be because it does not respond; "" if none."""
+    for node in nodes:
+        if node not in statuses:
+            return f"{node} does not respond"
+        if statuses[node].status.catching_up:
+            return f"{node} is catching up"
+    return ""
+
+
 def minority_nodes(nodes: Sequence[NodeId], isolated: Collection[NodeId]) -> list[NodeId]:
     """Return the nodes that a partition between ``isolated`` and the rest leaves in a minority."""
     sides = (list(isolated), [node for node in nodes if node not in isolated])

@@ -103,6 +103,22 @@ def test_a_node_that_cannot_start_reports_the_reason_at_once(tmp_path: Path) -> 
         assert role_of(shell, "n2") != "not"
 
 
+def empty_a_follower_and_wait_for_its_data(shell) -> None:
+    """Delete the data of a follower that the current leader knows to be up to date."""
+    leader = json.loads(shell.output("status raft --wait healthy --format json"))["cluster"][
+        "leader"
+    ]
+    emptied, other = (node for node in ("n1", "n2", "n3") if node != leader)
+    shell.output(f"fault kill {emptied}")
+    for path in (shell.folder / "up" / "raft" / emptied).glob("store.*"):
+        path.unlink()
+    shell.output("fault start")
+    statuses = json.loads(shell.output("status raft --wait healthy --format json"))
+    assert statuses[emptied]["status"]["keys"] == "1"
+    shell.output(f"fault kill {other}")
+    shell.output("kv put color green --timeout 5")
+
+
 @pytest.mark.long
 @pytest.mark.core_cases("raft")
 @pytest.mark.parametrize("backend", ["raft", "dynamo"])
@@ -128,6 +144,8 @@ def test_a_cluster_serves_without_a_corrupt_node_until_it_is_rebuilt(
         assert shell.output("fault start").startswith("n2 (pid ")
         assert shell.output("kv get color --timeout 5") == "blue"
         shell.output("fault heal")
+        if backend == "raft":
+            empty_a_follower_and_wait_for_its_data(shell)
         shell.output("down")
         store.unlink()
         assert (

@@ -144,7 +144,8 @@ def test_pure_packages_use_no_clock_randomness_or_network(place: str) -> None:
 @pytest.mark.parametrize(("family", "other"), [("leader", "leaderless"), ("leaderless", "leader")])
 def test_protocols_import_only_the_backend_interface(family: str, other: str) -> None:
     modules = ("configuration", "transaction", "open_transactions")
-    databases = ("engines", *(f"addons.engines.{module}" for module in modules))
+    helpers = ("client.grpc_calls", *(f"addons.engines.{module}" for module in modules))
+    databases = ("engines", *helpers)
     node = ("node.messages", "node.progress", "node.forwarded", "node.invariants", "node.settings")
     interface = ("protocol", "promises", "errors", "compat", *databases, "v1", *node, "values")
     allowed = tuple(f"replication.{target}" for target in interface)

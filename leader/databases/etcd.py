@@ -230,13 +230,16 @@ class Etcd(Engine):
     ) -> Any:
         import grpc
 
+        from replication.client.grpc_calls import await_response
+
         call = self._channels[host.node].unary_unary(
             f"/etcdserverpb.{method}",
             request_serializer=type(request).SerializeToString,
             response_deserializer=response_type.FromString,
         )
+        metadata = (("token", token),) if token else None
         try:
-            return await call(request, metadata=(("token", token),) if token else None)
+            return await await_response(call(request, metadata=metadata))
         except grpc.aio.AioRpcError as error:
             # etcd also returns UNAVAILABLE for operations that may have taken effect, so only the
             # message shows that a request was not sent.

@@ -7,6 +7,7 @@
     requests      builds requests, and records responses in the history (pure)
     final_reads   the final reads of all keys after healing (pure)
     command       routing and retries of an operator's command (pure)
+    grpc_calls    the outcomes of a gRPC call, for every client
     grpc_client   a workload's attempts over gRPC: one ``Pipeline`` stream to each node
 
 The public client, ``replication.store``, adds these to ``routing`` and ``retries``:

@@ -11,6 +11,7 @@ import grpc
 import grpc.aio
 
 from replication.client.driver import Rpc
+from replication.client.grpc_calls import await_response, require_response
 from replication.client.grpc_client import CHANNEL_OPTIONS, WANTS_REDIRECTS, decode_rpc_error
 from replication.errors import Indefinite, InvalidRequest, OperationError, Unreachable
 from replication.host.authentication import TOKEN_METADATA, bearer
@@ -241,7 +242,7 @@ class Channels(_Channels):
             return InvalidRequest(_CLOSED)
         result: object = None
         try:
-            result = self._send(connection, rpc)
+            result = require_response(self._send(connection, rpc))
         except grpc.RpcError as error:
             result = self._result_of_failure(rpc, error)
         except ValueError:  # grpcio refuses to start a call on a closed channel
@@ -272,7 +273,7 @@ class AsyncChannels(_Channels):
             return InvalidRequest(_CLOSED)
         result: object = None
         try:
-            result = await self._send(connection, rpc)
+            result = await await_response(self._send(connection, rpc))
         except grpc.RpcError as error:
             result = self._result_of_failure(rpc, error)
         finally:

@@ -1,16 +1,15 @@
-"""Client for the nodes' control service. Every call has a deadline and proves the secret."""
+"""Client for the nodes' control service. Every call has a timeout and proves the secret."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
-import grpc
 import grpc.aio
 from google.protobuf.message import Message
 
+from replication.client.grpc_calls import await_response, read_stream
 from replication.client.grpc_client import decode_rpc_error, open_channel
-from replication.errors import Indefinite
 from replication.host.authentication import CHALLENGE_METADATA, PROOF_METADATA, control_proof
 from replication.system import NoAnswer
 from replication.v1 import control_pb2, control_pb2_grpc
@@ -19,23 +18,16 @@ if TYPE_CHECKING:
     from replication.v1.control_pb2_grpc import ControlServiceAsyncStub
 
 CALL_TIMEOUT_S = 1.0
-CONTENTS_TIMEOUT_S = 5.0
+CONTENTS_SILENCE_S = 5.0
 
 _T = TypeVar("_T")
-
-
-class _ChannelClosed(grpc.RpcError):
-    """The connection was closed during the call because the node is being stopped."""
 
 
 class ControlCallFailed(NoAnswer):
     """A node did not answer a control call."""
 
-    def __init__(self, node: str, call: str, error: grpc.RpcError) -> None:
-        why = f"{type(error).__name__}: {error}"
-        if isinstance(error, grpc.aio.AioRpcError):
-            why = f"{error.code().name}: {error.details()}"
-        super().__init__(f"{call} call to {node} failed: {why}")
+    def __init__(self, node: str, call: str, error: grpc.aio.AioRpcError) -> None:
+        super().__init__(f"{call} call to {node} failed: {error.code().name}: {error.details()}")
 
 
 class ControlClient:
@@ -68,7 +60,10 @@ class ControlClient:
         name = type(request).__name__.removesuffix("Request")
         method = getattr(self._stub(node), name)
         call = self._with_proof(node, partial(method, request, timeout=timeout_s))
-        return await _await_response(node, name, call)
+        try:
+            return await await_response(call)
+        except grpc.aio.AioRpcError as error:
+            raise ControlCallFailed(node, name, error) from None
 
     async def statuses(
         self, nodes: Iterable[str], timeout_s: float = CALL_TIMEOUT_S
@@ -93,26 +88,29 @@ class ControlClient:
         """Send an operator's command to a node; raise OperationError if it fails."""
         call = self._with_proof(node, partial(self._stub(node).Command, request, timeout=timeout_s))
         try:
-            return await _await_unless_channel_closed(call)
+            return await await_response(call)
         except grpc.aio.AioRpcError as error:
             raise decode_rpc_error(error) from None
-        except _ChannelClosed as error:
-            raise Indefinite("CANCELLED", str(error)) from None
 
     async def contents(
-        self, node: str, timeout_s: float = CONTENTS_TIMEOUT_S
+        self, node: str, silence_s: float = CONTENTS_SILENCE_S
     ) -> list[control_pb2.KeyContents]:
-        """Return every key that the replica holds, without the values."""
+        """Return every key that the replica holds, without the values.
+
+        The time grows with the data, so the call fails only if the node is silent for
+        ``silence_s``.
+        """
         method = self._stub(node).ListContents
 
-        async def collect_keys(metadata: Any) -> list[control_pb2.KeyContents]:
-            call = method(control_pb2.ListContentsRequest(), timeout=timeout_s, metadata=metadata)
-            try:
-                return [key async for response in call for key in response.keys]
-            finally:
-                call.cancel()
+        async def list_chunks(metadata: Any) -> list[control_pb2.ListContentsResponse]:
+            call = method(control_pb2.ListContentsRequest(), metadata=metadata)
+            return await read_stream(call, silence_s)
 
-        return await _await_response(node, "ListContents", self._with_proof(node, collect_keys))
+        try:
+            chunks = await self._with_proof(node, list_chunks)
+        except grpc.aio.AioRpcError as error:
+            raise ControlCallFailed(node, "ListContents", error) from None
+        return [key for chunk in chunks for key in chunk.keys]
 
     async def _with_proof(self, node: str, call: Callable[..., Awaitable[_T]]) -> _T:
         """Make a call. The first one on a connection is refused with a challenge, and repeated."""
@@ -142,25 +140,3 @@ class ControlClient:
             channel = open_channel(self._endpoints[node])
             self._channels[node] = channel
         return control_pb2_grpc.ControlServiceStub(channel)
-
-
-async def _await_response(node: str, name: str, call: Awaitable[_T]) -> _T:
-    try:
-        return await _await_unless_channel_closed(call)
-    except grpc.RpcError as error:
-        raise ControlCallFailed(node, name, error) from None
-
-
-async def _await_unless_channel_closed(call: Awaitable[_T]) -> _T:
-    """Await a gRPC call; raise _ChannelClosed if its channel is closed in the meantime.
-
-    gRPC reports a closed channel as a cancellation. A real cancellation of the current task
-    propagates unchanged.
-    """
-    try:
-        return await call
-    except asyncio.CancelledError:
-        task = asyncio.current_task()
-        if task is not None and task.cancelling():
-            raise
-        raise _ChannelClosed("the connection was closed") from None

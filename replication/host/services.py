@@ -248,6 +248,7 @@ class PipelineCall:
 
 
 CONTENTS_CHUNK_KEYS = 500
+CONTENTS_HEARTBEAT_S = 1.0
 ERROR_CHARACTERS_MAX = 1_000  # the message is sent twice, in metadata of at most 8 KiB
 
 _Context = grpc.aio.ServicerContext[Any, Any]
@@ -393,8 +394,17 @@ class ControlService(control_pb2_grpc.ControlServiceServicer):
     async def ListContents(
         self, _request: control_pb2.ListContentsRequest, _context: _Context
     ) -> AsyncIterator[control_pb2.ListContentsResponse]:
-        """Yield this replica's contents in chunks. They are not a snapshot of one moment."""
-        contents = await list_contents(self._node.core)
+        """Yield this replica's contents in chunks. They are not a snapshot of one moment.
+
+        While the node lists its keys, empty chunks tell the client that it is still working.
+        """
+        listing = asyncio.create_task(list_contents(self._node.core))
+        try:
+            while not (await asyncio.wait((listing,), timeout=CONTENTS_HEARTBEAT_S))[0]:
+                yield control_pb2.ListContentsResponse()
+        finally:
+            listing.cancel()
+        contents = listing.result()
         for start in range(0, len(contents), CONTENTS_CHUNK_KEYS):
             chunk = contents[start : start + CONTENTS_CHUNK_KEYS]
             yield control_pb2.ListContentsResponse(keys=chunk)

@@ -313,6 +313,29 @@ def test_a_fault_out_of_range_is_refused(tmp_path: Path) -> None:
     run_on_one_node(tmp_path, scenario)
 
 
+def test_a_node_sends_empty_chunks_while_it_lists_its_keys(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("replication.host.services.CONTENTS_HEARTBEAT_S", 0.001)
+
+    async def scenario(nodes: Nodes, client: Client) -> None:
+        listed: asyncio.Future[list[control_pb2.KeyContents]] = asyncio.Future()
+
+        async def list_contents(_core: object) -> list[control_pb2.KeyContents]:
+            return await listed
+
+        monkeypatch.setattr("replication.host.services.list_contents", list_contents)
+        listing = client.control.ListContents(
+            control_pb2.ListContentsRequest(), metadata=await client.proof()
+        )
+        chunks = aiter(listing)
+        assert not (await anext(chunks)).keys
+        listed.set_result([control_pb2.KeyContents(key="k")])
+        assert [entry.key async for chunk in chunks for entry in chunk.keys] == ["k"]
+
+    run_on_one_node(tmp_path, scenario)
+
+
 def test_contents_come_in_chunks_and_completely(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -344,13 +344,15 @@ class RealClusterObserver:
 
     async def _query_node(self, node: NodeId) -> None:
         """Report the data that a node stores, and its role if its event log does not."""
-        with suppress(NoAnswer):
+        with suppress(NoAnswer, TimeoutError):
             if self._has_range_leaders or self._facts.role(node) in ("", *INACTIVE_ROLES):
                 responses = await self._control.statuses([node], REQUEST_TIMEOUT_S)
                 if node not in responses:
                     return
                 self._facts.emit_status(self.clock.now_ns(), node, responses[node].status)
-            contents = await self._control.contents(node, REQUEST_TIMEOUT_S)
+            # A long listing would hold up the page's other observations.
+            async with asyncio.timeout(REQUEST_TIMEOUT_S):
+                contents = await self._control.contents(node)
             shown = (entry for entry in contents if entry.key in KEY_LABELS)
             self._facts.emit_contents(self.clock.now_ns(), node, shown)
 

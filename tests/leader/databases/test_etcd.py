@@ -1,4 +1,4 @@
-"""etcd: the renewal of auth tokens, against a mock member."""
+"""etcd: the renewal of auth tokens and lost responses, against a mock member."""
 
 import asyncio
 from contextlib import asynccontextmanager
@@ -25,6 +25,7 @@ class Member(grpc.GenericRpcHandler):
         self.login_began, self.may_answer_login = asyncio.Event(), asyncio.Event()
         self.may_answer_login.set()
         self.written = []
+        self.engine = None  # the adapter that is connected to it
 
     def service(self, details):
         is_login = details.method.endswith("/Authenticate")
@@ -58,7 +59,7 @@ async def member_with_expired_token():
     ports = {CLIENT_PORT: server.add_insecure_port("127.0.0.1:0")}
     await server.start()
     host = Host("n1", "127.0.0.1", "127.0.0.1", Path(), ports=ports)
-    engine = Etcd(EtcdSettings(), {"n1": host})
+    engine = member.engine = Etcd(EtcdSettings(), {"n1": host})
     engine.site = SimpleNamespace(user="root", password="secret", tls=None)
     try:
         await engine.connect(host)
@@ -115,5 +116,19 @@ def test_no_other_error_repeats_a_request():
             with pytest.raises(grpc.aio.AioRpcError):
                 await write("a")
             assert member.logins == 1
+
+    asyncio.run(run())
+
+
+def test_a_call_that_is_cut_off_fails_with_a_status_and_does_not_cancel_its_caller():
+    async def run():
+        async with member_with_expired_token() as (member, _):
+            member.may_answer_login.clear()
+            engine = member.engine
+            login = asyncio.create_task(engine._log_in(engine.hosts["n1"], "root", "secret"))
+            await member.login_began.wait()
+            await engine.close()
+            with pytest.raises(ConnectionError, match="connection was closed"):
+                await login
 
     asyncio.run(run())

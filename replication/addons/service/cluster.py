@@ -93,9 +93,23 @@ class ManagedCluster:
         await self._refresh_node_states()
 
     async def monitor(self) -> None:
-        """Track leader changes and node failures until cancelled."""
+        """Track leader changes and node failures until cancelled.
+
+        The nodes serve without the monitor, so its errors are only logged: a repeated one once.
+        """
+        task, last_error = asyncio.current_task(), ""
+        assert task is not None, "the monitor runs in a task"
         while True:
-            await self._refresh_node_states()
+            try:
+                await self._refresh_node_states()
+                last_error = ""
+            # A driver may report a closed connection as a cancellation, or the reverse.
+            except (Exception, asyncio.CancelledError) as error:
+                if task.cancelling():
+                    raise asyncio.CancelledError from error
+                if repr(error) != last_error:
+                    log.exception("polling the nodes failed; trying again")
+                last_error = repr(error)
             await asyncio.sleep(self._traits.poll_interval_s)
 
     async def _refresh_node_states(self) -> None:

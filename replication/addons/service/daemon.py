@@ -68,7 +68,13 @@ def _error_reply(config: DaemonConfig, error: ReplicationError) -> Reply:
 
 
 async def _wait_until_deleted(path: Path) -> None:
-    while await asyncio.to_thread(os.path.lexists, path):  # noqa: ASYNC110
+    while True:
+        try:
+            await asyncio.to_thread(os.lstat, path)
+        except (FileNotFoundError, NotADirectoryError):
+            return
+        except (OSError, RuntimeError):
+            pass  # an I/O error, or no thread could be started: the file may well exist
         await asyncio.sleep(FOLDER_POLL_INTERVAL_S)
 
 
@@ -130,10 +136,8 @@ async def run_cluster(config: DaemonConfig, on_ready: Callable[[], None]) -> Non
             **options,
         )
         on_ready()
-        await asyncio.wait((monitoring, stopping), return_when=asyncio.FIRST_COMPLETED)
+        await stopping
         server.close()
-        if monitoring.done():
-            monitoring.result()  # re-raises a bug of ours, which ends the daemon
         monitoring.cancel()
     finally:
         await cluster.stop()

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, TypeAlias
@@ -74,6 +75,39 @@ def run_with_fake_database(
         await cluster.stop()
 
     asyncio.run(run())
+
+
+def test_the_monitor_outlives_any_error_and_logs_a_repeated_one_once(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr(database_deployment, "DatabaseCluster", FakeDatabases)
+    errors = [TypeError(), TypeError(), asyncio.CancelledError(), NodeFailed("n1", "")]
+
+    async def run() -> None:
+        config = DaemonConfig("etcd", ["n1", "n2", "n3"], str(tmp_path), 0, {}, AddressBlock())
+        deployment = database_deployment.DatabaseDeployment(config)
+        deployment.traits = replace(deployment.traits, poll_interval_s=0)
+        cluster, has_recovered = ManagedCluster(config, deployment), asyncio.Event()
+
+        async def roles() -> None:
+            if errors:
+                raise errors.pop(0)
+            has_recovered.set()
+            try:
+                await asyncio.Event().wait()
+            except asyncio.CancelledError:
+                raise ConnectionError("a driver's own error") from None
+
+        monkeypatch.setattr(deployment, "roles", roles)
+        monitoring = asyncio.create_task(cluster.monitor())
+        await asyncio.wait_for(has_recovered.wait(), 60)
+        monitoring.cancel()
+        await asyncio.wait((monitoring,), timeout=60)
+        assert monitoring.cancelled()
+
+    asyncio.run(run())
+    logged = [record.exc_info[0] for record in caplog.records if record.exc_info]
+    assert logged == [TypeError, asyncio.CancelledError, NodeFailed]
 
 
 def test_the_leader_of_the_highest_term_wins() -> None:

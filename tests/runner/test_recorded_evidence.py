@@ -8,6 +8,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+import grpc.aio
 import pytest
 
 from replication.cluster.control import ControlCallFailed
@@ -315,7 +316,7 @@ def test_probes_are_read_from_the_nodes_that_answer() -> None:
 
     async def call(node: str, _request: Any) -> control_pb2.ListProbesResponse:
         if node != "n1":
-            raise ControlCallFailed(node, "ListProbes", _Refused())
+            raise ControlCallFailed(node, "ListProbes", _refusal())
         return control_pb2.ListProbesResponse(probes=[probe])
 
     control: Any = SimpleNamespace(call=call)
@@ -333,12 +334,13 @@ def test_a_node_that_refuses_a_link_fault_raises_an_error() -> None:
     cluster = FakeCluster()
 
     async def refuse(node: str, _request: Any) -> None:
-        raise ControlCallFailed(node, "SetLinkFaults", _Refused())
+        raise ControlCallFailed(node, "SetLinkFaults", _refusal())
 
     cluster.control.call = refuse  # type: ignore[method-assign]
     with pytest.raises(ControlCallFailed, match="SetLinkFaults call to n1 failed"):
         asyncio.run(link_faults(cluster).set_rules([LinkRule("n1", "n2", loss=1.0)]))
 
 
-class _Refused(Exception):
-    """Stands for a gRPC error without details."""
+def _refusal() -> grpc.aio.AioRpcError:
+    nothing = grpc.aio.Metadata()
+    return grpc.aio.AioRpcError(grpc.StatusCode.UNAVAILABLE, nothing, nothing)

@@ -16,6 +16,7 @@ from replication.cluster.control import ControlClient
 from replication.cluster.machine import STOP_TIMEOUT_S, LocalMachine, Machine, ProcessStatus
 from replication.cluster.ports import ClientAccess
 from replication.cluster.process import describe_exit_code
+from replication.cluster.timeouts import recovery_allowance_s
 from replication.host.config import EXIT_DATA_LOSS, EXIT_OK, EXIT_SYSTEM, SYNC_ALWAYS, NodeConfig
 from replication.plan.model import BackendChoice
 from replication.protocol import Family, NodeId
@@ -55,9 +56,11 @@ class ClusterSpec:
 
     @property
     def serving_timeout_s(self) -> float:
-        """The number of seconds to wait for a starting cluster to serve requests."""
+        """The number of seconds to wait for a starting cluster to serve, with its current data."""
         promises = load_backend(self.backend.path).promises(self.backend.settings, len(self.nodes))
-        return promises.serving_limit_ns(SERVING_TIMEOUT_NS) / 1e9
+        folders = (self.folder / node for node in self.nodes)
+        recovery_s = max(recovery_allowance_s(folder, self.cpu_share) for folder in folders)
+        return promises.serving_limit_ns(SERVING_TIMEOUT_NS) / 1e9 + recovery_s
 
 
 class Cluster:

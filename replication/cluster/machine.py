@@ -13,6 +13,7 @@ from replication.cluster.cores import can_keep_awake, choose_cores, cores_kept_a
 from replication.cluster.fork_servers import open_fork_server
 from replication.cluster.ports import ClientAccess, ReservedPorts
 from replication.cluster.process import ForkServerProcess, NodeProcess
+from replication.cluster.timeouts import recovery_allowance_s
 from replication.host.config import (
     CONFIG_FILE,
     LOOPBACK,
@@ -25,7 +26,7 @@ from replication.protocol import NodeId
 from replication.system import Evidence, NodeFailed
 from replication.tasks import gather_to_completion
 
-READY_TIMEOUT_S = 20.0
+READY_TIMEOUT_S = 20.0  # for a node without data
 STOP_TIMEOUT_S = 1.0  # a node stops within half a second of SIGTERM
 FAILURE_TIMEOUT_S = 5.0  # from a failed disk write until the process exits
 
@@ -155,8 +156,9 @@ class LocalMachine:
         assert self._zygote is not None, "the machine was opened"
         process = self._processes[config.node]
         self._write_config(config, process.folder)
+        timeout_s = READY_TIMEOUT_S + recovery_allowance_s(process.folder, self._cpu_share)
         await process.spawn(self._zygote)
-        await process.wait_until_ready(READY_TIMEOUT_S)
+        await process.wait_until_ready(timeout_s)
 
     def _write_config(self, config: NodeConfig, folder: Path) -> None:
         # Absolute, because the node may run in a different working directory.

@@ -128,6 +128,7 @@ class KvAdapter:
         self._encode = encode_bare_value if shared else encode_with_write_id
         self._decode = decode_bare_version if shared else decode_version
         self._tasks = BackgroundTasks()
+        self.written_bytes = 0  # of all requests but single reads: more than the nodes store
 
     def submit(self, attempt: Attempt, sink: AttemptSink) -> bool:
         """Send a client's request to its node; the result is delivered to ``sink`` later.
@@ -136,6 +137,8 @@ class KvAdapter:
         """
         if not self.is_reachable(attempt.node):
             return False
+        if not isinstance(attempt.request, storage_pb2.GetRequest):
+            self.written_bytes += attempt.request.ByteSize()
         self._tasks.spawn(self._run_attempt(attempt, sink))
         return True
 

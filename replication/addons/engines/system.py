@@ -41,6 +41,7 @@ from replication.cluster.cpu_contention import (
 )
 from replication.cluster.links import ClientLink, ClientLinks
 from replication.cluster.processes import measure_fdatasync
+from replication.cluster.timeouts import data_allowance_s
 from replication.compat import engine_interface
 from replication.errors import InvalidRequest
 from replication.history import NodeEvent
@@ -69,7 +70,7 @@ REPLICA_POLL_S = 1.0  # a leaderless node keeps its role, and polls would add to
 POLL_S = 0.05
 ROLE_POLL_TIMEOUT_S = 0.5
 CONNECT_TIMEOUT_S = 30.0
-CONTENTS_TIMEOUT_S = 10.0
+CONTENTS_TIMEOUT_S = 10.0  # for a node without data
 RESTART_QUERY_TIMEOUT_S = 2.0
 CLOSE_TIMEOUT_S = 2.0
 START_TIMEOUT_FACTOR = 10  # startup timeout, as a multiple of the startup time on an idle machine
@@ -547,8 +548,9 @@ class DatabaseCluster:
     async def contents(self, node: NodeId) -> Sequence[control_pb2.KeyContents]:
         """Return every key that a replica stores, without the values. Raises NoAnswer."""
         engine = self.engine
+        timeout_s = CONTENTS_TIMEOUT_S + data_allowance_s(self._cluster.adapter.written_bytes)
         try:
-            async with asyncio.timeout(CONTENTS_TIMEOUT_S):
+            async with asyncio.timeout(timeout_s):
                 values = await engine.contents(engine.hosts[node], self._prefix)
         except Exception as error:  # any driver error
             raise NoAnswer(f"cannot read the contents of {node}: {error!r}") from None

@@ -398,7 +398,7 @@ class ManagedCluster:
     @asynccontextmanager
     async def _healing_deadline(self) -> AsyncIterator[None]:
         """Raise NodeFailed, with the last known obstacle, if the block takes too long."""
-        timeout_s = self._traits.heal_timeout_s
+        timeout_s = self._traits.heal_timeout_s()
         self._waiting_for = "a node did not respond"
         try:
             async with asyncio.timeout(timeout_s):

@@ -52,7 +52,7 @@ class DatabaseDeployment:
             title=backend.title,
             has_leader=backend.promises(settings, len(config.nodes)).has_leader,
             poll_interval_s=0.02,
-            heal_timeout_s=HEAL_TIMEOUT_S,
+            heal_timeout_s=lambda: HEAL_TIMEOUT_S,
             heals_after_failover=True,
             retries_node_start=True,
             accepts_script=engine.supports_load_script,

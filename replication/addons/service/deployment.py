@@ -3,7 +3,7 @@
 It adds what the daemon needs beyond ``replication.system.System``.
 """
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Protocol
 
@@ -23,7 +23,7 @@ class DeploymentTraits:
     title: str
     has_leader: bool
     poll_interval_s: float  # of ``roles``, between requests
-    heal_timeout_s: float
+    heal_timeout_s: Callable[[], float]  # it may grow with the data
     heals_after_failover: bool  # healing first waits until a failed leader has been replaced
     retries_node_start: bool  # a node may fail to start only because its leader is down
     follower_index: int = -1  # which of the running followers the target "follower" selects

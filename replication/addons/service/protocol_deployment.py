@@ -45,7 +45,7 @@ class ProtocolDeployment:
             has_leader=promises.has_leader,
             # Only the client proxy of a test needs to know the leader between requests.
             poll_interval_s=0.05 if is_for_tests else 1.0,
-            heal_timeout_s=spec.serving_timeout_s * (2 if is_for_tests else 1),
+            heal_timeout_s=lambda: spec.serving_timeout_s * (2 if is_for_tests else 1),
             heals_after_failover=is_for_tests and promises.has_leader and not is_manual,
             follower_index=0,
             retries_node_start=False,

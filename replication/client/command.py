@@ -11,8 +11,9 @@ from replication.errors import Conflict, InvalidRequest, NoMember, NotLeader, Op
 from replication.protocol import MILLISECOND_NS, NodeId
 from replication.v1 import control_pb2, event_pb2
 
-ATTEMPT_TIMEOUT_NS = 5_000 * MILLISECOND_NS  # for one node: data may have to be moved
-COMMAND_TIMEOUT_NS = 10_000 * MILLISECOND_NS  # for all attempts together
+ATTEMPT_TIMEOUT_NS = 5_000 * MILLISECOND_NS  # for one node; the work goes on after it
+# For all attempts together. A membership change moves data, and gets at least this long.
+COMMAND_TIMEOUT_NS = 10_000 * MILLISECOND_NS
 RETRY_PAUSE_NS = 50 * MILLISECOND_NS  # between two attempts: an election takes a few of them
 
 
@@ -28,15 +29,20 @@ class CommandSession:
         self.node = first or nodes[0]  # target of the next attempt
         self.attempts = 0
         self.error: OperationError | None = None  # of the last attempt
-        self._may_have_applied = False  # whether an attempt may have taken effect
+        self.may_have_applied = False  # whether an attempt may have taken effect
         self._nodes = list(nodes)
+
+    @property
+    def is_refused(self) -> bool:
+        """Whether the last attempt was rejected for good."""
+        return isinstance(self.error, InvalidRequest | Conflict)
 
     def retry_after_error(self, error: OperationError) -> bool:
         """Record a failed attempt; return whether to retry, at the node now in ``self.node``."""
         self.attempts += 1
         self.error = error
-        self._may_have_applied = self._may_have_applied or not error.definite
-        if isinstance(error, InvalidRequest | Conflict):
+        self.may_have_applied = self.may_have_applied or not error.definite
+        if self.is_refused:
             return False
         hint = error.leader if isinstance(error, NotLeader) else ""
         self.node = self._next_node() if hint in ("", self.node) else hint
@@ -49,7 +55,7 @@ class CommandSession:
         the node is not a member. In every other case the result is None.
         """
         removal = self.request.WhichOneof("command") == "remove_member"
-        if not (removal and self._may_have_applied and isinstance(self.error, NoMember)):
+        if not (removal and self.may_have_applied and isinstance(self.error, NoMember)):
             return None
         return control_pb2.CommandResponse(
             words=f"already done by an earlier attempt ({self.error.message})"
@@ -61,9 +67,12 @@ class CommandSession:
         return f"{response.served.node or self.node} answered: {response.words or 'done'}{suffix}"
 
     def describe_failure(self) -> str:
-        """Return a line that says which node refused the command's last attempt, and why."""
+        """Return a line that says which node refused the command, or that it timed out."""
         assert self.error is not None, "no attempt has failed yet"
-        return f"{self.node} refused: {self.error.message or self.error.reason}"
+        reason = self.error.message or self.error.reason
+        if self.is_refused:
+            return f"{self.node} refused: {reason}"
+        return f"the command did not complete in time; last error: {reason}"
 
     def _next_node(self) -> NodeId:
         if self.node not in self._nodes:

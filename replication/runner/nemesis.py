@@ -130,6 +130,8 @@ class Nemesis:
         node fails to restart.
         """
         self._load_start_ns = load_start_ns
+        timing = self._plan.timing
+        self.operator.run_end_ns = load_start_ns + timing.duration_ns + timing.settle_ns
         # Steps that are due at the same time keep their order in the schedule.
         steps = [(self._due_ns(step), step) for step in schedule(self._plan, self._family)]
         steps.sort(key=lambda timed_step: timed_step[0])
@@ -308,7 +310,9 @@ class Nemesis:
     def _complete_record(self, active: _ActiveFault, ended_ns: int | None = None) -> None:
         record = active.record
         self.healed_ns = self._now_ns()
-        record.healed_ns = self.healed_ns if ended_ns is None else ended_ns
+        is_change = active.resolved.planned.kind.spec.changes_members
+        if not is_change or record.number in self.operator.ended_changes:
+            record.healed_ns = self.healed_ns if ended_ns is None else ended_ns
         record.evidence = [evidence.description for evidence in active.evidence]
         doubts = [evidence.description for evidence in active.evidence if not evidence.confirmed]
         record.effective = bool(active.evidence) and not doubts

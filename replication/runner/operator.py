@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 
 from replication.client import command
 from replication.client.command import CommandSession
-from replication.errors import Indefinite, OperationError
+from replication.errors import OperationError
 from replication.plan.model import FaultKind, ResolvedFault
 from replication.protocol import NodeId
 from replication.runner.faults import EvidenceRecorder
@@ -24,10 +24,15 @@ class Operator:
     ) -> None:
         self.members = list(members)  # current members, updated by commands
         self.all_time_members = list(members)  # past and present members
+        # A membership change that is not complete by then is left unfinished.
+        self.run_end_ns = 0
+        self.ended_changes: set[int] = set()  # the faults whose change has succeeded or failed
         self._system = system
         self._machines = machines
         self._members_uncertain = False  # True if ``members`` may be out of date
         self._departed: list[NodeId] = []  # members that are out only while they are shut down
+        self._replaced: set[NodeId] = set()  # down for good, but maybe still listed as members
+        self._joining: set[NodeId] = set()  # the new nodes of unfinished changes
 
     async def transfer(
         self, fault: ResolvedFault, leader: NodeId | None, note: EvidenceRecorder
@@ -35,7 +40,7 @@ class Operator:
         """Transfer the leadership to the target or, without one, to the most suitable node."""
         node = fault.nodes[0] if fault.nodes else None
         request = command.transfer_leadership_request(node)
-        await self._send_command(request, node, leader, node, note)
+        await self._send_command(self._new_session(request, node, leader), node, note)
         if node is not None and node == leader:
             note(Evidence(f"{node} was the leader already", False))
 
@@ -44,7 +49,7 @@ class Operator:
     ) -> None:
         """Split the range that contains the fault's key."""
         request = command.split_range_request(fault.planned.parameters["key"])
-        await self._send_command(request, None, leader, None, note)
+        await self._send_command(self._new_session(request, None, leader), None, note)
 
     async def join(
         self, fault: ResolvedFault, leader: NodeId | None, note: EvidenceRecorder
@@ -52,14 +57,16 @@ class Operator:
         """Start the target, which is a spare, and add it to the cluster."""
         node = fault.nodes[0]
         await self._start_spare(node, note)
-        await self._change_membership(command.add_member_request(node), None, leader, node, note)
+        request = command.add_member_request(node)
+        await self._change_membership(fault, request, None, leader, node, note)
 
     async def leave(
         self, fault: ResolvedFault, leader: NodeId | None, note: EvidenceRecorder
     ) -> None:
         """Remove the target from the cluster."""
         node = fault.nodes[0]
-        await self._change_membership(command.remove_member_request(node), node, leader, None, note)
+        request = command.remove_member_request(node)
+        await self._change_membership(fault, request, node, leader, None, note)
 
     async def _start_spare(self, node: NodeId, note: EvidenceRecorder) -> None:
         self.all_time_members.append(node)
@@ -68,7 +75,7 @@ class Operator:
     async def replace(
         self, resolved: ResolvedFault, leader: NodeId | None, note: EvidenceRecorder
     ) -> None:
-        """Kill the target and replace it with a spare; restart it if the change is refused."""
+        """Kill the target and replace it with a spare; restart it only if the change fails."""
         fault, node = resolved.planned, resolved.nodes[0]
         machine = self._machines[node]
         async with machine.lock:
@@ -80,8 +87,10 @@ class Operator:
         await self._start_spare(fault.spare, note)
         leader = None if leader == node else leader
         request = command.replace_member_request(node, fault.spare)
-        done = await self._change_membership(request, node, leader, fault.spare, note)
-        if not done and node in self.members:
+        if await self._change_membership(resolved, request, node, leader, fault.spare, note):
+            self._replaced.add(node)
+            self.members[:] = [member for member in self.members if member != node]
+        elif node in self.members:
             async with machine.lock:
                 note(*await machine.release_and_restart(fault.number))
 
@@ -104,49 +113,80 @@ class Operator:
         """Send a command about ``node`` that is no fault, and return whether it succeeded."""
         candidates = [member for member in self.members if member not in (*self._departed, node)]
         session = CommandSession([*candidates, node], None, request)
-        return await self._retry_until_response(session) is not None
+        return await self._retry_until_response(session, 0) is not None
 
     async def _change_membership(
         self,
+        fault: ResolvedFault,
         request: control_pb2.CommandRequest,
         leaving: NodeId | None,
         leader: NodeId | None,
         joining: NodeId | None,
         note: EvidenceRecorder,
     ) -> bool:
-        """Return whether a membership change succeeded; if not, ask for the current members."""
-        done = await self._send_command(request, leaving, leader, joining, note)
-        if done:
+        """Wait for a membership change while the run lasts; return False if it has failed.
+
+        A change that is still in progress at the end has not failed, but does not end either.
+        """
+        session = self._new_session(request, leaving, leader)
+        response = await self._retry_until_response(session, self.run_end_ns)
+        if response is not None:
+            await self._record_response(session, response, joining, note)
             self.members[:] = [member for member in self.members if member != leaving]
             self.members += () if joining is None else (joining,)
+            self.ended_changes.add(fault.planned.number)
+            return True
+        is_in_progress = await self._is_in_progress(session, joining)
+        if is_in_progress:
+            note(Evidence("the change was still in progress at the end of the run", True))
+            self._joining.update(() if joining is None else (joining,))
         else:
-            self._members_uncertain = True
-            await self.refresh_members()
-        return done
+            note(Evidence(session.describe_failure(), False))
+            self.ended_changes.add(fault.planned.number)
+        self._members_uncertain = True
+        await self.refresh_members()
+        return is_in_progress
 
-    async def _send_command(
+    async def _is_in_progress(self, session: CommandSession, joining: NodeId | None) -> bool:
+        """Return whether the cluster serves, and has accepted a change that has no response."""
+        if session.is_refused or not session.may_have_applied:
+            return False
+        statuses = await self._system.statuses(self.all_time_members)
+        listed = command.current_members(self.all_time_members, [*statuses.values()])
+        return bool(listed) and joining in (None, *listed)
+
+    def _new_session(
         self,
         request: control_pb2.CommandRequest,
         contact_last: NodeId | None,
         leader: NodeId | None,
-        evidence_node: NodeId | None,
-        note: EvidenceRecorder,
-    ) -> bool:
-        """Send a command, with retries, and return whether it succeeded.
-
-        After success, the status of ``evidence_node`` is recorded as evidence.
-        """
+    ) -> CommandSession:
         # A leaving node is asked last, since the others stay; a replaced one is dead.
         replaced = request.replace_member.node
         candidates = sorted(
             (member for member in self.members if member != replaced),
             key=lambda member: member == contact_last,
         )
-        session = CommandSession(candidates, leader, request)
-        response = await self._retry_until_response(session)
+        return CommandSession(candidates, leader, request)
+
+    async def _send_command(
+        self, session: CommandSession, evidence_node: NodeId | None, note: EvidenceRecorder
+    ) -> None:
+        """Send a command that moves no data, with retries, and record its result."""
+        response = await self._retry_until_response(session, 0)
         if response is None:
             note(Evidence(session.describe_failure(), False))
-            return False
+        else:
+            await self._record_response(session, response, evidence_node, note)
+
+    async def _record_response(
+        self,
+        session: CommandSession,
+        response: control_pb2.CommandResponse,
+        evidence_node: NodeId | None,
+        note: EvidenceRecorder,
+    ) -> None:
+        """Record a command's response, and the status of ``evidence_node``, as evidence."""
         note(Evidence(session.describe_response(response), True))
         if evidence_node is not None:
             statuses = await self._system.statuses([evidence_node])
@@ -156,13 +196,13 @@ class Operator:
                 if evidence_node in statuses
                 else silent
             )
-        return True
 
     async def _retry_until_response(
-        self, session: CommandSession
+        self, session: CommandSession, until_ns: int
     ) -> control_pb2.CommandResponse | None:
+        """Retry until ``until_ns``, but at least for the command timeout; None on failure."""
         clock = self._system.clock
-        give_up_ns = clock.now_ns() + command.COMMAND_TIMEOUT_NS
+        give_up_ns = max(until_ns, clock.now_ns() + command.COMMAND_TIMEOUT_NS)
         while (left_ns := give_up_ns - clock.now_ns()) > 0:
             timeout_s = min(command.ATTEMPT_TIMEOUT_NS, left_ns) / 1e9
             try:
@@ -171,17 +211,20 @@ class Operator:
                 if not session.retry_after_error(error):
                     return session.response_if_already_applied()
             await asyncio.sleep(command.RETRY_PAUSE_NS / 1e9)
-        session.retry_after_error(Indefinite("TIMEOUT", "the command did not complete in time"))
         return None
 
     async def refresh_members(self) -> None:
-        """Update ``members`` from the cluster if a membership change may have failed."""
+        """Update ``members`` from the cluster if a membership change has failed or is unfinished.
+
+        A replaced node is no member, and a node that is still joining is one only if it serves.
+        """
         await self.readmit()
         if self._members_uncertain:
             statuses = await self._system.statuses(self.all_time_members, STATUS_TIMEOUT_S)
-            self.members[:] = (
-                command.current_members(self.all_time_members, [*statuses.values()]) or self.members
-            )
+            serving = {node for node, status in statuses.items() if status.serving}
+            absent = self._replaced | (self._joining - serving)
+            listed = command.current_members(self.all_time_members, [*statuses.values()])
+            self.members[:] = [node for node in listed or self.members if node not in absent]
 
 
 # The handlers of ``FaultScope.CLUSTER``. Each takes the fault, the leader and ``note``.

@@ -132,7 +132,7 @@ def check_convergence(view: View) -> Finding:
 
     VIOLATED means that they did not converge within the settle time. An unreachable node makes the
     verdict UNKNOWN, since its contents may be equal. So does a run that ends before all data could
-    have been transferred at the configured rate limit.
+    have been transferred at the configured rate limit, or during a membership change.
     """
     convergence = view.cached(convergence_report)
     last = _deciding_sample(view)
@@ -151,6 +151,9 @@ def check_convergence(view: View) -> Finding:
     elif not last.differing:
         finding.verdict = Verdict.VALID
         finding.summary = f"{pluralize(convergence.keys, 'key')} equal on all replicas at the end"
+    elif any(window.fault.healed_ns is None for window in view.member_changes):
+        finding.summary = "a membership change was still in progress at the end"
+        finding.coverage.notes.append(SETTLE_ADVICE)
     else:
         since = "the load" if faults_end_ns(view.history.faults) is None else "healing"
         finding.summary = (

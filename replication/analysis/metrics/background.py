@@ -190,7 +190,10 @@ def _snapshot_bytes_sent(view: View, installed: NodeEvent) -> int | None:
 
 
 def member_changes(view: View) -> list[MemberChange]:
-    """Return every completed membership change, in time order."""
+    """Return every membership change that did not fail, in time order.
+
+    If the run ended before a change did, its figures are lower bounds.
+    """
     history = view.history
     done = [window for window in view.member_changes if window.fault.effective]
     ends = [*(window.start_ns for window in done), max(history.settle_end_ns, history.load_end_ns)]
@@ -198,13 +201,18 @@ def member_changes(view: View) -> list[MemberChange]:
     for window, (start_ns, until_ns) in zip(done, pairwise(ends), strict=True):
         moves = view.events_named("partitions_moved")
         moved = [event for event in moves if start_ns <= event.time_ns < until_ns]
-        done_ns = start_ns if window.fault.healed_ns is None else window.fault.healed_ns
+        done_ns = max([window.end_ns, *(event.time_ns for event in moved)])
+        is_unfinished = window.fault.healed_ns is None
+        # With eager ring changes, the command is confirmed before any data has moved.
+        if window is done[-1] and not moved and view.events_named("ring_changed"):
+            is_unfinished, done_ns = True, max(done_ns, until_ns)
         changes.append(
             MemberChange(
-                **_task_timing(view, start_ns, max([done_ns, *(event.time_ns for event in moved)])),
+                **_task_timing(view, start_ns, done_ns),
                 words=window.fault.words,
                 keys=sum(event.number("keys") for event in moved) if moved else None,
                 bytes=sum(event.number("bytes") for event in moved) if moved else None,
+                is_unfinished=is_unfinished,
             )
         )
     return changes

@@ -101,6 +101,13 @@ class MemberChange(BackgroundTask):
     words: str  # description of the membership change
     keys: int | None = None  # keys moved; None: not reported by the nodes
     bytes: int | None = None  # bytes moved; None: not reported by the nodes
+    is_unfinished: bool = False  # whether the run ended first, so that its figures are lower bounds
+
+    @property
+    def lower_bounds(self) -> list[str]:
+        """The figures that the run's end cut off."""
+        figures = ["duration_ns"] if self.keys is None else ["duration_ns", "keys", "bytes"]
+        return figures if self.is_unfinished else []
 
 
 @dataclass(slots=True)

@@ -7,7 +7,7 @@ the same write id. After such an attempt, a later refusal says nothing about the
 Within one *round*, each node that is not suspected is tried once. Then the call backs off, longer
 each time. An attempt that could be repeated gets the node's adaptive timeout, which grows with
 each timeout of the call (as in RFC 6298). Any other attempt gets all the time that is left.
-Retries after load shedding are limited by ``throttling``.
+Retries after load shedding are limited by ``throttling``, and need the time for another refusal.
 """
 
 from typing import TypeAlias
@@ -218,7 +218,10 @@ class Call:
         return None
 
     def _may_retry_overload(self, now_ns: int) -> bool:
-        return self._router.throttle.record_refusal(now_ns, self.node, self.attempt_start_ns)
+        has_budget = self._router.throttle.record_refusal(now_ns, self.node, self.attempt_start_ns)
+        # A retry waits about as long as this attempt. If it is still in a queue at the deadline,
+        # its outcome is unknown, although the node will refuse it.
+        return has_budget and self._deadline_ns - now_ns >= 2 * (now_ns - self.attempt_start_ns)
 
     def _on_redirect(self, now_ns: int, hint: NotLeader) -> NextStep:
         self.redirects += 1

@@ -1,5 +1,7 @@
 """Retries of writes with an unknown outcome: same write id, bounded, never a false failure."""
 
+import pytest
+
 from replication.client.attempts import Attempt, Wait
 from replication.client.routing import Topology
 from replication.client.session import FinishedOperation, Session
@@ -126,6 +128,20 @@ def test_retries_after_overload_are_limited_to_a_fraction_of_the_successes() -> 
         session.begin(0, put(), index=0, phase=Phase.LOAD)
         assert isinstance(session.on_result(10, no_load_shedding), Attempt)
         session.abandon()
+
+
+@pytest.mark.parametrize("family", Family)
+@pytest.mark.parametrize(("waited", "is_retried"), [(0.3, True), (0.4, False)])
+def test_a_shed_request_is_retried_only_if_another_refusal_would_be_in_time(
+    family, waited, is_retried
+):
+    session = retrying_session(family=family)
+    session.begin(0, put(), index=0, phase=Phase.LOAD)
+    step = session.on_result(int(waited * TIMEOUT_NS), Overloaded())
+    if is_retried:
+        assert isinstance(step, Attempt | Wait)
+    else:
+        assert step.operation.outcome is Outcome.FAIL
 
 
 def overloaded_throttle(in_flight):

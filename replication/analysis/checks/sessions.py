@@ -64,6 +64,9 @@ def session_guarantee_results(view: View) -> defaultdict[str, list[SessionViolat
             if not operation.kind.is_write:
                 reads_of[operation.client].append(operation)
     index = {index_key: LatestOperationIndex(operations) for index_key, operations in done.items()}
+    clients_by_key: dict[str, set[str]] = defaultdict(set)
+    for key, client, _ in index:
+        clients_by_key[key].add(client)
     lineage = view.cached(Lineage)
     newest = NewestWriteIndex(view, lineage.supersedes)
     for client, reads in reads_of.items():
@@ -71,7 +74,11 @@ def session_guarantee_results(view: View) -> defaultdict[str, list[SessionViolat
             stale = any(
                 lineage.misses_write(read, write) for write in newest.newest_writes_before(read)
             )
-            for name, broken in _check_read(view, index, read, seen_of, stale=stale):
+            # Only the clients that used the key matter. Their order only chooses the witness.
+            relevant, clients = seen_of, clients_by_key[read.key]
+            if not stale and len(clients) < len(seen_of) // 4:
+                relevant = {each: seen_of[each] for each in clients if each in seen_of}
+            for name, broken in _check_read(view, index, read, relevant, stale=stale):
                 results[name].append(broken)
     return results
 

@@ -28,9 +28,8 @@ from replication.lab.student_toml import parse_student_toml, read_student_toml
 from replication.ownership import OutputFolder, require_own
 
 FILE_BYTES_MAX = 1_000_000
-_FORMAT_WITHOUT_LOCK = (
-    6  # in a course folder; it must stay, so that such a submission keeps its points
-)
+# The format of a course's submission without a lock. It must stay, so that it keeps its points.
+_FORMAT_WITHOUT_LOCK = 6
 _NAME_BYTES_MAX = 200  # file systems allow 255, and suffixes are added
 _OS_METADATA_NAMES = ("__MACOSX", "Thumbs.db", "desktop.ini")
 _CLASS = re.compile(r"^class (\w+)", re.MULTILINE)

@@ -53,6 +53,7 @@ class KeyProgress(NamedTuple):
     # (write id, actor, counter) of the version if there are no siblings. The client of a
     # compare-and-set does not learn its dot.
     version: tuple[str, str, int] | None
+    siblings: Sequence[tuple[str, int]] = ()  # their dots, if there are several
 
 
 Progress: TypeAlias = LogProgress | KeyProgress
@@ -93,4 +94,5 @@ def key_progress(
         only_version = f"{write_id.client_id}:{write_id.sequence}", actor, counter
         timestamp_ns = version.timestamp_ns if lww else 0
     vector = siblings.vector
-    return KeyProgress(replicas, key, vector.tops, vector.holes, timestamp_ns, only_version)
+    dots = () if only_version else tuple(siblings.versions)
+    return KeyProgress(replicas, key, vector.tops, vector.holes, timestamp_ns, only_version, dots)

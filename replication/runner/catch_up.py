@@ -122,22 +122,34 @@ def _key_catch_up_times_ns(
     for key, states in stored.items():
         wanted = [*states.values()]
         replicas = owners.get(key) or [node for node in wanted[-1].replicas if node in members]
-        if _all_have(replicas, states, wanted):
+        if _have_caught_up(replicas, states, wanted):
             continue
         times_ns.append(None)
         for time_ns, node, progress in later[key]:
             states[node] = progress
-            # If a wanted version has been purged, the replicas can still become equal.
-            if _all_have(replicas, states, wanted) or _all_have(replicas, states, states.values()):
+            if _have_caught_up(replicas, states, wanted):
                 times_ns[-1] = time_ns
                 break
     return times_ns
 
 
-def _all_have(
+def _have_caught_up(
     replicas: Sequence[NodeId], states: Mapping[NodeId, KeyProgress], wanted: Iterable[KeyProgress]
 ) -> bool:
-    return all(_includes(states.get(node), state) for state in wanted for node in replicas)
+    """Return whether the replicas have all ``wanted`` writes, or all nodes the same versions.
+
+    After a purge, a version vector may lack a dot for ever.
+    """
+    if all(_includes(states.get(node), state) for state in wanted for node in replicas):
+        return True
+    holders = (node for node, state in states.items() if state.tops)
+    return len({_stored_dots(states.get(node)) for node in (*replicas, *holders)}) == 1
+
+
+def _stored_dots(state: KeyProgress | None) -> frozenset[tuple[object, ...]]:
+    if state is None:
+        return frozenset()
+    return frozenset(map(tuple, [state.version[1:]] if state.version else state.siblings))
 
 
 def _includes(state: KeyProgress | None, wanted: KeyProgress) -> bool:

@@ -156,6 +156,7 @@ class SideRun:
         self._stage = Stage.STARTING
         self._background = Supervisor()
         self._key_reports: KeyReportCache = {}
+        self._has_read_back = False
         self._watches_catch_up = False
         self._catch_up_watcher: CatchUpWatcher | None = None
         self._watching: asyncio.Task[None] | None = None
@@ -412,6 +413,7 @@ class SideRun:
             limit_ns = READ_REPAIR_NS_MAX
         contents = await converge(limit_ns, history.samples, self._key_reports)
         history.contents = replica_contents(contents)
+        self._has_read_back = True
         silent = [node for node, keys in contents.items() if keys is None]
         if silent:
             history.problems.append(f"{', '.join(silent)} did not respond at the end of the run")
@@ -510,7 +512,7 @@ class SideRun:
         history.replication_lag = replication_lag_samples(
             history.operations, account.progress, history.settle_end_ns, self._departure_times_ns()
         )
-        has_settled = bool(history.contents) and not history.problems and not history.interrupted
+        has_settled = self._has_read_back and not history.problems and not history.interrupted
         has_all_keys = self._system.simulated or progress_key_stride(self._plan) == 1
         if has_settled and has_all_keys and account.progress:
             members = self.nemesis.operator.members

@@ -52,6 +52,18 @@ def test_the_figures_of_drawn_scenarios_are_true(size):
         pytest.param(7166, id="the only slow requests are due just before the healing"),
         pytest.param(1017, id="a purged delete outranks a later one"),
         pytest.param(1372, id="a write reaches the new replica before the ring changes"),
+        pytest.param(9028, id="a delete follows a read that failed"),
+        pytest.param(9101, id="a polled replica has a slow disk"),
+        pytest.param(9107, id="a deleted value returns as a sibling of later deletes"),
+        pytest.param(9452, id="a request bypasses a crashed node just after its restart"),
+        pytest.param(10090, id="equal replicas have different version vectors"),
+        pytest.param(10148, id="a node joins during a failover"),
+        pytest.param(10215, id="the only write is rolled back"),
+        pytest.param(10228, id="the old primary follows the new one before it serves"),
+        pytest.param(10808, id="the election comes after the load"),
+        pytest.param(11098, id="the only write of a failover is due after the election"),
+        pytest.param(11251, id="a write takes effect long after its timeout"),
+        pytest.param(11292, id="the undone delete was not acknowledged"),
     ],
 )
 def test_the_figures_of_a_rare_case_are_true(seed):

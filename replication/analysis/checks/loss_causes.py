@@ -11,7 +11,7 @@ from replication.analysis.checks.last_write_wins import (
     reported_timestamps_ns,
 )
 from replication.analysis.checks.lineage import first_drop_events, purged_deletes, undone_deletes
-from replication.checker.view import View, by_completion, end_ns
+from replication.checker.view import NEVER, View, by_completion, end_ns
 from replication.history import Operation, OperationKind, Outcome
 from replication.plan.fault_kinds import fault_spec
 
@@ -97,20 +97,26 @@ def were_separated_by_partition(view: View, write: Operation, other: Operation) 
 
 
 def undone_delete_writes(view: View) -> dict[int, Operation]:
-    """Return, by index, the last acknowledged delete before each resurrection that a node reported.
+    """Return, by index, the acknowledged delete of each resurrection that a node reported.
 
-    The key may have been written again since. Call this through ``View.cached``.
+    That is the last purged delete that had read the version which came back, or else the last
+    purged one after that version. The key may have been written again since. Call this through
+    ``View.cached``.
     """
+    purged_ns = view.cached(purged_deletes)
     undone = {}
     for event in view.cached(undone_deletes):
-        deletes = (
+        returned_id = event.fields["version"]["write_id"]
+        written_ns = view.writes[returned_id].invoke_ns if returned_id in view.writes else 0
+        purged = [
             operation
             for operation in view.by_key.get(event.fields["key"], ())
-            if operation.kind is OperationKind.DELETE
-            and operation.outcome is Outcome.OK
-            and end_ns(operation) <= event.time_ns
-        )
-        if last := max(deletes, key=by_completion, default=None):
+            if operation.outcome is Outcome.OK
+            and end_ns(operation) > written_ns
+            and purged_ns.get(operation.write_id or "", NEVER) <= event.time_ns
+        ]
+        covering = [delete for delete in purged if returned_id in delete.based_on]
+        if last := max(covering or purged, key=by_completion, default=None):
             undone[last.index] = last
     return undone
 
@@ -148,7 +154,7 @@ def _was_outranked(view: View, write: Operation) -> bool:
 def _was_only_on_lost_disks(view: View, write: Operation, winner: Operation | None) -> bool:
     """Return whether all nodes that had acknowledged ``write`` lost it, and none had dropped it.
 
-    That can be told only of nodes that report their versions and those that they drop.
+    That is known only of nodes that report their versions and those that they drop.
     """
     holders = _known_holders(write)
     if not holders or write.write_id in view.cached(first_drop_events):

@@ -244,8 +244,12 @@ def metrics_row(side: SideFindings) -> dict[str, Any]:
 def _follow_path(root: Any, parts: Sequence[str]) -> float | None:
     for number, part in enumerate(parts):
         if part == MAXIMUM:
-            results = (_follow_path(item, parts[number + 1 :]) for item in root)
+            results = [_follow_path(item, parts[number + 1 :]) for item in root]
             values = [value for value in results if value is not None]
+            # "No outage" needs every fault's outage, as it does for the whole run.
+            is_outage = _OUTAGE_FIELD.search(".".join(parts))
+            if is_outage and None in results and not any(values):
+                return None
             return bounded_max(values) if values else None
         root = _select_child(root, part)
         if root is None:

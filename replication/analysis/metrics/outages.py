@@ -228,12 +228,23 @@ class _OutageDetector:
             yield int(edges[index]), int(edges[index + 1])
 
     def _gap_start_ns(self, last_served_ns: int, first_unserved: int) -> int:
+        """Return when the likeliest cause was injected, or else when the request was due.
+
+        That is the start of a failover in which the request was due, or the last fault that
+        disables nodes, or the last fault.
+        """
         # Responses that are in flight at the injection still arrive.
         earliest_ns = last_served_ns - int(self._normal_ns.max())
-        latest_ns = int(self._deadline[first_unserved])
-        injections = (window.start_ns for window in self._view.faults)
-        causes = [at_ns for at_ns in injections if earliest_ns <= at_ns <= latest_ns]
-        return max(last_served_ns, max(causes, default=int(self._due[first_unserved])))
+        due_ns, latest_ns = int(self._due[first_unserved]), int(self._deadline[first_unserved])
+        failovers = self._view.cached(_failover_intervals)
+        for injections_ns in (
+            [failover.start_ns for failover in failovers if failover.end_ns > due_ns],
+            [window.start_ns for window in self._view.faults if disables_nodes(window.fault)],
+            [window.start_ns for window in self._view.faults],
+        ):
+            if causes_ns := [at_ns for at_ns in injections_ns if earliest_ns <= at_ns <= latest_ns]:
+                return max(last_served_ns, *causes_ns)
+        return max(last_served_ns, due_ns)
 
     def _is_outage(self, gap: Outage, waiting: Times, unserved: Times, total: list[Outage]) -> bool:
         if gap.duration_ns < RESOLUTION_NS_MIN:
@@ -259,7 +270,10 @@ class _OutageDetector:
         if not len(waiting):
             return False
         earliest_ns = max(gap.start_ns, int(self._due[waiting[0]]))
-        latest_ns = gap.end_ns + self._view.history.polled_every_ns
+        # Requests that outlast the workload may wait for an election after it.
+        is_open = gap.end_ns >= self._view.history.load_end_ns
+        latest_ns = int(self._complete[waiting].max()) if is_open else gap.end_ns
+        latest_ns = max(latest_ns, gap.end_ns) + self._view.history.polled_every_ns
         return any(earliest_ns < at_ns <= latest_ns for at_ns in self._elections_ns)
 
     def _was_unserved_in(self, outage: Outage, gap: Outage, waiting: Times) -> bool:

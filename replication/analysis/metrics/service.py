@@ -11,7 +11,8 @@ system did not serve it during the fault. Otherwise an isolated minority would s
 the last ``operation_timeout`` of every partition. Any other late request was only due too close to
 the end. It and all requests due after it are *undecided*, because leaving out only the successes
 would lower the success rate. A late request that the fault only slowed down is undecided by itself:
-it waited no longer than others from its node that succeeded during the fault.
+it waited no longer than others from its node that succeeded during the fault, or its quorum did not
+need the nodes that had crashed.
 """
 
 from dataclasses import dataclass
@@ -21,6 +22,7 @@ import numpy as np
 from replication.analysis.metrics.leadership import disables_nodes
 from replication.checker.view import FaultWindow, Mask, Times, View
 from replication.errors import Conflict
+from replication.history import Operation
 from replication.plan.metrics import SLOW_REQUEST_NS
 
 NORMAL_LATENCY_FACTOR = 1.5  # times the 90th percentile
@@ -90,6 +92,8 @@ def classify_fault_ends(view: View) -> FaultEnds:
         steady = inside & (requests.intended >= (start_ns + last.end_ns) // 2)
         slowed_ns = _slowed_latency_ns(view, steady & requests.ok & ~crossing)
         undecided |= crossing & (waited_ns <= slowed_ns)
+        for position in np.flatnonzero(crossing & ~undecided):
+            undecided[position] = _bypassed_crash(requests.operations[position], last)
     return FaultEnds(late, undecided)
 
 
@@ -106,6 +110,17 @@ def _slowed_latency_ns(view: View, in_time: Mask) -> Times:
         local = requests.client_mask(each for each in requests.clients if homes.get(each) == home)
         slowed_ns[local] = latency_ns[local & in_time].max(initial=0)
     return slowed_ns
+
+
+def _bypassed_crash(request: Operation, window: FaultWindow) -> bool:
+    """Return whether a request had a quorum without the nodes that had crashed.
+
+    After a pause or partition this proves nothing: the client may have waited for such a node, and
+    tried another one only on its answer. A write that was sent later has waited for its read.
+    """
+    if not window.fault.takes_down or not request.replicas or request.invoke_ns > window.end_ns:
+        return False
+    return {request.node, *request.replicas}.isdisjoint(window.fault.nodes)
 
 
 def success_rate(view: View, selected: Mask) -> float | None:

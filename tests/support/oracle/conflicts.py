@@ -85,9 +85,7 @@ def _sibling_causes(run: Run, stored: set[frozenset[str]], read: set[frozenset[s
         later_ones |= {write.write_id for write in writes[1:]}
         for earlier, later in combinations(writes, 2):
             is_unread = earlier.write_id not in later.based_on and earlier.client != later.client
-            if run.history.read_modify_write or (
-                is_unread and were_concurrent(run, earlier, later)
-            ):
+            if later.index in run.updates or (is_unread and were_concurrent(run, earlier, later)):
                 certain.add(later.write_id)
     observed = set().union(*stored, *read)
     keys = {run.writes[write_id].key for write_id in observed}
@@ -100,7 +98,7 @@ def _sibling_causes(run: Run, stored: set[frozenset[str]], read: set[frozenset[s
     for earlier, later in combinations(siblings, 2):
         if earlier.key == later.key:
             followers.add(later.write_id)
-            if run.history.read_modify_write or were_concurrent(run, earlier, later):
+            if later.index in run.updates or were_concurrent(run, earlier, later):
                 possible.add(later.write_id)
     return {
         "concurrent-siblings": Truth(len(certain), len(possible)),

@@ -49,9 +49,10 @@ def _from_version(version: Any) -> Stored:
     return Stored((Version(_write_id(version), version.tombstone),))
 
 
-def _from_siblings(siblings: Siblings) -> Stored:
+def _from_siblings(siblings: Siblings, is_lww: bool) -> Stored:
+    """Without last-write-wins, a tombstone has a timestamp only for its grace period."""
     versions = tuple(
-        Version(_write_id(version), version.tombstone, dot, version.timestamp_ns)
+        Version(_write_id(version), version.tombstone, dot, version.timestamp_ns if is_lww else 0)
         for dot, version in siblings.versions.items()
     )
     return Stored(versions, siblings.vector)
@@ -67,6 +68,9 @@ def _raft_entry_write_id(data: bytes) -> str | None:
 
 class CoreReader:
     """Reads one protocol's nodes. By default a protocol has no log and no leader."""
+
+    # Replicas that are compared by polling have a write once they apply it, before it is durable.
+    is_polled = False
 
     def raw_keys(self, core: Any) -> Mapping[str, Any]:
         """Return an object for each key, which is replaced when the key changes."""
@@ -149,7 +153,7 @@ class MultiLeaderReader(CoreReader):
         return core.keys.siblings_by_key
 
     def stored(self, core, key, raw):
-        return _from_siblings(raw)
+        return _from_siblings(raw, core.keys.last_write_wins)
 
 
 class DynamoReader(CoreReader):
@@ -157,7 +161,7 @@ class DynamoReader(CoreReader):
         return core._node.replica._encoded
 
     def stored(self, core, key, raw):
-        return _from_siblings(decode(raw))
+        return _from_siblings(decode(raw), not core._node.settings.versions.keeps_siblings)
 
     def role(self, core):
         node = core._node
@@ -175,6 +179,8 @@ def _owners(preferences: tuple[tuple[str, ...], ...]) -> frozenset[str]:
 
 
 class EPaxosReader(CoreReader):
+    is_polled = True
+
     def raw_keys(self, core):
         return core.replica.machine.versions
 

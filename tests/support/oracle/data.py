@@ -27,36 +27,43 @@ def _loss_truths(run: Run) -> Truths:
     discarded = [_is_discarded(run, write) for write in run.acknowledged]
     truths = {}
     if run.protocol == "dynamo":
-        # Deletes that were siblings are undone together, and may count as one.
-        undone = [write for write in run.writes.values() if _is_undone(run, write)]
+        # Deletes that one value undoes together may count as one.
+        undone = [write for write in run.writes.values() if _resurrected(run, write)]
         truths["deletes-undone"] = Truth(len({write.key for write in undone}), len(undone))
     for name, flags in ("lost-writes", lost), ("lww-discarded", discarded):
         truths[name] = Truth(flags.count(True), len(flags) - flags.count(False))
     return truths
 
 
-def _is_undone(run: Run, write: Operation) -> bool:
-    """Return whether a node purged the tombstone of a delete, and then stored the deleted value."""
-    if write.kind is not OperationKind.DELETE:
-        return False
-    for record in run.nodes.values():
-        timeline = record.keys[write.key]
-        for time_ns, before, after in timeline.changes():
-            if (
-                write.write_id not in before.write_ids
-                or after.versions
-                or time_ns in record.wiped_ns
-            ):
+def _resurrected(run: Run, write: Operation) -> set[str]:
+    """Return the deleted values that a node stored after it had purged the tombstone of a write."""
+    returned: set[str] = set()
+    for record in run.nodes.values() if write.kind is OperationKind.DELETE else ():
+        changes = record.keys[write.key].changes()
+        for position, (time_ns, before, after) in enumerate(changes):
+            is_purge = not after.versions and time_ns not in record.wiped_ns
+            if not is_purge or write.write_id not in before.write_ids:
                 continue
-            refilled = timeline.at(timeline.first(time_ns, lambda stored: bool(stored.versions)))
-            if any(
-                not v.is_tombstone
-                and run.writes[v.write_id].invoke_ns < end_ns(write)
-                and includes(run, write.key, before, v)
-                for v in refilled.versions
-            ):
-                return True
-    return False
+            returned |= {
+                version.write_id
+                for _, _, refilled in changes[position:]
+                for version in refilled.versions
+                if not version.is_tombstone
+                and run.writes[version.write_id].invoke_ns < end_ns(write)
+                and includes(run, write.key, before, version)
+            }
+    return returned
+
+
+def _was_undone_with_another(run: Run, delete: Operation) -> bool:
+    """Return whether the same value also undid a sibling of ``delete``, or a later delete."""
+    timelines = (record.keys[delete.key] for record in run.nodes.values())
+    stored = (each.write_ids for timeline in timelines for each in timeline.values)
+    return any(delete.write_id in ids and len(ids) > 1 for ids in stored) or any(
+        _resurrected(run, other) & _resurrected(run, delete)
+        for other in run.acknowledged
+        if other.key == delete.key and end_ns(other) > end_ns(delete)
+    )
 
 
 def _is_wiped(run: Run, write: Operation) -> bool:
@@ -75,14 +82,12 @@ def _is_lost(run: Run, write: Operation) -> bool | None:
     """Return whether the store dropped a write.
 
     None: it was on a lost disk, but another write replaced it before or after that; or it is one
-    of several sibling deletes that were undone.
+    of several deletes that were undone together.
     """
     if is_rolled_back(run, write):
         return True
-    if _is_undone(run, write):
-        timelines = (record.keys[write.key] for record in run.nodes.values())
-        stored = (each.write_ids for timeline in timelines for each in timeline.values)
-        return None if any(write.write_id in ids and len(ids) > 1 for ids in stored) else True
+    if _resurrected(run, write):
+        return None if _was_undone_with_another(run, write) else True
     key, versions = write.key, versions_of(run, write)
     if was_purged(run, key):
         return False
@@ -90,7 +95,9 @@ def _is_lost(run: Run, write: Operation) -> bool | None:
     if not versions or versions[0].dot is None:
         # With a total order, one step may apply several writes, and show only the last.
         kept = (run.writes[write_id] for final in finals for write_id in final.write_ids)
-        return all(end_ns(other) < write.invoke_ns for other in kept)
+        # A write that timed out may take effect long after its client gave up.
+        effective_ns = (end_ns(op) if is_ok(op) else _stored_first_ns(run, op) for op in kept)
+        return all(at_ns < write.invoke_ns for at_ns in effective_ns)
     if any(includes(run, key, final, version) for final in finals for version in versions):
         return None if _is_wiped(run, write) else False
     was_replaced = any(r.wiped_ns for r in run.nodes.values()) and not _is_wiped(run, write)

@@ -179,8 +179,9 @@ def _leader_steps(run: Run, failover: Failover) -> Truths:
     # A request may be sent just before the election, and the node may hold it until then.
     sent_ns = [op.turned_ns or op.invoke_ns for op in served]
     redirected_ns = min((at_ns for at_ns in sent_ns if at_ns >= new.start_ns), default=inf)
+    # It may follow a promoted node before that has the confirmation which it needs to serve.
     back_ns = run.nodes[old.node].role.first(
-        new.start_ns,
+        fault.start_ns,
         lambda role: (
             role.name == "follower" and role.term > old.term and role.leader not in ("", old.node)
         ),

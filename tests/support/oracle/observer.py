@@ -74,6 +74,9 @@ class Observer(Invariants[Any]):
         record.role.set(self.now_ns(), self._reader.role(core))
         record.placement.set(self.now_ns(), self._reader.placement(core))
         keys, entries = self._changes(record, core)
+        if self._reader.is_polled:
+            self.released(node, core, (keys, entries))
+            return None
         return (keys, entries) if keys or entries else None
 
     def released(self, node, core, token):

@@ -95,7 +95,14 @@ def _longest_outage(run: Run, is_write: bool) -> Truth:
     for gap in _find_gaps(run, is_write):
         faults = [f for f in run.faults if f.start_ns < gap.end_ns and f.end_ns > gap.start_ns]
         is_unobserved |= bool(faults) and gap.end_ns - gap.start_ns > 2 * NOTICEABLE_NS
-        if all(is_ok(op) and latency_ns(op) <= usual_ns for op in gap.waiting):
+        # A request that is due just after an election may still have to find the new leader.
+        follows_failover = any(
+            gap.start_ns < up_ns and op.intended_ns - NOTICEABLE_NS < up_ns < end_ns(op)
+            for _, up_ns in leaderless
+            for op in gap.waiting
+        )
+        is_fast = all(is_ok(op) and latency_ns(op) <= usual_ns for op in gap.waiting)
+        if is_fast and not follows_failover:
             continue
         victims = [op for op in gap.waiting if not is_ok(op) or latency_ns(op) > noticeable_ns]
         failover_ns = _unserved_ns(run, gap, victims, leaderless)

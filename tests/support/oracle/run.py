@@ -103,6 +103,17 @@ class Run:
         return stored_ns
 
     @cached_property
+    def updates(self) -> set[int]:
+        """The indexes of the writes whose client had just read their key, as part of the update."""
+        previous: dict[str, Operation] = {}
+        indexes = set()
+        for op in self.operations if self.history.read_modify_write else ():
+            read, previous[op.client] = previous.get(op.client), op
+            if op.kind.is_write and read and not read.kind.is_write and is_ok(read):
+                indexes.add(op.index)
+        return indexes
+
+    @cached_property
     def members(self) -> frozenset[str]:
         """The members at the end of the run."""
         members = set(self.history.nodes)

@@ -390,7 +390,8 @@ def _mark_cut_off_steps(
     pending = set()
     if "write_outage_ns" in report.lower_bounds:
         pending.add(StepName.FIRST_WRITE)
-        if case.leader is not None:
+        # After the next fault on a leader, these steps are that fault's.
+        if case.leader is not None and case.until_ns >= load_end_ns:
             pending |= {StepName.DETECTED, StepName.ELECTED, StepName.REDIRECTED}
     if view.history.polled_every_ns:
         pending.discard(StepName.DETECTED)

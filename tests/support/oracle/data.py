@@ -82,7 +82,7 @@ def _is_lost(run: Run, write: Operation) -> bool | None:
     """Return whether the store dropped a write.
 
     None: it was on a lost disk, but another write replaced it before or after that; or it is one
-    of several deletes that were undone together.
+    of several deletes that were undone together, or a delete whose key stayed empty without it.
     """
     if is_rolled_back(run, write):
         return True
@@ -100,6 +100,8 @@ def _is_lost(run: Run, write: Operation) -> bool | None:
         return all(at_ns < write.invoke_ns for at_ns in effective_ns)
     if any(includes(run, key, final, version) for final in finals for version in versions):
         return None if _is_wiped(run, write) else False
+    if write.kind is OperationKind.DELETE and not any(final.versions for final in finals):
+        return None
     was_replaced = any(r.wiped_ns for r in run.nodes.values()) and not _is_wiped(run, write)
     return None if was_replaced else True
 

@@ -13,6 +13,7 @@ from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import groupby
 from typing import TypeAlias
 
 from replication.history import CatchUp, History, Outcome, faults_end_ns
@@ -228,6 +229,24 @@ class _LogHistory:
             for states in replicas
         )
 
+    def first_agreed_ns(self, entry: _Entry) -> int | None:
+        """Like ``agreed_ns``, for an entry that may be uncommitted.
+
+        Raft reports only where its newest term starts. Two terms later, its log seems to have a
+        truncated entry again, so the first agreement counts.
+        """
+        changes = sorted(
+            (time_ns, number, entry.is_in(logs))
+            for number, states in enumerate(self._replica_states(entry))
+            for time_ns, logs in states
+        )
+        has_entry = {}
+        for time_ns, simultaneous in groupby(changes, key=lambda change: change[0]):
+            has_entry.update({number: is_in for _, number, is_in in simultaneous})
+            if len({*has_entry.values()}) == 1:
+                return time_ns
+        return None
+
     def _replica_states(self, entry: _Entry) -> list[list[tuple[int, _Logs]]]:
         logs = (log for log in self._newest_first if log.covers_key(entry.key))
         replicas = next((log.replicas for log in logs), ())
@@ -250,7 +269,7 @@ def _catch_up_of_logs(
         elif logs.is_divergent(entry := _Entry(write.key, write.term, write.log_index)):
             times_ns[write.key].append(logs.agreed_ns(entry))
     keys_ns = [None if None in each else max(filter(None, each)) for each in times_ns.values()]
-    ends_ns = [logs.agreed_ns(entry) for entry in logs.last_entries() if logs.is_divergent(entry)]
+    ends_ns = [*map(logs.first_agreed_ns, filter(logs.is_divergent, logs.last_entries()))]
     catch_up = _summarise(start_ns, history.settle_end_ns, keys_ns, ends_ns)
     catch_up.counts_all_keys = not ends_ns or unlocated <= times_ns.keys()
     return catch_up

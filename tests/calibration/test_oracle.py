@@ -65,6 +65,7 @@ def test_the_figures_of_drawn_scenarios_are_true(size):
         pytest.param(11251, id="a write takes effect long after its timeout"),
         pytest.param(11292, id="the undone delete was not acknowledged"),
         pytest.param(11803, id="a second fault takes the majority before the election"),
+        pytest.param(12443, id="a truncated entry is followed by two elections"),
     ],
 )
 def test_the_figures_of_a_rare_case_are_true(seed):

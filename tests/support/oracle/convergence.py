@@ -25,7 +25,7 @@ def convergence_truths(run: Run) -> Truths:
     if not run.faults:
         return truths | {"converged": ABSENT, "differing-at-heal": ABSENT}
     healed_ns = max(fault.end_ns for fault in run.faults)
-    if healed_ns > run.final_reads_ns or not run.writes:
+    if healed_ns > run.final_reads_ns or not any(run.versions.values()):
         return truths
     writes = [write for write in run.writes.values() if write.invoke_ns <= healed_ns]
     repairs = [_repair(run, write, healed_ns) for write in writes]

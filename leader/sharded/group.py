@@ -9,6 +9,7 @@ from collections import deque
 from dataclasses import dataclass, field
 
 from leader.raft import RaftCore
+from leader.raft.core import HEAD_START_TIMEOUTS
 from leader.raft.leader import Leader
 from leader.sharded.ranges import KeyRange, RangeMachine
 from leader.v1 import sharded_pb2
@@ -29,6 +30,10 @@ class GroupCore(RaftCore):
     """The Raft core of one key range, whose heartbeats are triggered by the node."""
 
     leader_type = GroupLeader
+
+    def postpone_first_election(self) -> None:
+        """Leave a new range's first election to another node, which may start after this one."""
+        self._election_due_ns += HEAD_START_TIMEOUTS * self._settings.election_timeout_min_ns
 
     def is_orphaned_learner(self, now: Instant) -> bool:
         """Return whether this node is a non-voter that has lost contact with the leader."""
@@ -68,6 +73,7 @@ class Group:
         self.is_removed = False  # notified of its removal, and no leader contact since
         self.rate = 0.0  # requests per second, as last measured by the leader
         self.last_active_ns = now_ns  # time of the last request or wake-up
+        self._announced_index = 0  # the commit index that this leader has sent to every follower
         self._now = self._node_now = Instant(0, 0)
         self._clock_lag_ns = 0  # lag of this group's clock behind the node's
         self._asleep_since_ns: int | None = None  # when it went to sleep; None while awake
@@ -129,19 +135,29 @@ class Group:
         if self.core.leader is not None:
             self.core.leader.lease.invalidate()
 
-    def schedule_heartbeat(self) -> None:
+    def schedule_heartbeat(self, silent: set[NodeId]) -> None:
         if isinstance(self.core.leader, GroupLeader):
             self.core.leader.schedule_heartbeat()
+            # A follower learns the commit index only up to the entries that it is known to have.
+            if self._is_log_replicated(self.core.leader, silent):
+                self._announced_index = self.core.replica.commit_index
 
     def is_caught_up(self, silent: set[NodeId]) -> bool:
-        """Return whether this node leads an idle group in which only ``silent`` followers lag."""
-        leader, replica = self.core.leader, self.core.replica
+        """Return whether this node leads an idle group in which only ``silent`` followers lag.
+
+        A heartbeat must have announced the last commit, or the followers would refuse to sleep.
+        """
+        leader = self.core.leader
         if leader is None or self.pending_requests or leader.commands.transfer is not None:
             return False
         if self.machine.transactions:
             return False
-        last_index = replica.log.last_index
-        return replica.commit_index == last_index and all(
+        is_announced = self._announced_index == self.core.replica.log.last_index
+        return is_announced and self._is_log_replicated(leader, silent)
+
+    def _is_log_replicated(self, leader: Leader, silent: set[NodeId]) -> bool:
+        last_index = self.core.replica.log.last_index
+        return all(
             follower.match_index == last_index or follower.node in silent
             for follower in leader.followers.values()
         )

@@ -138,9 +138,11 @@ class Groups:
             self.collect_effects(group, effects)
         # In a new cluster, the first replica of a range does not wait for its election timeout.
         for name in placement.round_robin if members.voters and not stored else ():
+            group = self._by_name[name]
             if placement.preference_list(name, members.voters)[0] == self.node:
-                group = self._by_name[name]
                 self.collect_effects(group, group.core.start_election(group.now(self.now)))
+            else:
+                group.core.postpone_first_election()
 
     def _make_core(self, keys: KeyRange | None, voters: tuple[NodeId, ...] = ()) -> GroupCore:
         """Create a group's Raft core; if ``keys`` is None, it has no key range or members yet."""

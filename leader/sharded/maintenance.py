@@ -1,9 +1,9 @@
 """Maintenance of a node's groups on every heartbeat: sleep, splits and leader balancing.
 
-*Sleep.* A group that has been idle for a while, and whose followers have caught up, needs no
-heartbeats: its leader announces this once, and all replicas pause their clocks. The node's
-heartbeats replace the group's. When a node is suspected, the others wake the groups that it leads;
-when it returns, they wake all groups in which it may have missed entries.
+*Sleep.* A group that has been idle for a while, and whose followers have its log and its commit
+index, needs no heartbeats: its leader announces this once, and all replicas pause their clocks. The
+node's heartbeats replace the group's. When a node is suspected, the others wake the groups that it
+leads; when it returns, they wake all groups in which it may have missed entries.
 
 *Splits.* A leader counts the requests to its range. Above ``split_rate`` it appends a split to the
 log, at the median of the recently requested keys. An operator can also ask for a split.
@@ -69,7 +69,7 @@ class GroupMaintenance:
                     self._sleep_notices.setdefault(node, []).append(group.sleep_notice())
                 self._groups.put_to_sleep(group)
             else:
-                group.schedule_heartbeat()
+                group.schedule_heartbeat(self._peers.suspected)
                 self._groups.collect_effects(group, [])
         if self._settings.balance_ns and now_ns >= self._balance_due_ns:
             self._balance_due_ns = now_ns + self._settings.balance_ns

@@ -66,6 +66,7 @@ class AntiEntropy:
         self._backlog: deque[tuple[NodeId, dynamo_pb2.AntiEntropy, int]] = deque()
         self._busy_until_ns: dict[NodeId, int] = {}  # while a difference is checked
         self._next_send_ns = 0  # when the throttle allows the next message
+        self._unreported_bytes = 0  # received since the last ``ReplicaSynced``
 
     # Time.
 
@@ -130,6 +131,7 @@ class AntiEntropy:
 
     def receive(self, now: Instant, sender: NodeId, message: dynamo_pb2.AntiEntropy) -> None:
         now_ns = now.monotonic_ns
+        self._unreported_bytes += message.ByteSize()
         answer = _ReplyBuilder()
         if message.HasField("roots"):
             self._compare_roots(sender, message.roots, answer)
@@ -249,6 +251,7 @@ class AntiEntropy:
         if synced.keys:
             node.counters["merkle_keys_synced"] += len(synced.keys)
             node.counters["merkle_bytes_differing"] += synced.bytes_differing
+            synced.bytes_received, self._unreported_bytes = self._unreported_bytes, 0
             node.emit_event(synced)
 
     # Sending.

@@ -1155,10 +1155,13 @@ class ReplicaSynced(_message.Message):
     KEYS_FIELD_NUMBER: _builtins.int
     WRITE_IDS_FIELD_NUMBER: _builtins.int
     BYTES_DIFFERING_FIELD_NUMBER: _builtins.int
+    BYTES_RECEIVED_FIELD_NUMBER: _builtins.int
     peer: _builtins.str
     """the node that sent them"""
     bytes_differing: _builtins.int
     """size of the versions that changed this replica"""
+    bytes_received: _builtins.int
+    """All anti-entropy messages that it has received since its last such event, or since its start."""
     @_builtins.property
     def keys(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
     @_builtins.property
@@ -1170,10 +1173,11 @@ class ReplicaSynced(_message.Message):
         keys: _abc.Iterable[_builtins.str] | None = ...,
         write_ids: _abc.Iterable[_storage_pb2.WriteId] | None = ...,
         bytes_differing: _builtins.int = ...,
+        bytes_received: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["bytes_differing", b"bytes_differing", "keys", b"keys", "peer", b"peer", "write_ids", b"write_ids"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["bytes_differing", b"bytes_differing", "bytes_received", b"bytes_received", "keys", b"keys", "peer", b"peer", "write_ids", b"write_ids"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

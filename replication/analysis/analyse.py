@@ -32,6 +32,7 @@ from replication.analysis.metrics.background import (
     snapshots,
 )
 from replication.analysis.metrics.capacity import measure_capacity
+from replication.analysis.metrics.catch_up import catch_up_report
 from replication.analysis.metrics.clients import effective_policy, explain_unmasked_faults
 from replication.analysis.metrics.conflicts import build_conflict_report
 from replication.analysis.metrics.consensus import measure_consensus
@@ -150,6 +151,7 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         snapshots=snapshots(view),
         handoffs=handoffs(view),
         member_changes=member_changes(view),
+        catch_up=catch_up_report(view),
         consensus=measure_consensus(history),
         gossip=gossip_report(view),
         conflicts=build_conflict_report(view, is_linearizable=is_linearizable)

@@ -19,6 +19,7 @@ from replication.analysis.records.data import (
 )
 from replication.analysis.records.service import (
     Availability,
+    CatchUpReport,
     Consensus,
     Failover,
     Gossip,
@@ -103,6 +104,8 @@ class SideFindings:
     snapshots: list[SnapshotInstall] = field(default_factory=list)
     handoffs: list[Handoff] = field(default_factory=list)
     member_changes: list[MemberChange] = field(default_factory=list)
+    # None: not exactly one node restarted or was replaced, or the nodes report no progress.
+    catch_up: CatchUpReport | None = field(default=None, kw_only=True)
     gossip: Gossip | None = None
     consensus: Consensus | None = None  # None: the system is not a leaderless consensus protocol
     staleness: Staleness = field(default_factory=Staleness)

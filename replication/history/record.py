@@ -214,15 +214,27 @@ class ContentsSample:
 
 @dataclass(slots=True)
 class CatchUp:
-    """How the replicas got the writes that they lacked at ``faults_end_ns``.
+    """How the replicas got the writes that they lacked at some time, usually ``faults_end_ns``.
 
     ``replication.runner.catch_up`` measures it. It ends before the final reads.
     """
 
     end_ns: int  # time by which they had all of them, or else of the last observation
     is_complete: bool  # whether they had all of them at ``end_ns``
-    keys_behind: list[tuple[int, int]]  # (time, keys that still lacked one), from the faults' end
+    keys_behind: list[tuple[int, int]]  # (time, keys that still lacked one), from the start
     counts_all_keys: bool = True  # if false, the numbers of keys are lower bounds
+
+
+@dataclass(slots=True)
+class NodeCatchUp:
+    """The catch-up from the restart of the only node that was down, or of its replacement."""
+
+    node: str  # node that restarted or joined
+    progress: CatchUp  # from the time at which it did
+    # Indexes of the operations that it lacked. Without a log, only the last write of each key.
+    missed_writes: list[int]
+    link_bytes_per_s: int = 0  # bandwidth of each link to the node at that time; 0: no limit
+    limit_end_ns: int | None = None  # time at which that limit ended
 
 
 @dataclass(slots=True)
@@ -386,6 +398,8 @@ class History:
     replication_lag: LagSamples = field(default_factory=LagSamples, kw_only=True)
     # None: there was no fault, or the replicas could not be observed during the load.
     catch_up: CatchUp | None = field(default=None, kw_only=True)
+    # None: not exactly one node restarted or was replaced, or the nodes report no progress.
+    node_catch_up: NodeCatchUp | None = field(default=None, kw_only=True)
     # The steps of the load, if it rose in steps. The measurement then covers the last one.
     capacity_search: CapacitySearch | None = field(default=None, kw_only=True)
     operations: list[Operation] = field(default_factory=list)  # all client operations

@@ -280,7 +280,7 @@ class FaultKind(StrEnum):
         action_template="reorder {reorder} of the {messages} (up to {hold} late)",
     )
     BANDWIDTH = "bandwidth", FaultSpec(
-        "each link of the target is limited to `bandwidth`",
+        "each link of the target is limited to `bandwidth`; the target `all` includes the spares",
         FaultScope.LINKS,
         required_key=RequiredKey("bandwidth", "the limit per link", "64KB/s"),
         action_template="limit the bandwidth to {bandwidth}",

@@ -403,6 +403,9 @@ def _resolve_link_fault(
     pairs = dict.fromkeys(_links_between_regions(regions, fault.kind, view))
     if fault.message:  # clients send no protocol messages
         pairs = {pair: None for pair in pairs if view.clients.keys().isdisjoint(pair)}
+    # Otherwise a node that joins later would receive its data without the limit.
+    if target.role is TargetRole.ALL and fault.kind is FaultKind.BANDWIDTH:
+        endpoints = [*endpoints, *view.spares]
     for name in endpoints:
         for other in view.nodes:
             if other != name:

@@ -231,6 +231,7 @@ class ClusterView:
     regions: Mapping[str, str] = field(default_factory=dict)  # node, spare or client -> region
     previous_targets: tuple[NodeId, ...] = ()  # the nodes of the fault that was injected last
     arbiters: tuple[NodeId, ...] = ()  # voters that are not members
+    spares: tuple[NodeId, ...] = ()  # nodes that may join, or have joined
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from itertools import groupby
 from typing import TypeAlias
 
-from replication.history import CatchUp, History, Outcome, faults_end_ns
+from replication.history import CatchUp, History, Operation, Outcome, faults_end_ns
 from replication.node.progress import KeyProgress, LogProgress, Progress, ProgressReport
 from replication.protocol import NodeId
 from replication.runner.convergence import (
@@ -48,15 +48,33 @@ def catch_up_from_progress(
     ignored, because the final reads trigger read repairs.
     """
     start_ns = faults_end_ns(history.faults)
-    if start_ns is None:
-        return None
+    measured = None if start_ns is None else catch_up_since(history, reports, members, start_ns)
+    return None if measured is None else measured[0]
+
+
+def catch_up_since(
+    history: History, reports: Iterable[ProgressReport], members: Collection[NodeId], start_ns: int
+) -> tuple[CatchUp, list[Operation]] | None:
+    """Return the catch-up from ``start_ns`` on, and the writes that some replica lacked then.
+
+    Of a store without a log, only the last write of each divergent key is listed.
+    """
     items = _items_of_last_lifetime(history, reports, members, start_ns)
     if not items:
         return None
     if isinstance(items[0][2], LogProgress):
         return _catch_up_of_logs(history, items, members, start_ns)
     times_ns = _key_catch_up_times_ns(history, items, members, start_ns)
-    return _summarise(start_ns, history.settle_end_ns, times_ns)
+    writes = _writes_until(history, start_ns)
+    last_writes = {write.key: write for write in writes if write.key in times_ns}
+    return _summarise(start_ns, history.settle_end_ns, times_ns.values()), [*last_writes.values()]
+
+
+def _writes_until(history: History, end_ns: int) -> Iterator[Operation]:
+    """Yield the writes that were issued by ``end_ns`` and may have taken effect."""
+    for write in history.operations:
+        if write.kind.is_write and write.outcome is not Outcome.FAIL and write.invoke_ns <= end_ns:
+            yield write
 
 
 def _items_of_last_lifetime(
@@ -104,9 +122,9 @@ def _summarise(
 
 def _key_catch_up_times_ns(
     history: History, items: Sequence[_Item], members: Collection[NodeId], start_ns: int
-) -> list[int | None]:
+) -> dict[str, int | None]:
     """Return when each key that was divergent at ``start_ns`` caught up; None means never."""
-    # The last membership change is over, so the owners at the end are those at ``start_ns``.
+    # The owners at the end count, because a membership change may still be moving the data.
     owners: dict[str, list[NodeId]] = defaultdict(list)
     for replica in history.contents:
         if replica.owner:
@@ -119,17 +137,17 @@ def _key_catch_up_times_ns(
             stored[progress.key][node] = progress
         else:
             later[progress.key].append((time_ns, node, progress))
-    times_ns: list[int | None] = []
+    times_ns: dict[str, int | None] = {}
     for key, states in stored.items():
         wanted = [*states.values()]
         replicas = owners.get(key) or [node for node in wanted[-1].replicas if node in members]
         if _have_caught_up(replicas, states, wanted):
             continue
-        times_ns.append(None)
+        times_ns[key] = None
         for time_ns, node, progress in later[key]:
             states[node] = progress
             if _have_caught_up(replicas, states, wanted):
-                times_ns[-1] = time_ns
+                times_ns[key] = time_ns
                 break
     return times_ns
 
@@ -255,24 +273,24 @@ class _LogHistory:
 
 def _catch_up_of_logs(
     history: History, items: Sequence[_Item], members: Collection[NodeId], start_ns: int
-) -> CatchUp:
+) -> tuple[CatchUp, list[Operation]]:
     logs = _LogHistory(items, members, start_ns)
     is_sharded = any(isinstance(log, LogProgress) and log.key_range for _, _, log in items)
     times_ns: dict[str, list[int | None]] = defaultdict(list)
     unlocated = set()  # keys of writes that may be in a log, at a position that no client learned
-    for write in history.operations:
-        if not write.kind.is_write or write.outcome is Outcome.FAIL or write.invoke_ns > start_ns:
-            continue
+    missed = []
+    for write in _writes_until(history, start_ns):
         # The position of a transaction is in the log of its coordinator's shard.
         if write.term is None or not write.log_index or (is_sharded and write.transaction):
             unlocated.add(write.key)
         elif logs.is_divergent(entry := _Entry(write.key, write.term, write.log_index)):
             times_ns[write.key].append(logs.agreed_ns(entry))
+            missed.append(write)
     keys_ns = [None if None in each else max(filter(None, each)) for each in times_ns.values()]
     ends_ns = [*map(logs.first_agreed_ns, filter(logs.is_divergent, logs.last_entries()))]
     catch_up = _summarise(start_ns, history.settle_end_ns, keys_ns, ends_ns)
     catch_up.counts_all_keys = not ends_ns or unlocated <= times_ns.keys()
-    return catch_up
+    return catch_up, missed
 
 
 # Protocols without progress reports.

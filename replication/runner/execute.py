@@ -57,6 +57,7 @@ from replication.runner.load import (
 from replication.runner.load_steps import SteppedLoad
 from replication.runner.lockstep import Lockstep
 from replication.runner.nemesis import Nemesis
+from replication.runner.node_catch_up import measure_node_catch_up
 from replication.runner.preload import preload
 from replication.runner.substitutes import implementation
 from replication.system import CoreSystem, System, without_excluded
@@ -517,6 +518,9 @@ class SideRun:
         if has_settled and has_all_keys and account.progress:
             members = self.nemesis.operator.members
             history.catch_up = catch_up_from_progress(history, account.progress, members)
+            history.node_catch_up = measure_node_catch_up(
+                history, account.progress, members, self.nemesis.resolved
+            )
         failures = map(str, self._system.failures)
         history.problems += [failure for failure in failures if failure not in history.problems]
         if account.machine.failure:  # the other problems are its consequences

@@ -378,6 +378,7 @@ class Nemesis:
             owners=owners,
             regions=self._plan.placement,
             arbiters=self._plan.arbiters(self._family),
+            spares=tuple(self._plan.spares),
             leaders=frozenset(node for _, node in leaders),
             previous_targets=next((last.nodes for last in reversed(self.resolved.values())), ()),
         )

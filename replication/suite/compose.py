@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from replication.portability import shell_join
+from replication.report.charts.missing_copies import missing_copies_chart
 from replication.report.charts.products import products_table
 from replication.report.charts.setup import setup_diagram
 from replication.report.documents.markdown import to_markdown
@@ -31,6 +32,7 @@ from replication.report.documents.tables import (
     series_by_row,
     source_note,
 )
+from replication.report.pages.catch_up import CATCH_UP_COLUMNS, catch_up_table
 from replication.report.pages.caveats import queueing_warning
 from replication.report.pages.conflict_report import conflict_blocks, key_history_blocks
 from replication.report.pages.failover_report import MAIN_METRIC, failover_blocks
@@ -59,6 +61,7 @@ RUNS_ANCHOR = "runs"  # of the list of all runs
 REPRODUCE, SEE_ALSO = "Reproduce", "See also"
 _REPORT_METRICS = {
     "failover": (MAIN_METRIC, "write-outage", "lost-writes"),
+    "recovery": tuple(CATCH_UP_COLUMNS.values()),
     "conflicts": ("lost-elements", "lost-increments", "updates-completed", "update-p99"),
 }
 _SOURCES = (
@@ -204,6 +207,8 @@ def section_blocks(section: SectionTable, results: Results) -> Iterator[Block]:
     finding = next(findings, None)
     yield Heading(finding or section.title, 2, section.anchor, section.title if finding else "")
     yield from _paragraphs(section.text, results)
+    if section.report == "recovery":
+        yield catch_up_table(results.select(section.of))
     claims = claims_about_the_systems(section.claim, results)
     source = Span(" (from documentation)", "note")
     yield Bullets([[Span(claim.text), source] for claim in claims if not claim.holds])
@@ -232,6 +237,8 @@ def _content(section: SectionTable, results: Results) -> Iterator[Block]:
     if section.report == "table":
         columns = [(metric_label(m) if h == m else h, m) for h, m in section.columns.items()]
         yield series_by_row(all_series, columns)
+    elif section.report == "recovery":
+        yield from filter(None, [missing_copies_chart(all_series)])
     for chart in section.chart:
         yield from filter(None, [draw_chart(chart, results)])
         if chart.kind == "products":

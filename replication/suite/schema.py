@@ -198,7 +198,8 @@ class SectionTable(Section):
     title: str = ""
     finding: list[StatementTable] = Field(default_factory=list)  # the first true one is the heading
     text: list[Text] = Field(default_factory=list)  # paragraphs before the chart
-    report: Literal["", "failover", "conflicts", "key", "table"] = ""  # generated content
+    # Generated content.
+    report: Literal["", "failover", "recovery", "conflicts", "key", "table"] = ""
     of: list[str] = Field(default_factory=list)  # the variants in the generated content
     columns: dict[str, str] = Field(default_factory=dict)  # for a table: heading -> metric
     note: list[Text] = Field(default_factory=list)  # collapsed paragraphs

@@ -22,6 +22,7 @@ from replication.report.documents.model import (
 )
 from replication.report.documents.terminal import WIDTH_MAX, print_blocks, print_lines
 from replication.report.pages.capacity import CAPACITY, CAPACITY_LIMIT
+from replication.report.pages.catch_up import catch_up_table
 from replication.report.pages.hosts import describe_hosts
 from replication.suite.charts import draw_chart
 from replication.suite.claims import Outcome
@@ -157,7 +158,10 @@ def _caveats(results: Results, notes: Sequence[Note]) -> Iterator[Block]:
 
 
 def _findings(results: Results, charts: Sequence[ChartTable]) -> Iterator[Block]:
-    """Yield the conclusions, ``charts`` and the claims; without a figure, also each section."""
+    """Yield the conclusions, ``charts``, the claims and the table of a recovery section.
+
+    A suite without a figure has the tables of all its sections instead.
+    """
     yield from (Paragraph(line, "conclusion") for line in conclusion_lines(results))
     yield from _summary(filter(None, (draw_chart(chart, results) for chart in charts)))
     has_figure = results.suite.figure is not None
@@ -180,9 +184,13 @@ def _findings(results: Results, charts: Sequence[ChartTable]) -> Iterator[Block]
         elif outcome is Outcome.HELD and not has_figure:
             yield Bullets([[Span("✔ ", "held"), Span(f"{each.claim.text} "), *reason]])
     skipped = skipped_sections(results)
-    for section in () if has_figure else results.suite.section:
-        if section not in skipped:
+    for section in results.suite.section:
+        if section in skipped:
+            continue
+        if not has_figure:
             yield from _summary(section_blocks(section, results))
+        elif section.report == "recovery":
+            yield catch_up_table(results.select(section.of))
 
 
 def _summary(blocks: Iterable[Block]) -> list[Block]:

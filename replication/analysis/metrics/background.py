@@ -88,7 +88,7 @@ def _count_repair_events(view: View) -> dict[str, int]:
     }
 
 
-def _task_timing(view: View, start_ns: int, end_ns: int) -> dict[str, Any]:
+def task_timing(view: View, start_ns: int, end_ns: int) -> dict[str, Any]:
     """Return the times of a background task, with the client latencies before and during it."""
     history = view.history
     first_fault_ns = min((window.start_ns for window in view.faults), default=history.load_end_ns)
@@ -150,7 +150,7 @@ def _node_handoffs(view: View, window: FaultWindow, node: str) -> Iterator[Hando
     )
     if pages or refused:
         yield Handoff(
-            **_task_timing(view, back_ns, max((page.time_ns for page in pages), default=back_ns)),
+            **task_timing(view, back_ns, max((page.time_ns for page in pages), default=back_ns)),
             node=node,
             hints=sum(page.number("hints") for page in pages),
             bytes=sum(page.number("bytes") for page in pages),
@@ -164,7 +164,7 @@ def snapshots(view: View) -> list[SnapshotInstall]:
     """Return every snapshot that was installed since the load began, in order of time."""
     return [
         SnapshotInstall(
-            **_task_timing(view, event.time_ns - event.number("duration_ns"), event.time_ns),
+            **task_timing(view, event.time_ns - event.number("duration_ns"), event.time_ns),
             node=event.node,
             sender=str(event.fields.get("sender") or ""),
             index=event.number("index"),
@@ -208,7 +208,7 @@ def member_changes(view: View) -> list[MemberChange]:
             is_unfinished, done_ns = True, max(done_ns, until_ns)
         changes.append(
             MemberChange(
-                **_task_timing(view, start_ns, done_ns),
+                **task_timing(view, start_ns, done_ns),
                 words=window.fault.words,
                 keys=sum(event.number("keys") for event in moved) if moved else None,
                 bytes=sum(event.number("bytes") for event in moved) if moved else None,

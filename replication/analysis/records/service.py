@@ -71,6 +71,27 @@ class BackgroundTask:
 
 
 @dataclass(slots=True)
+class CatchUpReport(BackgroundTask):
+    """How the only node that was down, or its replacement, got the data that it lacked.
+
+    It lasts from the node's start until all copies of the earlier writes exist.
+    """
+
+    node: str
+    # (time, keys of which a copy was missing or stale)
+    missing_copies: list[tuple[int, int]] = field(default_factory=list)
+    missed_bytes: int | None = None  # size of the keys that lacked a copy, with their values
+    sent_bytes: int | None = None  # catch-up data that the node received; None: not reported
+    # The bytes sent by each mechanism: log, snapshot, hints, merkle or streaming.
+    bytes_by_mechanism: dict[str, int] = field(default_factory=dict)
+    mechanism: str = ""  # the mechanism that sent the most; empty: not reported
+    # What accounts for the largest part of the time: "bandwidth" or a setting; empty: unknown.
+    limited_by: str = ""
+    link_bytes_per_s: int = 0  # bandwidth of each link to the node; 0: no limit
+    lower_bounds: list[str] = field(default_factory=list)  # figures that are lower bounds only
+
+
+@dataclass(slots=True)
 class SnapshotInstall(BackgroundTask):
     """The transfer of a snapshot to a follower, from the first chunk to the installation."""
 

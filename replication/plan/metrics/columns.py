@@ -43,7 +43,8 @@ _FIXED = (
     "resurrected-elements", "write-mean", "read-mean", "fault-write-mean", "fault-read-mean",
     LOWER_BOUNDS, "writes-refused", "reads-refused", "fault-writes-refused", "fault-reads-refused",
     "update-throughput", "fault-failed", "fault-slow", "capacity", "handoff-max",
-    "concurrent-siblings", "blind-siblings",
+    "concurrent-siblings", "blind-siblings", "catch-up-time", "catch-up-missed", "catch-up-sent",
+    "catch-up-p99",
 )  # fmt: skip
 
 CSV_COLUMNS = (*_FIXED, *(metric.name for metric in METRICS if metric.name not in _FIXED))

@@ -1,0 +1,59 @@
+"""The table of a recovery section: how each system brought a node up to date."""
+
+from collections.abc import Sequence
+
+from replication.analysis.metrics.catch_up import BANDWIDTH, MERKLE
+from replication.report.charts.grid import describe_repetitions
+from replication.report.documents.model import Cell, Span, Table
+from replication.report.documents.series import Series, comparable
+from replication.report.documents.tables import source_note
+from replication.wording.phrases import join_names
+
+TIME = "catch-up-time"
+CATCH_UP_COLUMNS = {
+    "Time": TIME,
+    "Missed": "catch-up-missed",
+    "Sent": "catch-up-sent",
+    "p99": "catch-up-p99",
+}
+_MECHANISMS = {MERKLE: "Merkle"}
+_LIMITS = {
+    BANDWIDTH: "bandwidth",
+    "hint_bytes_per_s": "rate limit",
+    "anti_entropy_bytes_per_s": "rate limit",
+    "transfer_bytes_per_s": "rate limit",
+    "hint_delay_max": "hint delay",
+    "anti_entropy": "Merkle timer",
+}
+_UNKNOWN = Span("n/a", "note")
+
+
+def catch_up_table(all_series: Sequence[Series]) -> Table:
+    """Return a row for each series. Its mechanism and its limit are those of the median run."""
+    shown = comparable(all_series)
+    rows: list[list[Cell]] = []
+    for series in shown:
+        time = series.figure(TIME)
+        if time is None or (report := time.shown.run.side.catch_up) is None:
+            continue
+        figures = (series.figure(metric) for metric in CATCH_UP_COLUMNS.values())
+        rows.append(
+            [
+                series.name,
+                _MECHANISMS.get(report.mechanism, report.mechanism) or _UNKNOWN,
+                *(figure.number() if figure else _UNKNOWN for figure in figures),
+                _LIMITS.get(report.limited_by, _UNKNOWN),
+            ]
+        )
+    notes = [source_note(shown), describe_repetitions(shown)]
+    if unobserved := [series.system for series in shown if _is_unobserved(series)]:
+        notes.append(
+            f"No catch-up could be observed for {join_names([*dict.fromkeys(unobserved)])}."
+        )
+    columns = ["", "Mechanism", *CATCH_UP_COLUMNS, "Limited by"]
+    title = "Recovery: the time from a node's start until all copies exist"
+    return Table(columns, rows, title, " ".join(filter(None, notes)), "numbers")
+
+
+def _is_unobserved(series: Series) -> bool:
+    return bool(series.runs) and series.figure(TIME) is None

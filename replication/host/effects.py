@@ -14,7 +14,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from queue import Empty, SimpleQueue
 from threading import Thread
-from time import monotonic_ns
+from time import monotonic_ns, thread_time_ns
 from typing import Protocol, TypeAlias
 
 from replication.host.store import Store
@@ -25,6 +25,7 @@ QueuedEffect: TypeAlias = Send | Reply | Observe | Callable[[], None]
 # After a longer sync, the next one runs on the disk thread. A busy machine adds a few milliseconds
 # of waiting for a core, which that thread would only make worse.
 FAST_SYNC_NS_MAX = 10_000_000
+COMPACTION_PAUSE_FACTOR = 3  # the pause after a step, divided by the CPU time of the step
 
 
 class EffectTarget(Protocol):
@@ -195,20 +196,31 @@ class DiskThread:
         self._thread.join()
 
     def _run(self) -> None:
-        compacting = False
+        step_due_ns: int | None = None  # of a compaction
         try:
             while True:
+                wait_s = None if step_due_ns is None else max(0, step_due_ns - monotonic_ns()) / 1e9
                 try:
-                    request = self._requests.get(block=not compacting)
+                    request = self._requests.get(timeout=wait_s)
                 except Empty:
-                    compacting = not self._store.compact_step()
-                    self.compactions += not compacting
+                    step_due_ns = self._run_compaction_step()
                     continue
                 if request is _STOP:
                     return
                 if request is _COMPACT:
-                    compacting = True
+                    step_due_ns = 0
                 else:
                     self._loop.call_soon_threadsafe(self._on_synced, self.sync_now())
         except Exception as error:
             self._loop.call_soon_threadsafe(self._on_error, error)
+
+    def _run_compaction_step(self) -> int | None:
+        """Return when the next step is due, or None if this was the last.
+
+        The pause leaves most of the CPU, and of the interpreter's lock, to the event loop.
+        """
+        cpu_ns = thread_time_ns()
+        if self._store.compact_step():
+            self.compactions += 1
+            return None
+        return monotonic_ns() + COMPACTION_PAUSE_FACTOR * (thread_time_ns() - cpu_ns)

@@ -54,6 +54,7 @@ REQUESTS_MAX = 8192  # accepted and not yet answered; bounds memory (admission b
 # messages are dropped. Effects count because a stalled disk would otherwise exhaust memory.
 MESSAGES_MAX = 16384
 STATUS_POLL_SECONDS = 0.2  # between checks of the status and of the store's size
+IDLE_POLLS = 15  # after so many in a row without a write, the store counts as idle
 
 # State transitions of the node. Per-key events go to the history, not to the log.
 _LOGGED_EVENTS = frozenset(
@@ -159,6 +160,8 @@ class HostNode:
         self._timer_ns = 0  # when the armed timer fires
         self._last_sent: tuple[Message | None, bytes] = (None, b"")
         self._status_due = False
+        self._polled_batch = 0
+        self._polls_without_write = 0
         self._stopping = False
         self.failed: asyncio.Future[BaseException] = self._loop.create_future()
         self.serving = False
@@ -448,12 +451,20 @@ class HostNode:
         try:
             # Most status changes come with an event and are seen at once; this poll finds the rest.
             self._check_status()
-            if self.store.compaction_due:
-                self.store.begin_compaction()
-                self.disk.request_compaction()
+            self._compact_if_due()
         except Exception as error:
             self.fail(error)
         self._loop.call_later(STATUS_POLL_SECONDS, self._poll_status_and_compaction)
+
+    def _compact_if_due(self) -> None:
+        store = self.store
+        self._polls_without_write += 1
+        if store.appended != self._polled_batch:
+            self._polled_batch, self._polls_without_write = store.appended, 0
+        is_idle = self._polls_without_write >= IDLE_POLLS
+        if store.compaction_due or (is_idle and store.idle_compaction_due):
+            store.begin_compaction()
+            self.disk.request_compaction()
 
     # ---- called by the effect executor -----------------------------------------------------
 

@@ -1,10 +1,11 @@
 """A node's storage: an append-only log of commits on disk, and ordered maps in memory.
 
-Reads come from memory. Writes are buffered in memory and reach the file in commits: one ``sync``
-writes and syncs everything appended so far (group commit). The offset of the last sync is tracked,
-so that a node without a simulated disk can imitate a power loss by truncating the file there.
-(Killing the process alone loses nothing: the page cache survives it.) Compaction occasionally
-rewrites the log with only the live data.
+Writes are buffered in memory and reach the file in commits: one ``sync`` writes and syncs
+everything appended so far (group commit). The offset of the last sync is tracked, so that a node
+without a simulated disk can imitate a power loss by truncating the file there. (Killing the process
+alone loses nothing: the page cache survives it.) Compaction occasionally rewrites the log with only
+the live data. The maps hold small values themselves, and of large ones only the position in the
+file, so a snapshot on disk takes no memory.
 
     file    = header frame*
     header  = magic (8 bytes) salt (8) checksum of both (u32)
@@ -21,77 +22,21 @@ import fcntl
 import os
 import struct
 import time
-from bisect import bisect_left
+from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
-from threading import Condition, Lock
-from typing import BinaryIO
+from threading import Condition, Lock, Thread
+from typing import BinaryIO, NamedTuple
 from zlib import crc32
 
 from replication.errors import ConfigError, CorruptStore
 from replication.host.config import STORE_MARKER_FILE, SYNC_ALWAYS
+from replication.host.sorted_map import RECORD_OVERHEAD_BYTES, Extent, SortedMap, StoredValue
 from replication.protocol import Put, Write
 
-RECORD_OVERHEAD_BYTES = 10  # of one put in the log, in addition to its key and value
-
-
-class SortedMap:
-    """An in-memory map from byte keys to byte values, whose keys are sorted only on demand.
-
-    Protocol logs are written in ascending order, so their order costs one comparison per put; other
-    spaces pay for a sort at the first range erase after puts out of order.
-    """
-
-    __slots__ = ("_sorted", "live_bytes", "values")
-
-    def __init__(self) -> None:
-        self.values: dict[bytes, bytes] = {}
-        self.live_bytes = 0  # size of these pairs in a freshly compacted log
-        self._sorted: list[bytes] | None = []  # None: must be sorted again
-
-    def put(self, key: bytes, value: bytes) -> None:
-        values = self.values
-        old = values.get(key)
-        values[key] = value
-        if old is not None:
-            self.live_bytes += len(value) - len(old)
-            return
-        self.live_bytes += RECORD_OVERHEAD_BYTES + len(key) + len(value)
-        keys = self._sorted
-        if keys is not None:
-            if not keys or key > keys[-1]:
-                keys.append(key)
-            else:
-                self._sorted = None
-
-    def erase(self, start: bytes, end: bytes | None) -> None:
-        """Remove the keys in [start, end). If ``end`` is None, remove all from ``start`` on."""
-        if end == start + b"\0" and self._sorted is None:
-            self._remove_key(start)
-            return
-        keys = self._sorted_keys()
-        first = bisect_left(keys, start)
-        last = len(keys) if end is None else bisect_left(keys, end, first)
-        for key in keys[first:last]:
-            self._remove_key(key)
-        del keys[first:last]
-
-    def scan(self) -> Iterator[tuple[bytes, bytes]]:
-        values = self.values
-        for key in self._sorted_keys():
-            yield key, values[key]
-
-    def _remove_key(self, key: bytes) -> None:
-        value = self.values.pop(key, None)
-        if value is not None:
-            self.live_bytes -= RECORD_OVERHEAD_BYTES + len(key) + len(value)
-
-    def _sorted_keys(self) -> list[bytes]:
-        if self._sorted is None:
-            self._sorted = sorted(self.values)
-        return self._sorted
+EXTENT_BYTES_MIN = 16 * 1024  # smaller values stay in memory
 
 
 class DiskFault:
@@ -291,7 +236,12 @@ def _apply_records(payload: bytes, recovered: RecoveredLog, names: dict[int, str
         if offset > size:
             raise ValueError("the record is longer than its frame")
         if kind == _PUT:
-            recovered.spaces[names[number]].put(a, payload[middle:offset])
+            data = payload[middle:offset]
+            value: StoredValue = data
+            if b_size >= EXTENT_BYTES_MIN:
+                value = Extent(data)
+                value.mark_written(recovered.end_offset + _FRAME.size + middle)
+            recovered.spaces[names[number]].put(a, value)
         elif kind == _ERASE:
             recovered.spaces[names[number]].erase(a, payload[middle:offset])
         elif kind == _ERASE_TO_LAST:
@@ -304,70 +254,134 @@ def _apply_records(payload: bytes, recovered: RecoveredLog, names: dict[int, str
             raise CorruptStore(f"unknown record kind {kind}; was it written by a newer release?")
 
 
-# Written between two syncs of the log: under a millisecond of work.
+def _read_value(descriptor: int, value: StoredValue) -> bytes:
+    """Return the bytes of a value of the log at ``descriptor``; raise CorruptStore if damaged."""
+    if isinstance(value, bytes):
+        return value
+    data = value.unwritten
+    if data is None:
+        data = os.pread(descriptor, value.size, value.offset)
+        if crc32(data) != value.checksum:
+            raise CorruptStore(f"the value at offset {value.offset} of the store log is corrupt")
+    return data
+
+
+class _Payload(NamedTuple):
+    """The records of one frame, and the offsets of the large values within them."""
+
+    data: bytes
+    extents: list[tuple[Extent, int]]
+
+
+def _join_parts(parts: list[bytes], extents: list[tuple[Extent, int]]) -> _Payload:
+    """Join records to a payload. ``extents`` has the index in ``parts`` of each large value."""
+    offsets, offset, counted = [], 0, 0
+    for extent, index in extents:
+        offset += sum(map(len, parts[counted:index]))
+        counted = index
+        offsets.append((extent, offset))
+    return _Payload(b"".join(parts), offsets)
+
+
+# Written between two syncs of the log: about a millisecond of work.
 COMPACTION_STEP_BYTES = 256 * 1024
+# Encoding a record takes as long as copying this many bytes.
+_RECORD_COST_BYTES = 256
+# Commits wait while the new log is synced, so no sync may have more than this to write.
+COMPACTION_UNSYNCED_BYTES_MAX = 2 * 1024 * 1024
 
 
 class Compaction:
     """A compaction in progress: a new log next to the old one, filled step by step.
 
-    Created on the thread that owns the store, where it snapshots the live pairs without copying the
-    values; everything else runs on the thread that syncs.
+    It copies the live pairs while they change, and then all commits since it began. Replaying those
+    is idempotent, and completes every batch of which the copy has a part. It is created on the
+    thread that owns the store; everything else runs on the thread that syncs.
     """
 
     def __init__(
-        self, path: Path, numbers: Mapping[str, int], spaces: Mapping[str, SortedMap]
+        self, path: Path, old_fd: int, numbers: Mapping[str, int], spaces: Mapping[str, SortedMap]
     ) -> None:
         self.path = path
-        self.tail: list[bytes] = []  # payloads of the commits made since the snapshot
+        self.last_batch: int | None = None  # that the finished copy of the live pairs may include
         self.salt = os.urandom(8)
         self.end = HEADER_BYTES
         self.synced_bytes = 0
-        live = [(name, numbers[name], list(space.values.items())) for name, space in spaces.items()]
-        self._payloads = _chunk_live_pairs(live)
+        self.moved_extents: list[tuple[Extent, int]] = []  # with their offsets in the new log
+        self._tail: deque[_Payload] = deque()  # the commits made since it began
+        self._committed_bytes = 0
+        self._matched_bytes = 0  # of those, the bytes that earlier steps have made up for
+        live = [(name, numbers[name], space) for name, space in spaces.items()]
+        self._payloads = _chunk_live_pairs(old_fd, live)
         self.fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o644)
         os.pwrite(self.fd, encode_file_header(self.salt), 0)
 
-    def copy_next_chunk(self) -> bool:
-        """Write the next chunk of live key-value pairs to the new log; False if none is left."""
-        payload = next(self._payloads, None)
-        if payload is None:
-            return False
-        self.end += _write_frame(self.fd, self.salt, self.end, payload)
-        return True
+    def add_commit(self, payload: _Payload) -> None:
+        self._tail.append(payload)
+        self._committed_bytes += len(payload.data)
 
-    def copy_commits_since_snapshot(self) -> None:
-        for payload in self.tail:
-            self.end += _write_frame(self.fd, self.salt, self.end, payload)
-        self.tail.clear()
+    def copy_step(self) -> bool:
+        """Copy some live pairs, or after them some commits; return whether the log has caught up.
+
+        A step grows by twice the bytes committed since the last one, so no load outruns it.
+        """
+        unmatched_bytes = self._committed_bytes - self._matched_bytes
+        self._matched_bytes += unmatched_bytes
+        extra_end = self.end + 2 * unmatched_bytes
+        for payload in self._payloads:
+            self._write(payload)
+            if self.end >= extra_end:
+                return False
+        while self._tail and self.end < extra_end + COMPACTION_STEP_BYTES:
+            self._write(self._tail.popleft())
+        return not self._tail
+
+    def copy_remaining_commits(self) -> None:
+        while self._tail:
+            self._write(self._tail.popleft())
+
+    def _write(self, payload: _Payload) -> None:
+        for extent, offset in payload.extents:
+            self.moved_extents.append((extent, self.end + _FRAME.size + offset))
+        self.end += _write_frame(self.fd, self.salt, self.end, payload.data)
 
     def sync(self) -> None:
-        os.fsync(self.fd)
-        self.synced_bytes = self.end
+        if self.synced_bytes < self.end:
+            os.fsync(self.fd)
+            self.synced_bytes = self.end
 
     def abandon(self) -> None:
         os.close(self.fd)
         self.path.unlink(missing_ok=True)
 
 
-def _chunk_live_pairs(live: list[tuple[str, int, list[tuple[bytes, bytes]]]]) -> Iterator[bytes]:
-    """Encode the live key-value pairs as log payloads of about ``COMPACTION_STEP_BYTES``."""
+def _chunk_live_pairs(old_fd: int, live: list[tuple[str, int, SortedMap]]) -> Iterator[_Payload]:
+    """Encode the live pairs as log payloads of at most about ``COMPACTION_STEP_BYTES``."""
     parts: list[bytes] = []
+    extents: list[tuple[Extent, int]] = []
     size = 0
     for name, number, pairs in live:
         parts.append(encode_space_record(number, name))
-        for key, value in pairs:
-            parts += (encode_put_header(number, key, value), key, value)
-            size += len(key) + len(value)
+        for key, value in pairs.scan():
+            data = _read_value(old_fd, value)
+            parts += (encode_put_header(number, key, data), key, data)
+            if isinstance(value, Extent):
+                extents.append((value, len(parts) - 1))
+            size += _RECORD_COST_BYTES + len(key) + len(data)
             if size >= COMPACTION_STEP_BYTES:
-                yield b"".join(parts)
-                parts, size = [], 0
+                yield _join_parts(parts, extents)
+                parts, extents, size = [], [], 0
     if parts:
-        yield b"".join(parts)
+        yield _join_parts(parts, extents)
 
 
 COMPACTION_BYTES_MIN = 4 * 1024 * 1024  # below this a log is read in milliseconds anyway
-COMPACTION_GARBAGE_RATIO = 0.6  # of the file: rewriting then copies less than it frees
+# A log is compacted at a multiple of its live data, so rewriting it copies less than it frees. Each
+# file draws its multiple from this range, because replicas of the same data grow at the same rate.
+COMPACTION_GROWTH_RANGE = (2.25, 3.25)
+# Without clients, compaction delays no request, so it is worthwhile for less garbage.
+IDLE_GARBAGE_BYTES_MIN = 256 * 1024
+IDLE_GARBAGE_FRACTION = 0.25
 
 
 class Store:
@@ -392,12 +406,15 @@ class Store:
         self._fsync = sync_mode == SYNC_ALWAYS
         self._compaction_bytes_min = compaction_bytes_min or COMPACTION_BYTES_MIN
         self._pending: list[bytes] = []
+        self._pending_extents: list[tuple[Extent, int]] = []  # with their indexes in _pending
         self._pending_lock = Lock()  # guards _pending and appended against the syncing thread
         self._file_lock = Lock()  # guards the file's end; held while writing, not while syncing
         self._compaction: Compaction | None = None
         self._has_lost_power = False  # after a simulated power loss: nothing reaches the file
         self.fault = DiskFault()  # the injected disk fault, normally inactive
         self.appended = 0  # batches, since the store was opened
+        self._begun_batch = 0  # the last one that may have changed the maps
+        self._written_batch = 0
         self._folder_fd = _lock_folder(path.parent)
         self._check_log_not_lost()
         self._fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
@@ -444,12 +461,21 @@ class Store:
     def get(self, space: str, key: bytes) -> bytes | None:
         """Return the latest value of ``key``, even if not synced yet, or None if it is missing."""
         pairs = self._spaces.get(space)
-        return None if pairs is None else pairs.values.get(key)
+        value = None if pairs is None else pairs.values.get(key)
+        return None if value is None else self._read(value)
 
     def scan(self, space: str) -> Iterator[tuple[bytes, bytes]]:
         """Yield the key-value pairs of ``space`` in key order. Do not append while iterating."""
         pairs = self._spaces.get(space)
-        return iter(()) if pairs is None else pairs.scan()
+        if pairs is not None:
+            for key, value in pairs.scan():
+                yield key, self._read(value)
+
+    def _read(self, value: StoredValue) -> bytes:
+        if isinstance(value, bytes):
+            return value
+        with self._file_lock:
+            return _read_value(self._fd, value)
 
     def append(self, writes: Sequence[Write]) -> int:
         """Apply ``writes`` in memory as one atomic batch; return the batch's number (from 1).
@@ -457,6 +483,8 @@ class Store:
         The batch is not durable until ``sync`` is called.
         """
         parts: list[bytes] = []
+        extents: list[tuple[Extent, int]] = []
+        self._begun_batch = self.appended + 1
         name, pack_header = None, _RECORD.pack
         for write in writes:
             if write.space != name:
@@ -466,11 +494,18 @@ class Store:
             if isinstance(write, Put):
                 key, value = write.key, write.value
                 parts += (pack_header(_PUT, number, len(key), len(value)), key, value)
-                space.put(key, value)
+                if len(value) < EXTENT_BYTES_MIN:
+                    space.put(key, value)
+                else:
+                    extent = Extent(value)
+                    extents.append((extent, len(parts) - 1))
+                    space.put(key, extent)
             else:
                 parts.append(encode_erase_record(number, write.start, write.end))
                 space.erase(write.start, write.end)
         with self._pending_lock:
+            for extent, index in extents:
+                self._pending_extents.append((extent, len(self._pending) + index))
             self._pending += parts
             self.appended += 1
         return self.appended
@@ -491,15 +526,14 @@ class Store:
         with self._file_lock:
             with self._pending_lock:
                 parts, self._pending = self._pending, []
+                extents, self._pending_extents = self._pending_extents, []
                 sequence = self.appended
             if self._has_lost_power:
                 return sequence
             if parts:
                 self.fault.on_write()
-                payload = b"".join(parts)
-                self.stored_bytes += _write_frame(self._fd, self._salt, self.stored_bytes, payload)
-                if self._compaction is not None:
-                    self._compaction.tail.append(payload)
+                self._write_commit(_join_parts(parts, extents))
+            self._written_batch = sequence
             end = self.stored_bytes
         if self._fsync and end > self.synced_bytes:
             self.fault.on_sync()
@@ -507,40 +541,78 @@ class Store:
             self.synced_bytes = end
         return sequence
 
+    def _write_commit(self, payload: _Payload) -> None:
+        frame_offset = self.stored_bytes
+        self.stored_bytes += _write_frame(self._fd, self._salt, frame_offset, payload.data)
+        for extent, offset in payload.extents:
+            extent.mark_written(frame_offset + _FRAME.size + offset)
+        if self._compaction is not None:
+            self._compaction.add_commit(payload)
+
+    @property
+    def _live_bytes(self) -> int:
+        return sum(space.live_bytes for space in self._spaces.values())
+
     @property
     def compaction_due(self) -> bool:
         if self._compaction is not None or self.stored_bytes < self._compaction_bytes_min:
             return False
-        live_bytes = sum(space.live_bytes for space in self._spaces.values())
-        return live_bytes < (1 - COMPACTION_GARBAGE_RATIO) * self.stored_bytes
+        low, high = COMPACTION_GROWTH_RANGE
+        growth = low + (high - low) * self._salt[0] / 255
+        return self.stored_bytes > growth * self._live_bytes
+
+    @property
+    def idle_compaction_due(self) -> bool:
+        """Whether a node that has stopped writing should compact its log."""
+        garbage_bytes_min = max(IDLE_GARBAGE_BYTES_MIN, IDLE_GARBAGE_FRACTION * self.stored_bytes)
+        garbage_bytes = self.stored_bytes - self._live_bytes
+        return self._compaction is None and garbage_bytes >= garbage_bytes_min
 
     def begin_compaction(self) -> None:
-        """Snapshot the live pairs, which ``compact_step`` writes while commits continue."""
+        """Create a new log, which ``compact_step`` fills while commits continue."""
         assert self._compaction is None, "one compaction at a time"
         new_log = self._path.with_suffix(".new")
-        self._compaction = Compaction(new_log, self._space_numbers, self._spaces)
+        self._compaction = Compaction(new_log, self._fd, self._space_numbers, self._spaces)
 
     def compact_step(self) -> bool:
-        """Do a few milliseconds of the compaction; return True when it is complete."""
+        """Do a few milliseconds of the compaction; return True when it is complete.
+
+        It cannot complete until the batches that were appended meanwhile are synced. Raises
+        CorruptStore if a large value in the old log is damaged.
+        """
         rewrite = self._compaction
         assert rewrite is not None, "begin_compaction comes first"
-        if rewrite.copy_next_chunk():
+        try:
+            has_caught_up = rewrite.copy_step()
+        except CorruptStore:
+            # A simulated power loss truncates the old log.
+            if self._has_lost_power:
+                return True
+            raise
+        if has_caught_up or rewrite.end - rewrite.synced_bytes >= COMPACTION_UNSYNCED_BYTES_MAX:
+            rewrite.sync()
+        if not has_caught_up:
             return False
-        rewrite.sync()
+        if rewrite.last_batch is None:
+            rewrite.last_batch = self._begun_batch
         with self._file_lock:
             if self._has_lost_power:
                 return True
-            # Commits since the snapshot are in the old file; the new one needs them before it can
-            # replace it. Replaying writes that the snapshot already holds is idempotent.
-            rewrite.copy_commits_since_snapshot()
+            if self._written_batch < rewrite.last_batch:
+                return False
+            rewrite.copy_remaining_commits()
             if self._fsync:
                 rewrite.sync()
             os.rename(rewrite.path, self._path)
-            os.close(self._fd)
+            old_fd = self._fd
             self._fd, self._salt, self.stored_bytes = rewrite.fd, rewrite.salt, rewrite.end
             self.synced_bytes = rewrite.synced_bytes
+            for extent, offset in rewrite.moved_extents:
+                extent.offset = offset
             self._compaction = None
         os.fsync(self._folder_fd)
+        # Closing the old log frees its blocks and cached pages, in time proportional to its size.
+        Thread(target=os.close, args=(old_fd,), name="close", daemon=True).start()
         return True
 
     def lose_power(self, torn: Random | None) -> tuple[int, int]:

@@ -2,17 +2,24 @@
 
 import asyncio
 import os
+import tracemalloc
 from collections.abc import Iterator
+from itertools import pairwise
 from pathlib import Path
+from queue import SimpleQueue
 from random import Random
+from threading import get_ident
 
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from replication.errors import ConfigError, CorruptStore
+from replication.host import sorted_map
+from replication.host import store as store_module
 from replication.host.effects import DiskThread
-from replication.host.store import HEADER_BYTES, SortedMap, Store
+from replication.host.sorted_map import SortedMap
+from replication.host.store import HEADER_BYTES, Store
 from replication.protocol import Erase, Put, Write
 
 Contents = dict[str, list[tuple[bytes, bytes]]]
@@ -421,3 +428,127 @@ def test_the_disk_thread_syncs_between_the_steps_of_a_compaction(path: Path) -> 
 
     appended = asyncio.run(asyncio.wait_for(scenario(), 20))
     assert len(contents_after_reopen(path)["log"]) == len(appended)
+
+
+@pytest.fixture
+def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let a few small pairs fill several buckets and steps, and keep some only on disk."""
+    monkeypatch.setattr(sorted_map, "BUCKET_KEYS_MAX", 3)
+    monkeypatch.setattr(store_module, "EXTENT_BYTES_MIN", 20)
+    monkeypatch.setattr(store_module, "COMPACTION_STEP_BYTES", 600)
+
+
+def random_batch(rng: Random) -> list[Write]:
+    batch: list[Write] = []
+    for _ in range(rng.randrange(1, 5)):
+        space, first = rng.choice(SPACES), rng.randrange(40)
+        if rng.random() < 0.85:
+            batch.append(Put(space, bytes([first]), rng.randbytes(rng.randrange(40))))
+        else:
+            end = None if rng.random() < 0.1 else bytes([first + rng.randrange(8)])
+            batch.append(Erase(space, bytes([first]), end))
+    return batch
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("skip_syncs", "small_steps")
+@pytest.mark.parametrize("seed", range(4))
+def test_the_log_holds_whole_batches_however_they_overlap_compactions(
+    path: Path, seed: int
+) -> None:
+    rng, store = Random(seed), Store(path)
+    batches: list[list[Write]] = []
+    synced, compactions, is_compacting = 0, 0, False
+    while compactions < 12:
+        action = rng.choice(["append", "append", "sync", *["compact"] * 3])
+        if action == "append":
+            batches.append(random_batch(rng))
+            store.append(batches[-1])
+        elif action == "sync":
+            synced = store.sync()
+        elif not is_compacting:
+            store.begin_compaction()
+            is_compacting = True
+        elif store.compact_step():
+            compactions, is_compacting = compactions + 1, False
+            assert contents(store) == model_of(batches)
+            (copy := path.parent / str(compactions)).mkdir()
+            (copy / path.name).write_bytes(path.read_bytes())
+            assert contents_after_reopen(copy / path.name) == model_of(batches[:synced])
+    store.close()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("commit_bytes", [100, 1_000_000])
+def test_no_sync_of_a_compaction_grows_with_the_data(
+    path: Path, monkeypatch: pytest.MonkeyPatch, commit_bytes: int
+) -> None:
+    """Commits wait for these syncs, and would wait for the old log to be closed."""
+    store = Store(path, "off")
+    for number in range(200):
+        commit(store, Put("kv", b"%d" % number, bytes(100_000)))
+    sizes, closers = [0], SimpleQueue[int]()
+    close = os.close
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "fsync", lambda descriptor: sizes.append(os.fstat(descriptor).st_size))
+        patch.setattr(os, "close", lambda descriptor: (close(descriptor), closers.put(get_ident())))
+        store.begin_compaction()
+        while not store.compact_step():
+            commit(store, Put("log", b"meanwhile", bytes(commit_bytes)))
+        assert closers.get(timeout=60) != get_ident()
+    store.abandon()
+    assert max(after - before for before, after in pairwise(sizes)) < 5_000_000
+
+
+def test_replicas_of_the_same_data_compact_at_different_times(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, skip_syncs: None
+) -> None:
+    monkeypatch.setattr(os, "urandom", Random(1).randbytes)
+    due_after = set()
+    for node in "abc":
+        (tmp_path / node).mkdir()
+        store = Store(tmp_path / node / "store.log", compaction_bytes_min=1000)
+        while not store.compaction_due:
+            commit(store, Put("kv", b"%d" % (store.appended % 50), bytes(1000)))
+        due_after.add(store.appended)
+        store.abandon()
+    assert len(due_after) == 3
+
+
+def test_an_idle_store_compacts_for_less_garbage_and_only_once(path: Path) -> None:
+    store = Store(path, "off")
+    commit(store, Put("kv", b"kept", bytes(500_000)), Put("log", b"erased", bytes(500_000)))
+    assert not store.idle_compaction_due
+    commit(store, Erase("log", b"", None))
+    assert store.idle_compaction_due
+    assert not store.compaction_due
+    store.begin_compaction()
+    while not store.compact_step():
+        assert not store.idle_compaction_due
+    assert not store.idle_compaction_due
+    store.abandon()
+
+
+def test_compaction_does_not_copy_a_damaged_value(path: Path) -> None:
+    store = Store(path, "off")
+    commit(store, Put("kv", b"large", bytes(100_000)))
+    with path.open("r+b") as file:
+        file.seek(50_000)
+        file.write(b"x")
+    store.begin_compaction()
+    with pytest.raises(CorruptStore):
+        store.compact_step()
+    store.abandon()
+
+
+def test_large_values_take_no_memory_once_written_or_during_recovery(path: Path) -> None:
+    tracemalloc.start()
+    try:
+        store = Store(path, "off")
+        for number in range(100):
+            commit(store, Put("log", b"%d" % number, bytes(50_000)))
+        store.abandon()
+        Store(path, "off").abandon()
+        assert tracemalloc.get_traced_memory()[1] < 10 * 50_000
+    finally:
+        tracemalloc.stop()

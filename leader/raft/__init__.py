@@ -2,10 +2,10 @@
 
 Begin with ``log`` and ``state_machine``, then read ``core`` (the roles), ``election``, ``leader``
 and ``follower``. The other modules have one subject each: ``progress``, ``reads``, ``lease``,
-``commands``, ``membership``, ``snapshots``, ``compaction``, ``deadlines``. ``replica`` is the state
-common to all roles; ``invariants`` says what must hold at every step. Messages and disk format are
-in ``protos/leader/v1/raft.proto``. "Raft §" is the paper (Ongaro and Ousterhout, 2014),
-"dissertation §" is Ongaro's of the same year.
+``commands``, ``membership``, ``version_map``, ``snapshots``, ``snapshot_schedule``, ``compaction``,
+``deadlines``. ``replica`` is the state common to all roles; ``invariants`` says what must hold at
+every step. Messages and disk format are in ``protos/leader/v1/raft.proto``. "Raft §" is the paper
+(Ongaro and Ousterhout, 2014), "dissertation §" is Ongaro's of the same year.
 
 The host's duties are in ``replication.protocol``. Two of them carry this package:
 

@@ -1,7 +1,7 @@
 """Log compaction: snapshots replace old entries, locally and on followers (dissertation §5, §7).
 
 Everything is done in small steps some milliseconds apart, so that neither a large state nor a long
-log delays clients and peers.
+log delays clients and peers. ``snapshot_schedule`` decides when a snapshot begins.
 """
 
 from collections.abc import Iterable
@@ -22,18 +22,22 @@ def send_snapshot_chunks(
 
     A new transfer starts with a message without data, which asks how many chunks the follower
     already has. If ``announce`` is true and no chunk can be sent, such a message is sent as a
-    heartbeat.
+    heartbeat. If the snapshot has been released, the follower gets heartbeats until there is a new
+    one.
     """
     newest = replica.snapshots.complete
     assert newest is not None, "a compacted log must have a snapshot"
     install = follower.install
     silent_ns = replica.now_ns - follower.heard_ns
+    # After so long a silence the follower may as well begin with the newest one.
+    is_silent = silent_ns >= replica.settings.election_timeout_max_ns
     if install is None or (
-        # After so long a silence the follower may as well begin with the newest one.
-        install.snapshot is not newest and silent_ns >= replica.settings.election_timeout_max_ns
+        install.snapshot is not newest and (is_silent or install.snapshot.is_released)
     ):
         install = follower.begin_snapshot_transfer(newest, replica.now_ns)
         announce = True
+    if install.snapshot.is_released and install.answered:
+        replica.snapshots.is_awaited = True
     while (data := install.next_chunk()) is not None:
         replica.counters.chunks_sent += 1
         message = _make_install_snapshot_message(replica, install, round_number)
@@ -74,11 +78,20 @@ def oldest_needed_index(replica: Replica, followers: Iterable[Progress]) -> Inde
     """
     silent_ns = replica.settings.election_timeout_max_ns
     responsive = (peer for peer in followers if replica.now_ns - peer.heard_ns < silent_ns)
-    indexes = (peer.needs_entries_after_index for peer in responsive)
+    indexes = (
+        peer.needs_entries_after_index
+        for peer in responsive
+        if peer.install is None or not peer.install.snapshot.is_released
+    )
     return min((index for index in indexes if index >= replica.log.start_index), default=None)
 
 
-ENTRIES_DROPPED_PER_STEP = 1024
+ENTRIES_DROPPED_PER_STEP = 512
+# A step writes one chunk, or up to this many if the snapshot is late or a follower waits for it.
+CHUNKS_PER_STEP_MAX = 8
+# A snapshot is late if the log has meanwhile grown by more than this fraction of what is written,
+# and of ``snapshot_bytes``. That bounds the log, and the time for which one node is busy.
+LOG_GROWTH_FRACTION = 0.1
 # Entries that active followers lack are kept although a snapshot covers them, up to this many times
 # ``snapshot_entries`` and ``snapshot_bytes``. Otherwise a follower on a slow link would need the
 # next snapshot as soon as it has installed one, and so on for ever.
@@ -92,6 +105,7 @@ class Compaction:
         self._replica = replica
         self._to_index: Index = 0  # the log is dropped up to here, step by step
         self._step_due_ns = 0
+        self._frees_space = False  # the snapshot in progress follows many deletes
 
     @property
     def due_ns(self) -> int | None:
@@ -103,6 +117,7 @@ class Compaction:
     def run_due_step(self, now_ns: int, followers: Iterable[Progress]) -> None:
         """Run the step that is due. It keeps the entries that a leader's ``followers`` need."""
         replica = self._replica
+        replica.snapshots.release_stale(replica.machine)
         if replica.log.start_index < self._to_index:
             if now_ns >= self._step_due_ns:
                 self._drop_entry_batch(now_ns)
@@ -114,11 +129,19 @@ class Compaction:
             self._begin_snapshot(now_ns)
         if snapshots.due_ns is None or now_ns < snapshots.due_ns:
             return
-        writes = snapshots.next_chunk(now_ns)
-        if writes is not None:
+        for _ in range(CHUNKS_PER_STEP_MAX):
+            writes = snapshots.next_chunk(now_ns)
+            if writes is None:
+                self._finish_snapshot(now_ns, followers)
+                return
             replica.effects.append(Persist(writes))
-            return
-        self._finish_snapshot(now_ns, followers)
+            if not self._is_snapshot_urgent():
+                return
+
+    def _is_snapshot_urgent(self) -> bool:
+        replica, snapshots = self._replica, self._replica.snapshots
+        reference_bytes = max(snapshots.written_bytes, replica.settings.snapshot_bytes)
+        return snapshots.is_awaited or replica.applied_bytes > LOG_GROWTH_FRACTION * reference_bytes
 
     def _begin_snapshot(self, now_ns: int) -> None:
         replica = self._replica
@@ -130,14 +153,22 @@ class Compaction:
             cluster_time_ms=replica.machine.time_ms,
         )
         replica.snapshots.begin(header, replica.machine, now_ns)
+        self._frees_space = replica.has_state_shrunk
+        versions = replica.machine.versions
+        replica.snapshot_schedule.on_begun(versions.size_bytes)
+        versions.peak_bytes = versions.size_bytes
         replica.applied_bytes = 0
 
     def _finish_snapshot(self, now_ns: int, followers: Iterable[Progress]) -> None:
         replica, settings = self._replica, self._replica.settings
         header, began_ns, writes = replica.snapshots.finish()
         replica.effects.append(Persist(writes))
+        tail_bytes = settings.snapshot_bytes // 2
+        if self._frees_space:
+            # The tail may hold the deleted values.
+            tail_bytes = min(tail_bytes, header.bytes)
         to_index = replica.log.compaction_index_keeping_tail(
-            header.index, settings.snapshot_trailing_entries, settings.snapshot_bytes // 2
+            header.index, settings.snapshot_trailing_entries, tail_bytes
         )
         lacked_from = oldest_needed_index(replica, followers)
         if lacked_from is not None and lacked_from < to_index:

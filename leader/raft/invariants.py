@@ -91,6 +91,8 @@ class CommittedState:
 
     def check_snapshot(self, node: NodeId, snapshot: CompleteSnapshot) -> None:
         """Check a snapshot's keys, session count and configuration against the committed log."""
+        if snapshot.is_released:
+            return
         index = snapshot.header.index
         machine = StateMachine(RaftSettings())
         for data in snapshot.chunks:

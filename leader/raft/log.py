@@ -8,6 +8,7 @@ appended them. All arithmetic on positions is in this file.
 from array import array
 from bisect import bisect_right
 from collections.abc import Iterable
+from itertools import accumulate
 from typing import TypeAlias
 
 from leader.v1 import raft_pb2
@@ -127,13 +128,10 @@ class Log:
         Counting back from ``index``, at most ``entries`` entries of ``size`` bytes in total are
         kept.
         """
-        start = index
-        while start > self.start_index and index - start < entries:
-            size -= len(self.data_at(start))
-            if size < 0:
-                break
-            start -= 1
-        return start
+        end = max(0, index - self.start_index)
+        tail = self._data[max(0, end - entries) : end]
+        tail_bytes = list(accumulate(map(len, reversed(tail))))
+        return index - bisect_right(tail_bytes, size)
 
     def restart(self, index: Index, term: Term) -> list[Write]:
         """Empty the log so that it continues after a snapshot at ``index`` and ``term``.

@@ -77,7 +77,7 @@ class SnapshotTransfer:
         lost = result.received < result.position and result.received == self.received
         if lost and (result.heartbeat or self._gone_back_to != result.received):
             self._gone_back_to = self.position = result.received
-        return self.received >= len(self.snapshot.chunks)
+        return self.received >= self.snapshot.header.chunks
 
 
 class Progress:

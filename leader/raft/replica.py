@@ -9,7 +9,7 @@ from leader.raft.log import LOG_START, META, SPACE, Index, Log, Term
 from leader.raft.membership import Configuration, ConfigurationHistory
 from leader.raft.reads import Keys, ReadResponse, build_read_response
 from leader.raft.settings import RaftSettings
-from leader.raft.shared_values import SHARED_BYTES_MIN
+from leader.raft.snapshot_schedule import SnapshotSchedule
 from leader.raft.snapshots import Snapshots
 from leader.raft.state_machine import MakeMachine, Outcome, StateMachine
 from leader.v1 import raft_pb2
@@ -87,6 +87,7 @@ class Replica:
         self.vote: NodeId = ""  # this node's vote in ``term``
         self.log = Log()
         self.snapshots = Snapshots(settings, make_machine)
+        self.snapshot_schedule = SnapshotSchedule(settings, self.node)
         self.machine = make_machine(settings)
         self.commit_index: Index = 0
         self.applied_bytes = 0  # since the last snapshot began
@@ -120,14 +121,21 @@ class Replica:
 
     @property
     def snapshot_due(self) -> bool:
-        """Whether enough entries have been applied to take a new snapshot (§5.1.3)."""
-        settings, snapshots = self.settings, self.snapshots
+        """Whether to take a new snapshot: to shorten the log, free space or serve a follower."""
+        snapshots, state_bytes = self.snapshots, self.machine.versions.size_bytes
         entries = self.machine.applied_index - snapshots.index
-        return (
-            (entries >= settings.snapshot_entries or self.applied_bytes >= settings.snapshot_bytes)
-            and self.applied_bytes >= snapshots.size
-            and snapshots.incoming is None
+        if not entries or snapshots.incoming is not None:
+            return False
+        is_log_long = self.snapshot_schedule.is_log_long(
+            entries, self.applied_bytes, snapshots.size, state_bytes
         )
+        return is_log_long or snapshots.is_awaited or self.has_state_shrunk
+
+    @property
+    def has_state_shrunk(self) -> bool:
+        """Whether the state is much smaller than it has been since the last snapshot began."""
+        versions = self.machine.versions
+        return self.snapshot_schedule.has_state_shrunk(versions.size_bytes, versions.peak_bytes)
 
     def load(self, saved: Saved) -> None:
         """Restore the state that was saved on disk; raise CorruptStore if it is inconsistent.
@@ -160,6 +168,8 @@ class Replica:
             raise CorruptStore(f"entry {commit_index} is committed but missing from the log")
         self._saved_commit_index = commit_index
         self.commit_index = index
+        # A node keeps some entries before its own snapshot, but has none before a received one.
+        self.snapshot_schedule.on_start(self.configuration.members, start.index < index)
         if clearing:
             self.effects.append(Persist(clearing))
         for _ in self.commit(max(index, commit_index)):
@@ -221,8 +231,6 @@ class Replica:
             size = len(data)
             total_size += size
             outcome = machine.apply(entry_index, raft_pb2.Entry.FromString(data))
-            if size >= SHARED_BYTES_MIN:
-                machine.share_memory(outcome.written_key, data)
             yield entry_index, size, outcome
         self.applied_bytes += total_size
         if before < self.configurations.latest_index <= index:
@@ -281,6 +289,7 @@ class Replica:
         self.machine = incoming.machine
         self.applied_bytes = 0
         self.configurations.restart(header.index, Configuration.from_message(header.configuration))
+        self.snapshot_schedule.on_installed(self.configuration.members, incoming.sender)
         self.report_configuration()
         self.counters.snapshots_installed += 1
         event = event_pb2.SnapshotInstalled(

@@ -24,14 +24,13 @@ than any client's retries.
 """
 
 from collections import OrderedDict
-from collections.abc import Callable, Iterator
-from copy import copy
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import TypeAlias
 
 from leader.raft.log import Index, Term
 from leader.raft.settings import RaftSettings
-from leader.raft.shared_values import SHARED_BYTES_MIN, StoredVersion, as_message, share_value
+from leader.raft.version_map import VersionMap, decode_record, split_chunk
 from leader.v1 import raft_pb2
 from replication.errors import Indefinite, InvalidRequest, OperationError
 from replication.protocol import NodeId, StorageResponse
@@ -49,9 +48,13 @@ from replication.values.writes import (
 )
 
 MakeMachine: TypeAlias = Callable[[RaftSettings], "StateMachine"]
+# The parts of a serialised ``SnapshotChunk``. Those of keys share their memory with the state.
+ChunkParts: TypeAlias = tuple[bytes, ...]
 
-
-CHUNK_OVERHEAD_BYTES = 64  # roughly, of a key or a session in a snapshot
+# What a key or a session counts toward the size of a chunk, in addition to its record or its name.
+KEY_OVERHEAD_BYTES = 48
+SESSION_OVERHEAD_BYTES = 64
+SESSIONS_PER_CHUNK_MAX = 128  # unlike keys, they have to be encoded
 
 
 @dataclass(slots=True)
@@ -79,16 +82,21 @@ class StateMachine:
     def __init__(self, settings: RaftSettings) -> None:
         self.applied_index: Index = 0
         self.time_ms = 0  # the cluster's time at the last applied entry
-        self._versions: dict[str, StoredVersion] = {}  # tombstones included
+        self._versions = VersionMap()  # tombstones included
         self._sessions: OrderedDict[str, Session] = OrderedDict()  # in order of the last write
         self._deduplicates = settings.sessions
         self._timeout_ms = settings.session_timeout_ns // 1_000_000
         self._sessions_max = settings.sessions_max
         self._expiry_due_ms = self._timeout_ms  # no session expires before
-        self._restored_keys: dict[tuple[str, int], str] = {}  # by write id, during a restore
+        # During a restore: the key of each write, by its client and its sequence.
+        self._restored_keys: dict[str, dict[int, str]] = {}
 
     def __len__(self) -> int:
         return len(self._versions)
+
+    @property
+    def versions(self) -> VersionMap:
+        return self._versions
 
     @property
     def sessions(self) -> int:
@@ -97,18 +105,13 @@ class StateMachine:
 
     def get(self, key: str) -> storage_pb2.Version | None:
         """Return the version of ``key``, possibly a tombstone; None if it was never written."""
-        stored = self._versions.get(key)
-        return None if stored is None else as_message(stored)
+        record = self._versions.records.get(key)
+        return None if record is None else decode_record(record)
 
     def items(self) -> Iterator[tuple[str, storage_pb2.Version]]:
         """Yield every key and its version, tombstones included, in order of keys."""
-        for key, stored in items_in_key_order(self._versions):
-            yield key, as_message(stored)
-
-    def share_memory(self, key: str, data: bytes) -> None:
-        """Let the value of ``key`` be a view of ``data``, if it is large and ``data`` has it."""
-        if (stored := self._versions.get(key)) is not None:
-            self._versions[key] = share_value(stored, data)
+        for key, record in items_in_key_order(self._versions.records):
+            yield key, decode_record(record)
 
     def apply(self, index: Index, entry: raft_pb2.Entry) -> Outcome:
         outcome = self._advance_to_entry(index, entry)
@@ -134,26 +137,30 @@ class StateMachine:
                 self._expire_sessions()
         return Outcome(entry.term, index)
 
-    def shallow_copy(self) -> "StateMachine":
-        """Return a shallow copy of the current state; the shared values are never modified."""
-        image = copy(self)
-        image._versions = self._versions.copy()
-        image._sessions = self._sessions.copy()
-        return image
-
     def chunks(self, chunk_bytes: int) -> Iterator[bytes]:
-        """Yield the state as serialised ``SnapshotChunk`` messages of about ``chunk_bytes``.
+        """Yield the state as serialised ``SnapshotChunk`` messages of about ``chunk_bytes``."""
+        return map(b"".join, self.chunk_parts(chunk_bytes))
 
-        At least one chunk is yielded, so that an empty state can be sent too.
+    def chunk_parts(self, chunk_bytes: int) -> Iterator[ChunkParts]:
+        """Return the parts of each chunk of the present state, which may change meanwhile.
+
+        There is at least one chunk, so that an empty state can be sent too.
         """
-        chunk, size = raft_pb2.SnapshotChunk(), 0
-        for key, stored in self._versions.items():
-            chunk.keys.add(key=key, version=as_message(stored))
-            size += CHUNK_OVERHEAD_BYTES + len(key) + len(stored.value)
+        return self._split_into_chunks(self._versions.freeze(), self._sessions.copy(), chunk_bytes)
+
+    @staticmethod
+    def _split_into_chunks(
+        all_records: Iterator[bytes], sessions: Mapping[str, Session], chunk_bytes: int
+    ) -> Iterator[ChunkParts]:
+        records, size = [], 0
+        for record in all_records:
+            records.append(record)
+            size += KEY_OVERHEAD_BYTES + len(record)
             if size >= chunk_bytes:
-                yield self._encode_chunk(chunk)
-                chunk, size = raft_pb2.SnapshotChunk(), 0
-        for client_id, (sequence, outcome, time_ms) in self._sessions.items():
+                yield tuple(records)
+                records, size = [], 0
+        chunk = raft_pb2.SnapshotChunk()
+        for client_id, (sequence, outcome, time_ms) in sessions.items():
             chunk.sessions.add(
                 client_id=client_id,
                 sequence=sequence,
@@ -165,35 +172,28 @@ class StateMachine:
                 update_checksum=outcome.update_checksum,
                 refusal=None if outcome.refusal is None else outcome.refusal.message,
             )
-            size += CHUNK_OVERHEAD_BYTES + len(client_id)
-            if size >= chunk_bytes:
-                yield self._encode_chunk(chunk)
-                chunk, size = raft_pb2.SnapshotChunk(), 0
-        yield self._encode_chunk(chunk)
+            size += SESSION_OVERHEAD_BYTES + len(client_id)
+            if size >= chunk_bytes or len(chunk.sessions) >= SESSIONS_PER_CHUNK_MAX:
+                yield (*records, chunk.SerializeToString())
+                records, chunk, size = [], raft_pb2.SnapshotChunk(), 0
+        yield (*records, chunk.SerializeToString())
 
-    def _encode_chunk(self, chunk: raft_pb2.SnapshotChunk) -> bytes:
-        data = chunk.SerializeToString()
-        self._share_with_chunk(chunk, data)
-        return data
-
-    def restore_chunk(self, data: bytes) -> None:
+    def restore_chunk(self, data: bytes) -> ChunkParts:
+        """Add the contents of a serialised chunk to the state, and return the chunk's parts."""
         chunk = raft_pb2.SnapshotChunk.FromString(data)
-        self._load_chunk(chunk)
-        self._share_with_chunk(chunk, data)
+        parts = split_chunk(data)
+        for item, record in zip(chunk.keys, parts[:-1], strict=True):
+            key, write_id = item.key, item.version.write_id
+            self._versions.put_record(key, record)
+            self._restored_keys.setdefault(write_id.client_id, {})[write_id.sequence] = key
+        self._load_other_fields(chunk)
+        return tuple(parts)
 
-    def _share_with_chunk(self, chunk: raft_pb2.SnapshotChunk, data: bytes) -> None:
-        if len(data) >= len(chunk.keys) * SHARED_BYTES_MIN:
-            for item in chunk.keys:
-                self.share_memory(item.key, data)
-
-    def _load_chunk(self, chunk: raft_pb2.SnapshotChunk) -> None:
-        for item in chunk.keys:
-            self._versions[item.key] = item.version
-            write_id = item.version.write_id
-            self._restored_keys[write_id.client_id, write_id.sequence] = item.key
+    def _load_other_fields(self, chunk: raft_pb2.SnapshotChunk) -> None:
         for session in chunk.sessions:
             outcome = Outcome(session.term, session.index, session.conflict, session.conflict_key)
-            outcome.written_key = self._restored_keys.get((session.client_id, session.sequence), "")
+            written_keys = self._restored_keys.pop(session.client_id, {})
+            outcome.written_key = written_keys.get(session.sequence, "")
             if session.HasField("update_checksum"):
                 outcome.update_checksum = session.update_checksum
                 outcome.refusal = InvalidRequest(session.refusal) if session.refusal else None
@@ -231,6 +231,10 @@ class StateMachine:
         key = self._find_conflict_key(command)
         if key is not None:
             outcome.conflict, outcome.conflict_key = True, key
+            return outcome
+        if type(command) is storage_pb2.PutRequest:
+            self._versions.put_value(command)
+            outcome.written_key = command.key
             return outcome
         for changed, version in versions_written_by(command):
             self._versions[changed] = version

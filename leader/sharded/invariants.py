@@ -11,7 +11,6 @@ from typing import TypeAlias
 from leader.raft import RaftCore
 from leader.raft.invariants import CommittedState, RaftInvariants, Step
 from leader.raft.log import Index
-from leader.raft.shared_values import StoredVersion
 from leader.sharded.core import ShardedCore
 from leader.sharded.group import Group
 from leader.sharded.locks import (
@@ -110,7 +109,7 @@ class RangeState(CommittedState):
         """
         transactions = self._machine.transactions
         prepared, decided = dict(transactions.prepared), dict(transactions.decided)
-        versions = self._machine._versions  # a split replaces the dictionary
+        versions = self._machine._versions  # a split replaces the map
         locked = {key: versions.get(key) for txn in prepared.values() for key in txn.keys}
         super().commit(index, data)
         for answer in transactions.take_prepare_results():
@@ -143,7 +142,7 @@ class RangeState(CommittedState):
     def _check_locks(
         self,
         before: Mapping[TransactionId, PreparedTransaction],
-        versions: Mapping[str, StoredVersion | None],
+        versions: Mapping[str, storage_pb2.Version | None],
     ) -> None:
         """Check that the keys that were locked ``before`` an entry keep their ``versions``."""
         machine = self._machine
@@ -153,7 +152,7 @@ class RangeState(CommittedState):
             for key, is_exclusive in transaction.keys.items():
                 if key not in machine.keys:
                     continue
-                assert name not in before or machine._versions.get(key) is versions[key], (
+                assert name not in before or machine.get(key) == versions[key], (
                     f"Locks exclude writes: {key} changed while transaction {name} had locked it"
                 )
                 holders = sum(key in other.keys for other in prepared.values())

@@ -12,7 +12,7 @@ from collections.abc import Container, Iterable, Iterator
 from typing import Protocol, TypeAlias
 
 from leader.raft.log import Index
-from leader.raft.shared_values import StoredVersion, as_message
+from leader.raft.version_map import VersionMap
 from leader.v1.sharded_pb2 import Lock, Transaction
 from replication.errors import TryAgain
 from replication.protocol import StorageRequest, request_keys
@@ -20,7 +20,7 @@ from replication.v1 import storage_pb2
 from replication.values.writes import passes_check, versions_written_by
 
 TransactionId: TypeAlias = tuple[str, int, int]
-Versions: TypeAlias = dict[str, StoredVersion]
+Versions: TypeAlias = VersionMap
 
 
 class KeyContainer(Protocol):
@@ -124,12 +124,6 @@ class Transactions:
         else:
             self.decided[transaction_id_of(step)] = step
 
-    def copy(self) -> "Transactions":
-        """Return a shallow copy; the shared values are never modified."""
-        copied = type(self)()
-        copied.prepared, copied.decided = self.prepared.copy(), self.decided.copy()
-        return copied
-
     def prepared_in_range(self, keys: KeyContainer) -> dict[TransactionId, PreparedTransaction]:
         prepared = self.prepared.items()
         return {name: txn for name, txn in prepared if any(key in keys for key in txn.keys)}
@@ -151,7 +145,7 @@ class Transactions:
                 self._prepare_results.append(step)
                 return
             for check in step.request.checks:
-                version = as_message(versions[check.key]) if check.key in versions else None
+                version = versions.get(check.key)
                 if check.key in local_keys and not passes_check(check, version):
                     refusal = make_transaction_message(name, Transaction.STEP_REFUSED)
                     refusal.node, refusal.conflict_key = step.node, check.key
@@ -168,7 +162,7 @@ class Transactions:
         answer.node = step.node
         for key in step.request.reads:
             if key in prepared.keys and key in versions:
-                answer.reads.add(key=key, version=as_message(versions[key]))
+                answer.reads.add(key=key, version=versions[key])
         self._prepare_results.append(answer)
 
     def commit_or_abort(self, step: Transaction, keys: KeyContainer, versions: Versions) -> None:

@@ -16,13 +16,14 @@ log. So each key is checked again when its command is applied (TiKV does the sam
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import chain
 from typing import ClassVar
 
 from leader.raft.log import LOG_START, META, Index, Term
 from leader.raft.replica import HARD_STATE
 from leader.raft.settings import RaftSettings
 from leader.raft.snapshots import SNAPSHOT, SPACE, checksum_of, chunk_key
-from leader.raft.state_machine import Outcome, StateMachine
+from leader.raft.state_machine import ChunkParts, Outcome, StateMachine
 from leader.sharded.locks import KeyLocked, Transactions, sorted_transaction_keys, transaction_id_of
 from leader.v1 import raft_pb2, sharded_pb2
 from replication.errors import NotLeader
@@ -99,33 +100,27 @@ class RangeMachine(StateMachine):
         assert self.keys is not None, "a group without a key range cannot apply entries"
         return self.keys
 
-    def shallow_copy(self) -> "RangeMachine":
-        image = super().shallow_copy()
-        assert isinstance(image, RangeMachine), "the copy must be a RangeMachine"
-        image.transactions = self.transactions.copy()
-        return image
-
-    def chunks(self, chunk_bytes: int) -> Iterator[bytes]:
-        """Yield serialised snapshot chunks: the range's bounds, its transactions, then its keys."""
+    def chunk_parts(self, chunk_bytes: int) -> Iterator[ChunkParts]:
+        """Return the snapshot's chunks: the range's bounds, its transactions, then its keys."""
         start, end = self._key_range.start, self._key_range.end
-        keys = sharded_pb2.KeyRange(start=start, end=end)
-        yield raft_pb2.SnapshotChunk(extension=keys.SerializeToString()).SerializeToString()
+        extensions = [sharded_pb2.KeyRange(start=start, end=end)]
         for step in self.transactions.snapshot_steps():
-            more = sharded_pb2.KeyRange(start=start, end=end, transactions=[step])
-            yield raft_pb2.SnapshotChunk(extension=more.SerializeToString()).SerializeToString()
-        yield from super().chunks(chunk_bytes)
+            extensions.append(sharded_pb2.KeyRange(start=start, end=end, transactions=[step]))
+        chunks = (raft_pb2.SnapshotChunk(extension=each.SerializeToString()) for each in extensions)
+        first_parts = ((chunk.SerializeToString(),) for chunk in chunks)
+        return chain(first_parts, super().chunk_parts(chunk_bytes))
 
     def finish_restore(self, snapshot: raft_pb2.Snapshot) -> None:
         super().finish_restore(snapshot)
         self._members = snapshot.configuration
 
-    def _load_chunk(self, chunk: raft_pb2.SnapshotChunk) -> None:
+    def _load_other_fields(self, chunk: raft_pb2.SnapshotChunk) -> None:
         if chunk.extension:
             keys = sharded_pb2.KeyRange.FromString(chunk.extension)
             self.keys = KeyRange(keys.start, keys.end if keys.HasField("end") else None)
             for step in keys.transactions:
                 self.transactions.restore(step)
-        super()._load_chunk(chunk)
+        super()._load_other_fields(chunk)
 
     def _apply_once(self, outcome: Outcome, command: Command) -> Outcome:
         if type(command) is storage_pb2.TransactRequest:
@@ -190,8 +185,7 @@ class RangeMachine(StateMachine):
         # The new group needs the sessions to detect retries of earlier writes.
         upper._sessions = self._sessions.copy()
         upper._expiry_due_ms = self._expiry_due_ms
-        upper._versions = {key: version for key, version in self._versions.items() if key >= at}
-        self._versions = {key: version for key, version in self._versions.items() if key < at}
+        self._versions, upper._versions = self._versions.split(at)
         self.keys = KeyRange(keys.start, at)
         upper.transactions.prepared = self.transactions.prepared_in_range(upper._key_range)
         self.transactions.prepared = self.transactions.prepared_in_range(self.keys)

@@ -20,7 +20,6 @@ LINUX_ONLY = [
     "tests/batch/test_measure.py",
     "tests/checker/formats/columnar/test_objects.py",
     "tests/leader/databases/test_postgresql.py",
-    "tests/leader/raft/test_shared_values.py",
     "tests/runner/test_faults.py",
     "tests/simulation/test_triggers.py",
     "tests/suite/test_compose.py",

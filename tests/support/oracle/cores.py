@@ -96,7 +96,7 @@ class CoreReader:
 
 class RaftReader(CoreReader):
     def raw_keys(self, core):
-        return core.replica.machine._versions
+        return core.replica.machine.versions.records
 
     def stored(self, core, key, raw):
         return _from_version(core.replica.machine.get(key))
@@ -114,7 +114,7 @@ class RaftReader(CoreReader):
 class ShardedReader(CoreReader):
     def raw_keys(self, core):
         machines = [group.core.replica.machine for group in core.groups]
-        return {key: raw for machine in machines for key, raw in machine._versions.items()}
+        return {key: raw for machine in machines for key, raw in machine.versions.records.items()}
 
     def stored(self, core, key, raw):
         return _from_version(core.groups.group_for_key(key).core.replica.machine.get(key))

@@ -2,6 +2,7 @@
 
 Begin with ``ring`` (consistent hashing) and ``quorum`` (quorum sizes and pending requests), then
 ``coordinator``, ``writes`` and ``reads``. Replicas catch up through ``hints`` and ``anti_entropy``.
+``membership`` changes the ring, ``transfers`` moves the data, and ``cleanup`` drops the old copies.
 ``forwarding`` finds a coordinator for a key, and ``shutdown`` announces a graceful stop.
 ``node`` holds the state that all components share, ``core`` dispatches inputs to them, and
 ``invariants`` checks safety at every step. Conflict resolution is in

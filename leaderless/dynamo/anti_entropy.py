@@ -6,17 +6,26 @@ its keys. A key may differ only because a write is in flight. So its versions ar
 still differs a little later and one side has not changed meanwhile (Riak also repeats its
 comparison).
 
-The protocol is stateless: each message can be answered on its own, so any may be lost or late.
-Sending is throttled in bytes per second, and messages queue here until the throttle allows them.
+Each message can be answered on its own, so any may be lost or late. ``repair_queue`` throttles the
+replies, and builds them in steps of bounded size. A node that lacks much data gets each key about
+once:
+
+- A large amount of data in subtrees that are empty at the peer is sent without further comparison.
+- A node that receives a full message of versions declines its other peers, until that source stops
+  sending or is suspected.
+- A node does not compare with a peer to which it is replaying a large amount of hints.
 """
 
 from collections import deque
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
-from typing import Final
+from itertools import accumulate
+from typing import Final, NamedTuple
 
-from leaderless.dynamo.merkle import FIRST_LEAF, Digest, MerkleForest
+from leaderless.dynamo.hints import HintedHandoff
+from leaderless.dynamo.merkle import FIRST_LEAF, Digest, MerkleForest, child_nodes
 from leaderless.dynamo.node import Node
+from leaderless.dynamo.repair_queue import MESSAGE_PARTS, Part, RepairQueue
 from leaderless.v1 import dynamo_pb2
 from replication.protocol import SECOND_NS, Instant, NodeId
 from replication.v1 import event_pb2
@@ -29,9 +38,21 @@ from replication.values.versions import (
 
 CONFIRM_AFTER_NS: Final = 200_000_000  # a write in flight has usually arrived by then
 POSTPONED_RETRY_NS: Final = 50_000_000  # retry delay of an exchange that load has postponed
-SUSPECT_KEYS_MAX: Final = 4096  # per peer; the next exchange finds the others
-BACKLOG_MAX: Final = 4096  # messages waiting for the throttle; more are dropped
-CHUNK_BYTES: Final = 64 * 1024
+# A larger difference is unlikely to consist of writes in flight.
+BULK_BYTES: Final = 256 * 1024
+# Smaller versions are sent even if the peer probably has later ones, which may save an exchange.
+SMALL_VERSIONS_BYTES: Final = 512
+# A source has stopped when it is silent for this long, plus the time to send that many messages.
+SOURCE_TIMEOUT_NS: Final = 500_000_000
+SOURCE_TIMEOUT_MESSAGES: Final = 3
+
+
+class _Subtree(NamedTuple):
+    """A node of a Merkle tree that differs from the peer's."""
+
+    partition: int
+    node: int
+    is_empty_at_peer: bool
 
 
 @dataclass(slots=True)
@@ -56,17 +77,26 @@ class _ExchangeStats:
 class AntiEntropy:
     """Runs the anti-entropy exchanges of one node."""
 
-    def __init__(self, node: Node, forest: MerkleForest, due_ns: int) -> None:
+    def __init__(
+        self, node: Node, forest: MerkleForest, handoff: HintedHandoff, due_ns: int
+    ) -> None:
         self._node = node
         self._forest = forest
+        self._handoff = handoff
+        self._queue = RepairQueue(node, self._count_sent_bytes)
         self._next_exchange_ns = due_ns
         self._next_peer_index = 0
         self._exchanges: dict[NodeId, _ExchangeStats] = {}
-        self._suspect_keys: dict[NodeId, _KeysToRecheck] = {}
-        self._backlog: deque[tuple[NodeId, dynamo_pb2.AntiEntropy, int]] = deque()
+        self._suspect_keys: dict[NodeId, deque[_KeysToRecheck]] = {}  # no deque is empty
         self._busy_until_ns: dict[NodeId, int] = {}  # while a difference is checked
-        self._next_send_ns = 0  # when the throttle allows the next message
         self._unreported_bytes = 0  # received since the last ``ReplicaSynced``
+        # The peer that last sent a full message of versions, and when it counts as stopped.
+        self._source: NodeId | None = None
+        self._source_until_ns = 0
+
+    def on_ring_changed(self) -> None:
+        """Drop the unfinished replies, whose partitions may have other owners by now."""
+        self._queue.cancel_all()
 
     # Time.
 
@@ -74,21 +104,25 @@ class AntiEntropy:
         now_ns = now.monotonic_ns
         interval_ns = self._node.settings.anti_entropy_ns
         if now_ns >= self._next_exchange_ns:
-            has_capacity = self._node.has_spare_capacity()
+            is_idle = self._queue.is_idle(now_ns) and self._current_source(now_ns) is None
+            has_capacity = is_idle and self._node.has_spare_capacity()
             self._next_exchange_ns = now_ns + (interval_ns if has_capacity else POSTPONED_RETRY_NS)
             if has_capacity:
                 self._start_exchange(now_ns)
-        due = [peer for peer, doubts in self._suspect_keys.items() if doubts.due_ns <= now_ns]
-        for peer in due:
-            self._recheck_suspect_keys(now_ns, peer, self._suspect_keys.pop(peer))
-        self._drain_backlog(now_ns)
+        for peer, batches in list(self._suspect_keys.items()):
+            if batches[0].due_ns <= now_ns:
+                self._queue.send(now_ns, peer, self._recheck_suspect_keys(batches.popleft()))
+                if not batches:
+                    del self._suspect_keys[peer]
+        self._queue.wake(now_ns)
 
     def wake_at(self) -> int:
         first_ns = self._next_exchange_ns
-        if self._backlog:
-            first_ns = min(first_ns, self._next_send_ns)
-        for doubts in self._suspect_keys.values():
-            first_ns = min(first_ns, doubts.due_ns)
+        send_ns = self._queue.wake_at()
+        if send_ns is not None:
+            first_ns = min(first_ns, send_ns)
+        for batches in self._suspect_keys.values():
+            first_ns = min(first_ns, batches[0].due_ns)
         return first_ns
 
     def _start_exchange(self, now_ns: int) -> None:
@@ -97,7 +131,7 @@ class AntiEntropy:
             peer = node.peers[self._next_peer_index % len(node.peers)]
             self._next_peer_index += 1
             shared = node.ring.shared_partitions(node.name, peer)
-            busy = self._busy_until_ns.get(peer, 0) > now_ns
+            busy = self._busy_until_ns.get(peer, 0) > now_ns or self._is_repairing(peer)
             if shared and node.is_alive(peer) and not busy:
                 break
         else:
@@ -110,60 +144,101 @@ class AntiEntropy:
             digests=[self._forest.tree(partition).root for partition in shared],
         )
         self._exchanges[peer] = _ExchangeStats(number, len(shared))
-        self._enqueue_message(peer, dynamo_pb2.AntiEntropy(roots=roots))
+        self._queue.send(now_ns, peer, iter([dynamo_pb2.AntiEntropy(roots=roots)]))
 
-    def _recheck_suspect_keys(self, now_ns: int, peer: NodeId, suspects: _KeysToRecheck) -> None:
-        message = dynamo_pb2.AntiEntropy()
+    def _is_repairing(self, peer: NodeId) -> bool:
+        """Return whether a new exchange would find what is about to be sent to ``peer`` anyway.
+
+        Hints that are limited to a lower rate than anti-entropy are not waited for.
+        """
+        if peer in self._queue:
+            return True
+        settings = self._node.settings
+        is_slower = 0 < settings.hint_bytes_per_s < settings.anti_entropy_bytes_per_s
+        return not is_slower and self._handoff.bytes_to_replay(peer) > BULK_BYTES
+
+    def _recheck_suspect_keys(self, suspects: _KeysToRecheck) -> Iterator[Part]:
+        replica = self._node.replica
         for key, (before, theirs) in suspects.keys.items():
             mine = self._forest.digest(key)
             if mine == theirs:
                 self._node.counters["merkle_keys_settled"] += 1
-            else:
-                doubt = message.doubts.add(
-                    key=key, digest=mine, expected=theirs, unchanged=mine == before
-                )
-                if self._node.settings.versions is Versions.DVV:
-                    copy_vector_to_message(doubt.vector, self._node.replica.siblings(key).vector)
-        if message.doubts:
-            self._enqueue_message(peer, message)
+                continue
+            doubt = dynamo_pb2.KeyDoubt(
+                key=key, digest=mine, expected=theirs, unchanged=mine == before
+            )
+            is_large = len(replica.encoded_versions(key)) > SMALL_VERSIONS_BYTES
+            if is_large or self._node.settings.versions is Versions.DVV:
+                copy_vector_to_message(doubt.vector, replica.siblings(key).vector)
+            yield doubt
 
     # Messages.
 
     def receive(self, now: Instant, sender: NodeId, message: dynamo_pb2.AntiEntropy) -> None:
         now_ns = now.monotonic_ns
         self._unreported_bytes += message.ByteSize()
-        answer = _ReplyBuilder()
-        if message.HasField("roots"):
-            self._compare_roots(sender, message.roots, answer)
+        if message.declined:
+            self._abandon_exchange(sender)
+            return
+        self._merge_synced_keys(sender, message.syncs)
+        source = self._current_source(now_ns)
+        if source not in (None, sender):
+            self._abandon_exchange(sender)
+            self._queue.send(now_ns, sender, iter([dynamo_pb2.AntiEntropy(declined=True)]))
+            return
+        if message.full and (source == sender or any(sync.siblings for sync in message.syncs)):
+            self._set_source(now_ns, sender, message.ByteSize())
+        if message.HasField("roots") and self._is_repairing(sender):
+            return
         if message.HasField("compared"):
             self._on_roots_compared(sender, message.compared)
-        for subtree in message.ranges:
-            self._compare_range(subtree, answer)
         if message.keys:
             self._record_suspect_keys(now_ns, sender, message.keys)
         if message.keys or message.ranges:
             self._busy_until_ns[sender] = now_ns + 2 * CONFIRM_AFTER_NS
-        for doubt in message.doubts:
-            self._confirm_difference(sender, doubt, answer)
-        if message.syncs:
-            self._merge_synced_keys(sender, message.syncs, answer)
-        for reply in answer.messages:
-            self._enqueue_message(sender, reply)
-        self._drain_backlog(now_ns)
+        wants_versions = message.doubts or any(sync.reply for sync in message.syncs)
+        if message.HasField("roots") or message.ranges or wants_versions:
+            self._queue.send(now_ns, sender, self._reply(sender, message))
 
-    def _compare_roots(
-        self, sender: NodeId, roots: dynamo_pb2.MerkleRoots, answer: "_ReplyBuilder"
-    ) -> None:
+    def _current_source(self, now_ns: int) -> NodeId | None:
+        """Return the peer that is sending this node a large amount of data, if there is one."""
+        if self._source is None or now_ns >= self._source_until_ns:
+            return None
+        return self._source if self._node.is_alive(self._source) else None
+
+    def _set_source(self, now_ns: int, peer: NodeId, message_bytes: int) -> None:
+        message_ns = message_bytes * SECOND_NS // self._node.settings.anti_entropy_bytes_per_s
+        self._source = peer
+        self._source_until_ns = now_ns + SOURCE_TIMEOUT_NS + SOURCE_TIMEOUT_MESSAGES * message_ns
+
+    def _abandon_exchange(self, peer: NodeId) -> None:
+        self._queue.cancel(peer)
+        self._suspect_keys.pop(peer, None)
+
+    def _reply(self, sender: NodeId, message: dynamo_pb2.AntiEntropy) -> Iterator[Part]:
+        if message.HasField("roots"):
+            yield from self._compare_roots(sender, message.roots)
+        yield from self._compare_ranges(message.ranges)
+        for doubt in message.doubts:
+            if self._confirm_difference(sender, doubt):
+                yield self._versions_for(doubt)
+        for sync in message.syncs:
+            encoded = self._node.replica.encoded_versions(sync.key)
+            if sync.reply and encoded != sync.siblings:
+                yield dynamo_pb2.KeySync(key=sync.key, siblings=encoded)
+
+    def _compare_roots(self, sender: NodeId, roots: dynamo_pb2.MerkleRoots) -> Iterator[Part]:
         shared = frozenset(self._node.ring.shared_partitions(self._node.name, sender))
         compared = dynamo_pb2.MerkleCompared(exchange=roots.exchange)
+        differing = []
         for partition, digest in zip(roots.partitions, roots.digests, strict=False):
-            tree = self._forest.tree(partition)
             if partition not in shared:
                 compared.not_held.append(partition)
-            elif tree.root != digest:
+            elif self._forest.tree(partition).root != digest:
                 compared.differing.append(partition)
-                answer.add_range(partition, 0, tree.child_digests(0))
-        answer.message_with_room_for(0).compared.CopyFrom(compared)
+                differing.append(_Subtree(partition, 0, not digest))
+        yield dynamo_pb2.AntiEntropy(compared=compared)
+        yield from self._descend(differing)
 
     def _on_roots_compared(self, sender: NodeId, compared: dynamo_pb2.MerkleCompared) -> None:
         exchange = self._exchanges.get(sender)
@@ -176,64 +251,95 @@ class AntiEntropy:
         counters["merkle_ranges_compared"] += exchange.partitions
         counters["merkle_ranges_differing"] += exchange.differing_partitions
 
-    def _compare_range(self, subtree: dynamo_pb2.MerkleRange, answer: "_ReplyBuilder") -> None:
-        tree = self._forest.tree(subtree.partition)
-        for child in tree.differing_children(subtree.node, subtree.digests):
-            if child < FIRST_LEAF:
-                answer.add_range(subtree.partition, child, tree.child_digests(child))
+    def _compare_ranges(self, ranges: Iterable[dynamo_pb2.MerkleRange]) -> Iterator[Part]:
+        differing = []
+        for parent in ranges:
+            partition, theirs = parent.partition, parent.digests[:]
+            first = child_nodes(parent.node).start
+            for child in self._forest.tree(partition).differing_children(parent.node, theirs):
+                differing.append(_Subtree(partition, child, not theirs[child - first]))
+        yield from self._descend(differing)
+
+    def _descend(self, differing: list[_Subtree]) -> Iterator[Part]:
+        """Yield the next level of each subtree, or its versions if the peer lacks much data."""
+        replica = self._node.replica
+        sizes = (len(replica.encoded_versions(key)) for key in self._keys_lacked(differing))
+        is_bulk = any(total > BULK_BYTES for total in accumulate(sizes))
+        if is_bulk:
+            for key in self._keys_lacked(differing):
+                self._node.counters["merkle_keys_differing"] += 1
+                yield dynamo_pb2.KeySync(key=key, siblings=replica.encoded_versions(key))
+        for partition, node, is_empty_at_peer in differing:
+            if is_bulk and is_empty_at_peer:
+                continue
+            tree = self._forest.tree(partition)
+            if node < FIRST_LEAF:
+                children = tree.child_digests(node)
+                yield dynamo_pb2.MerkleRange(partition=partition, node=node, digests=children)
             else:
-                answer.add_leaf_keys(subtree.partition, child, tree.leaf_keys(child))
+                digests = tree.leaf_keys(node)
+                yield dynamo_pb2.MerkleKeys(
+                    partition=partition, leaf=node, keys=digests.keys(), digests=digests.values()
+                )
+
+    def _keys_lacked(self, differing: list[_Subtree]) -> Iterator[str]:
+        """Yield this node's keys in the subtrees that are empty at the peer."""
+        for partition, node, is_empty_at_peer in differing:
+            if is_empty_at_peer:
+                yield from self._forest.tree(partition).keys_below(node)
 
     def _record_suspect_keys(
         self, now_ns: int, sender: NodeId, leaves: Iterable[dynamo_pb2.MerkleKeys]
     ) -> None:
-        doubts = self._suspect_keys.setdefault(
-            sender, _KeysToRecheck(now_ns + CONFIRM_AFTER_NS, {})
-        )
-        before = len(doubts.keys)
+        due_ns = now_ns + CONFIRM_AFTER_NS
+        batches = self._suspect_keys.setdefault(sender, deque([_KeysToRecheck(due_ns, {})]))
+        added = 0
         for leaf in leaves:
             theirs = dict(zip(leaf.keys, leaf.digests, strict=False))
             mine = self._forest.tree(leaf.partition).leaf_keys(leaf.leaf)
             for key in theirs | mine:
                 digests = mine.get(key, 0), theirs.get(key, 0)
-                if digests[0] != digests[1] and len(doubts.keys) < SUSPECT_KEYS_MAX:
-                    doubts.keys.setdefault(key, digests)
-        added = len(doubts.keys) - before
+                if digests[0] == digests[1] or key in batches[-1].keys:
+                    continue
+                if len(batches[-1].keys) == MESSAGE_PARTS:
+                    batches.append(_KeysToRecheck(due_ns, {}))
+                batches[-1].keys[key] = digests
+                added += 1
         self._node.counters["merkle_keys_doubted"] += added
         if sender in self._exchanges:
             self._exchanges[sender].suspect_keys += added
 
-    def _confirm_difference(
-        self, sender: NodeId, doubt: dynamo_pb2.KeyDoubt, answer: "_ReplyBuilder"
-    ) -> None:
+    def _confirm_difference(self, sender: NodeId, doubt: dynamo_pb2.KeyDoubt) -> bool:
+        """Return whether a key still differs, and one side has not changed it meanwhile."""
         mine = self._forest.digest(doubt.key)
         counters = self._node.counters
         if mine == doubt.digest:
             counters["merkle_keys_settled"] += 1
-        elif mine == doubt.expected or doubt.unchanged:
-            counters["merkle_keys_differing"] += 1
-            if sender in self._exchanges:
-                self._exchanges[sender].confirmed_keys += 1
-            self._reply_with_versions(doubt, answer)
-        # Otherwise both have changed, and the next exchange will compare them.
+            return False
+        if mine != doubt.expected and not doubt.unchanged:
+            return False  # the next exchange compares them again
+        counters["merkle_keys_differing"] += 1
+        if sender in self._exchanges:
+            self._exchanges[sender].confirmed_keys += 1
+        return True
 
-    def _reply_with_versions(self, doubt: dynamo_pb2.KeyDoubt, answer: "_ReplyBuilder") -> None:
-        """Add this node's versions of a differing key to the reply, unless the peer has them."""
-        siblings = self._node.replica.siblings(doubt.key)
-        encoded = self._node.replica.encoded_versions(doubt.key)
-        seen = vector_from_message(doubt.vector)
-        # Only dotted version vectors allow that conclusion. In the other schemes a vector may cover
-        # versions that no stored version supersedes.
-        if self._node.settings.versions is not Versions.DVV or seen == siblings.vector:
-            answer.add_key_sync(doubt.key, encoded, reply=doubt.digest != 0)
-        elif seen.includes(siblings.vector):
-            answer.add_key_sync(doubt.key, b"", reply=True)
+    def _versions_for(self, doubt: dynamo_pb2.KeyDoubt) -> dynamo_pb2.KeySync:
+        """Return this node's versions of a differing key, or only a request for the peer's."""
+        key, replica = doubt.key, self._node.replica
+        mine, theirs = replica.siblings(key).vector, vector_from_message(doubt.vector)
+        # Only with dotted version vectors has the peer superseded all that its vector covers. In
+        # the other schemes, this node may keep a version. The next exchange then finds equal
+        # vectors, and sends it.
+        if theirs != mine and theirs.includes(mine):
+            return dynamo_pb2.KeySync(key=key, reply=True)
+        if self._node.settings.versions is Versions.DVV and theirs != mine:
+            wants_reply = not mine.includes(theirs)
         else:
-            answer.add_key_sync(doubt.key, encoded, reply=not siblings.vector.includes(seen))
+            wants_reply = doubt.digest != 0
+        encoded = replica.encoded_versions(key)
+        return dynamo_pb2.KeySync(key=key, siblings=encoded, reply=wants_reply)
 
-    def _merge_synced_keys(
-        self, sender: NodeId, syncs: Iterable[dynamo_pb2.KeySync], answer: "_ReplyBuilder"
-    ) -> None:
+    def _merge_synced_keys(self, sender: NodeId, syncs: Iterable[dynamo_pb2.KeySync]) -> None:
         node = self._node
         synced = event_pb2.ReplicaSynced(peer=sender)
         for sync in syncs:
@@ -245,32 +351,18 @@ class AntiEntropy:
                     synced.bytes_differing += len(sync.key) + len(sync.siblings)
                     new = after.versions.keys() - before.versions.keys()
                     synced.write_ids.extend(after.versions[dot].write_id for dot in sorted(new))
-            encoded = node.replica.encoded_versions(sync.key)
-            if sync.reply and encoded != sync.siblings:
-                answer.add_key_sync(sync.key, encoded, reply=False)
         if synced.keys:
             node.counters["merkle_keys_synced"] += len(synced.keys)
             node.counters["merkle_bytes_differing"] += synced.bytes_differing
             synced.bytes_received, self._unreported_bytes = self._unreported_bytes, 0
             node.emit_event(synced)
 
-    # Sending.
+    # Statistics.
 
-    def _enqueue_message(self, peer: NodeId, message: dynamo_pb2.AntiEntropy) -> None:
-        size = message.ByteSize()
-        if size and len(self._backlog) < BACKLOG_MAX:
-            self._backlog.append((peer, message, size))
-
-    def _drain_backlog(self, now_ns: int) -> None:
-        rate = self._node.settings.anti_entropy_bytes_per_s
-        while self._backlog and self._next_send_ns <= now_ns:
-            peer, message, size = self._backlog.popleft()
-            begin_ns = max(self._next_send_ns, now_ns - SECOND_NS // 10)
-            self._next_send_ns = begin_ns + size * SECOND_NS // rate
-            self._node.counters["merkle_bytes_sent"] += size
-            if peer in self._exchanges:
-                self._exchanges[peer].bytes_sent += size
-            self._node.outbox.send(peer, dynamo_pb2.DynamoMessage(anti_entropy=message))
+    def _count_sent_bytes(self, peer: NodeId, size: int) -> None:
+        self._node.counters["merkle_bytes_sent"] += size
+        if peer in self._exchanges:
+            self._exchanges[peer].bytes_sent += size
 
     def _emit_exchange_event(self, peer: NodeId) -> None:
         exchange = self._exchanges.pop(peer, None)
@@ -285,32 +377,3 @@ class AntiEntropy:
             bytes_sent=exchange.bytes_sent,
         )
         self._node.emit_event(compared)
-
-
-class _ReplyBuilder:
-    """Builds an anti-entropy reply, split into messages of bounded size."""
-
-    def __init__(self) -> None:
-        self.messages: list[dynamo_pb2.AntiEntropy] = []
-        self._bytes = 0
-
-    def message_with_room_for(self, size: int) -> dynamo_pb2.AntiEntropy:
-        """Return the last reply message, or a new one if ``size`` more bytes would not fit."""
-        if not self.messages or self._bytes + size > CHUNK_BYTES:
-            self.messages.append(dynamo_pb2.AntiEntropy())
-            self._bytes = 0
-        self._bytes += size
-        return self.messages[-1]
-
-    def add_range(self, partition: int, node: int, digests: list[Digest]) -> None:
-        part = self.message_with_room_for(8 * len(digests))
-        part.ranges.add(partition=partition, node=node, digests=digests)
-
-    def add_leaf_keys(self, partition: int, leaf: int, digests: Mapping[str, Digest]) -> None:
-        part = self.message_with_room_for(sum(len(key) + 10 for key in digests))
-        part.keys.add(partition=partition, leaf=leaf, keys=digests.keys(), digests=digests.values())
-
-    def add_key_sync(self, key: str, siblings: bytes, *, reply: bool) -> None:
-        """Add a key's versions. With ``reply``, the peer is asked to send its own back."""
-        part = self.message_with_room_for(len(key) + len(siblings))
-        part.syncs.add(key=key, siblings=siblings, reply=reply)

@@ -11,6 +11,7 @@ If tombstones are purged, a leftover copy cannot be distinguished from one of a 
 long ago, and might resurrect the key. So it is then dropped at once, unless it has hints.
 """
 
+from itertools import islice
 from typing import Final
 
 from leaderless.dynamo.hints import HintedHandoff
@@ -19,10 +20,15 @@ from leaderless.dynamo.quorum import PendingUnownedKeyCheck
 from leaderless.dynamo.reads import versions_digest
 from leaderless.dynamo.settings import Purge, RingChanges
 from leaderless.v1 import dynamo_pb2
-from replication.protocol import Instant, NodeId
+from replication.protocol import MILLISECOND_NS, Instant, NodeId
 from replication.values.versions import decode
 
 CHECKS_IN_FLIGHT_MAX: Final = 256  # keys at a time
+# All former owners clean up at the same time, so each one handles only so many keys in an interval.
+KEYS_PER_INTERVAL: Final = 256
+INTERVAL_NS: Final = 50 * MILLISECOND_NS
+# Queued keys that one step looks at, including those that stay.
+KEYS_PER_STEP: Final = 1024
 
 
 class UnownedKeyCleanup:
@@ -35,21 +41,42 @@ class UnownedKeyCleanup:
         self._retains_leftovers = node.settings.ring_changes is RingChanges.EAGER
         self._purges_tombstones = node.settings.purge is not Purge.NEVER
         self._checks_in_flight = 0
+        # Partitions of other nodes whose keys are not queued yet.
+        self._unowned_partitions: list[int] = []
+        self._interval_end_ns = 0
+        self._keys_left_in_interval = KEYS_PER_INTERVAL
 
     def queue_unowned_keys(self) -> None:
         """Queue the stored keys that this node does not own, so that ``wake`` cleans them up."""
-        node, keys = self._node, self._node.replica.keys()
-        node.cleanup_queue |= {key: None for key in keys if node.name not in node.ring.owners(key)}
+        node = self._node
+        self._unowned_partitions = [
+            partition
+            for partition in range(node.settings.partitions)
+            if node.name not in node.ring.partition_owners(partition)
+            and node.replica.index.keys(partition)
+        ]
         node.cleanup_queue |= dict.fromkeys(node.fallback_store.keys())
 
     def on_ring_changed(self) -> None:
-        node = self._node
         if self._purges_tombstones and not self._retains_leftovers:
-            for key in list(node.replica.keys()):
-                needed = node.name in node.ring.preference_list(key) or self._handoff.has_hint(key)
-                if not needed and node.replica.is_flushed(key):
-                    node.drop_key(key, node.replica)
+            self._drop_leftovers()
         self.queue_unowned_keys()
+
+    def _drop_leftovers(self) -> None:
+        """Drop keys that this node is no primary of, and leave to ``wake`` what takes too long.
+
+        An old copy in a partition that the node gains cannot wait: it would pass for a current one.
+        """
+        node, room = self._node, KEYS_PER_INTERVAL
+        for partition, primaries in enumerate(node.ring.preferences):
+            if node.name in primaries:
+                continue
+            is_gained = node.name in node.ring.partition_owners(partition)
+            keys = list(islice(node.replica.index.keys(partition), None if is_gained else room))
+            room = max(0, room - len(keys))
+            for key in keys:
+                if not self._handoff.has_hint(key) and node.replica.is_flushed(key):
+                    node.drop_key(key, node.replica)
 
     def needs_handoff(self, key: str) -> bool:
         """Return whether this node keeps ``key`` only because its owners may still lack it."""
@@ -60,9 +87,11 @@ class UnownedKeyCleanup:
         )
 
     def wake_at(self) -> int | None:
-        """Return 0 (wake at once) if a queued key can be checked now, otherwise None."""
-        may_check = self._node.cleanup_queue and self._checks_in_flight < CHECKS_IN_FLIGHT_MAX
-        return 0 if may_check else None
+        """Return when the next queued key can be checked, or None if that depends on a reply."""
+        has_work = self._node.cleanup_queue or self._unowned_partitions
+        if not has_work or self._checks_in_flight >= CHECKS_IN_FLIGHT_MAX:
+            return None
+        return 0 if self._keys_left_in_interval else self._interval_end_ns
 
     def wake(self, now: Instant) -> None:
         """Process the queued keys that this node does not own.
@@ -71,13 +100,22 @@ class UnownedKeyCleanup:
         without that comparison, because an old copy could resurrect a deleted key.
         """
         node, unwritten = self._node, []
-        while node.cleanup_queue and self._checks_in_flight < CHECKS_IN_FLIGHT_MAX:
+        if now.monotonic_ns >= self._interval_end_ns:
+            self._interval_end_ns = now.monotonic_ns + INTERVAL_NS
+            self._keys_left_in_interval = KEYS_PER_INTERVAL
+        while self._unowned_partitions and len(node.cleanup_queue) < KEYS_PER_STEP:
+            keys = node.replica.index.keys(self._unowned_partitions.pop())
+            node.cleanup_queue |= dict.fromkeys(keys)
+        for _ in range(min(KEYS_PER_STEP, len(node.cleanup_queue))):
+            if not self._keys_left_in_interval or self._checks_in_flight >= CHECKS_IN_FLIGHT_MAX:
+                break
             key, _ = node.cleanup_queue.popitem()
             if key in node.fallback_store and not self._handoff.has_hint(key):
                 # It was delivered, and only buffered hints kept it, which a crash has lost.
                 node.drop_key(key, node.fallback_store)
             if not self._can_drop_key(key):
                 continue
+            self._keys_left_in_interval -= 1
             if not self._purges_tombstones:
                 self._query_owners(now, key)
             elif node.replica.is_flushed(key):

@@ -135,8 +135,8 @@ class DynamoCore:
                 settings.spread_regions,
             ),
             versioning=rules,
-            replica=ReplicaStore(rules, forest=forest),
-            fallback_store=ReplicaStore(rules, FALLBACK_SPACE),
+            replica=ReplicaStore(rules, settings.partitions, forest=forest),
+            fallback_store=ReplicaStore(rules, settings.partitions, FALLBACK_SPACE),
             pending=PendingRequestTable(life.numbers),
             outbox=Outbox(life.number),
             lifetime_id=life.number,
@@ -151,7 +151,9 @@ class DynamoCore:
         self._tombstones = TombstoneCollector(self._node, self._handoff)
         self._tombstones.load(now)
         self._leftover_cleanup = UnownedKeyCleanup(self._node, self._handoff)
-        self._acceptors = Acceptors(self._node.replica.encoded_versions)
+        self._acceptors = Acceptors(
+            self._node.replica.encoded_versions, partitions=settings.partitions
+        )
         self._acceptors.load(saved)
         write_coordinator = WriteCoordinator(self._node, self._handoff)
         self._proposer = None
@@ -168,12 +170,13 @@ class DynamoCore:
             # Nodes should not all begin at once.
             late_ns = self._rng.randrange(settings.anti_entropy_ns)
             due_ns = now.monotonic_ns + late_ns
-            self._anti_entropy = AntiEntropy(self._node, forest, due_ns)
+            self._anti_entropy = AntiEntropy(self._node, forest, self._handoff, due_ns)
         rng = Random(self._rng.getrandbits(64))
         self._ring_manager = RingManager(self._node, self._acceptors, rng, self._on_ring_changed)
         members = self._membership.members
         initial = dynamo_pb2.RingState(owners=assign_partitions(members, settings.partitions))
         self._ring_manager.load(now, saved, initial)
+        self._handoff.resume_redirecting(now)
         parts: tuple[TimedComponent | None, ...] = (
             *(self._handoff, self._ring_manager, self._proposer),
             *(self._tombstones, self._leftover_cleanup, Retransmitter(self._node, self._forwarder)),
@@ -392,6 +395,8 @@ class DynamoCore:
         self._handoff.redirect_hints(now)
         self._leftover_cleanup.on_ring_changed()
         self._tombstones.on_ring_changed(now)
+        if self._anti_entropy is not None:
+            self._anti_entropy.on_ring_changed()
 
     def _on_store_requests(
         self, now: Instant, sender: NodeId, stores: Iterable[dynamo_pb2.Store]

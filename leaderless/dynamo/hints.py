@@ -13,6 +13,7 @@ acknowledged, the rate allows it, and clients do not keep this node busy.
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from itertools import islice
 from random import Random
 from typing import Final
 
@@ -30,6 +31,8 @@ PAGE_BYTES: Final = 64 * 1024
 PAGE_DURATION_NS: Final = 50_000_000
 PAGE_HINTS: Final = 128
 CHECK_INTERVAL_NS: Final = 200_000_000
+# The most hints that one step redirects, expires or takes from the buffer.
+HINTS_PER_STEP: Final = 256
 
 
 @dataclass(slots=True)
@@ -50,6 +53,7 @@ class HintsForNode:
     next_page_ns: int = 0
     page_hints: int = 0  # acknowledged hints of the page in flight
     page_bytes: int = 0
+    unsent_bytes: int = 0  # estimated from the last page; 0 without a replay
 
 
 class HintedHandoff:
@@ -64,11 +68,17 @@ class HintedHandoff:
         self._hint_count_by_key: Counter[str] = Counter()
         self._unwritten_hints: dict[tuple[NodeId, str], None] = {}  # not on disk yet
         self._buffered: dict[tuple[NodeId, str], None] = {}  # on disk later
+        self._keys_to_redirect: list[str] = []  # unchecked since the ring changed, oldest last
         self._next_check_ns = 0
         self._next_flush_ns = 0
 
     def has_hint(self, key: str) -> bool:
         return key in self._hint_count_by_key
+
+    def bytes_to_replay(self, name: NodeId) -> int:
+        """Return about how many bytes the replay to ``name`` has yet to send, 0 without one."""
+        target = self._targets.get(name)
+        return 0 if target is None else target.unsent_bytes
 
     def load(self, saved: Saved) -> None:
         records = []
@@ -171,17 +181,12 @@ class HintedHandoff:
         A fallback node may have the only copy of a write that was acknowledged for a dead node. So
         may the coordinator of a write: if it has lost ownership of the key, it stores hints for the
         new owners now.
+
+        Many hints take several steps, and none is replayed before the last.
         """
         node = self._node
-        for key in list(node.fallback_store.keys()):
-            if node.name in node.ring.preference_list(key):
-                store = node.fallback_store
-                node.merge(key, store.siblings(key), store.encoded_versions(key))
-        for name, target in list(self._targets.items()):
-            for key in [key for key in target.hints if name not in node.ring.owners(key)]:
-                for owner in self._other_owners(key):
-                    self.store_hint_ignoring_limits(now, owner, key)
-                self._remove_hint(name, key)
+        self._keys_to_redirect = [*reversed(self._hint_count_by_key)]
+        self._redirect_next_keys(now)
         for _, item in node.pending.items():
             if not isinstance(item, PendingWrite):
                 continue
@@ -190,6 +195,33 @@ class HintedHandoff:
                 for primary in item.primaries_needing_hint():
                     for owner in self._hint_recipients(primary, key):
                         self.store_hint_ignoring_limits(now, owner, key)
+
+    def resume_redirecting(self, now: Instant) -> None:
+        """Find the hints that were not redirected before a restart. A later step redirects them."""
+        for name, target in self._targets.items():
+            for key in target.hints:
+                if name not in self._node.ring.owners(key):
+                    self._keys_to_redirect.append(key)
+        if self._keys_to_redirect:
+            self._next_check_ns = now.monotonic_ns + 1
+
+    def _redirect_next_keys(self, now: Instant) -> None:
+        keys = self._keys_to_redirect
+        for _ in range(min(HINTS_PER_STEP, len(keys))):
+            self._redirect_key(now, keys.pop())
+        if keys:
+            self.schedule_check(now.monotonic_ns)
+
+    def _redirect_key(self, now: Instant, key: str) -> None:
+        node, store = self._node, self._node.fallback_store
+        if key in store and node.name in node.ring.preference_list(key):
+            node.merge(key, store.siblings(key), store.encoded_versions(key))
+        owners = node.ring.owners(key)
+        for name, target in list(self._targets.items()):
+            if key in target.hints and name not in owners:
+                for owner in self._other_owners(key):
+                    self.store_hint_ignoring_limits(now, owner, key)
+                self._remove_hint(name, key)
 
     def store_hint_ignoring_limits(self, now: Instant, target: NodeId, key: str) -> None:
         """Store a hint even if hints are off or full, because this node will drop the key.
@@ -220,16 +252,27 @@ class HintedHandoff:
             return
         self._next_check_ns = now.monotonic_ns + CHECK_INTERVAL_NS
         if self._buffered and now.monotonic_ns >= self._next_flush_ns:
-            self._unwritten_hints |= self._buffered
-            self._buffered = {}
+            self._flush_buffered_hints(now)
+        self._redirect_next_keys(now)
+        if self._keys_to_redirect:
+            return
         for name, target in self._targets.items():
-            self._drop_expired_hints(now, name, target)
-            self._replay_next_page(now, name, target)
+            if self._drop_expired_hints(now, name, target):
+                self._replay_next_page(now, name, target)
+            else:
+                self.schedule_check(now.monotonic_ns)
+
+    def _flush_buffered_hints(self, now: Instant) -> None:
+        for hint in list(islice(self._buffered, HINTS_PER_STEP)):
+            del self._buffered[hint]
+            self._unwritten_hints[hint] = None
+        if self._buffered:
+            self.schedule_check(now.monotonic_ns)
 
     def _replay_next_page(self, now: Instant, name: NodeId, target: HintsForNode) -> None:
         node = self._node
         if not target.hints or not node.is_alive(name):
-            target.replay_from_ns = None
+            target.replay_from_ns, target.unsent_bytes = None, 0
             return
         if target.in_flight:
             return
@@ -241,6 +284,7 @@ class HintedHandoff:
             return
         if not node.has_spare_capacity():
             node.counters["hint_replays_deferred"] += 1
+            target.unsent_bytes = 0
             return
         size, bytes_per_s, page_bytes_max = 0, 0, PAGE_BYTES
         if node.settings.hint_bytes_per_s:
@@ -258,6 +302,7 @@ class HintedHandoff:
             target.in_flight += 1
             if size >= page_bytes_max or target.in_flight >= PAGE_HINTS:
                 break
+        target.unsent_bytes = (len(target.hints) - target.in_flight) * size // target.in_flight
         if bytes_per_s:
             target.next_page_ns = now.monotonic_ns + size * SECOND_NS // bytes_per_s
 
@@ -269,6 +314,8 @@ class HintedHandoff:
         if hint.target != sender:
             return
         self._node.pending.remove(number)
+        if self._keys_to_redirect:
+            self._redirect_key(now, hint.key)
         target = self._targets[sender]
         stored = target.hints.get(hint.key)
         if stored is not None and stored.last_missed_write == hint.last_missed_write:
@@ -295,20 +342,24 @@ class HintedHandoff:
             target.page_hints = target.page_bytes = 0
         self.schedule_check(max(now.monotonic_ns, target.next_page_ns))
 
-    def _drop_expired_hints(self, now: Instant, name: NodeId, target: HintsForNode) -> None:
-        while target.hints:
+    def _drop_expired_hints(self, now: Instant, name: NodeId, target: HintsForNode) -> bool:
+        """Drop the oldest hints if they have expired; return False if more may have."""
+        for _ in range(HINTS_PER_STEP):
+            if not target.hints:
+                return True
             key, hint = next(iter(target.hints.items()))
             age_ns = now.wall_ns - hint.stored_wall_ns
             if age_ns < self._node.settings.hint_expiry_ns:
-                break
+                return True
             self._node.emit_event(event_pb2.HintExpired(key=key, target=name, age_ns=age_ns))
             self._remove_hint(name, key)
+        return False
 
     def _remove_hint(self, name: NodeId, key: str) -> None:
         target = self._targets[name]
         del target.hints[key]
         if not target.hints:
-            target.replay_from_ns = None
+            target.replay_from_ns, target.unsent_bytes = None, 0
         if (name, key) in self._buffered:
             del self._buffered[name, key]
         else:

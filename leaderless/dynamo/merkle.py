@@ -18,7 +18,7 @@ Tree nodes are numbered from the root (0) down, level by level, as in a heap.
 """
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import reduce
 from hashlib import blake2b
 from operator import xor
@@ -33,7 +33,9 @@ LEAF_COUNT: Final = FANOUT**LEVELS
 FIRST_LEAF: Final = (LEAF_COUNT - 1) // (FANOUT - 1)
 NODE_COUNT: Final = FIRST_LEAF + LEAF_COUNT
 
-BUFFERED_KEYS_MAX: Final = 1024  # bounds the pause in which they are applied
+# These bound the step in which buffered changes are hashed.
+BUFFERED_KEYS_MAX: Final = 1024
+BUFFERED_BYTES_MAX: Final = 2 * 1024 * 1024
 
 Digest = int  # 64 bits; 0: no data
 
@@ -109,6 +111,15 @@ class MerkleTree:
         """Return the keys of a leaf with their digests; the caller must not modify them."""
         return self._keys.get(leaf, {})
 
+    def keys_below(self, node: int) -> Iterator[str]:
+        """Yield the keys in the subtree of ``node``. The tree may change meanwhile."""
+        if node >= FIRST_LEAF:
+            yield from list(self.leaf_keys(node))
+            return
+        for child in child_nodes(node):
+            if self._nodes[child]:
+                yield from self.keys_below(child)
+
 
 class MerkleForest:
     """One Merkle tree for each partition in which this node stores keys.
@@ -120,6 +131,7 @@ class MerkleForest:
         self._partitions = partitions
         self._trees: defaultdict[int, MerkleTree] = defaultdict(MerkleTree)
         self._buffered: dict[str, bytes] = {}
+        self._buffered_bytes = 0
 
     def load(self, stored: Mapping[str, bytes]) -> None:
         """Build the Merkle trees from all stored keys and their encoded versions in one pass."""
@@ -132,8 +144,11 @@ class MerkleForest:
 
     def update(self, key: str, encoded: bytes) -> None:
         """Record the new versions of ``key``; empty if it was removed."""
-        self._buffered[key] = encoded
-        if len(self._buffered) >= BUFFERED_KEYS_MAX:
+        buffered = self._buffered
+        if key not in buffered:
+            self._buffered_bytes += len(encoded)
+        buffered[key] = encoded
+        if len(buffered) >= BUFFERED_KEYS_MAX or self._buffered_bytes >= BUFFERED_BYTES_MAX:
             self._apply_buffered()
 
     def _apply_buffered(self) -> None:
@@ -142,6 +157,7 @@ class MerkleForest:
             partition, leaf = self._partition_and_leaf(where)
             self._trees[partition].update(leaf, key, key_digest(where, encoded))
         self._buffered.clear()
+        self._buffered_bytes = 0
 
     def _partition_and_leaf(self, key_position: int) -> tuple[int, int]:
         # The partition is the integer part of position * Q, the leaf the first bits after it.

@@ -5,10 +5,10 @@ replies. A chosen proposal becomes the replica's state, and the next one starts 
 Cassandra.
 """
 
-from collections import defaultdict
 from collections.abc import Callable
 from typing import Final, TypeAlias
 
+from leaderless.dynamo.key_index import KeyIndex
 from leaderless.v1 import dynamo_pb2
 from replication.protocol import Put, Saved
 
@@ -27,15 +27,25 @@ def ballot_rank(ballot: dynamo_pb2.Ballot) -> BallotRank:
 class Acceptors:
     """Paxos acceptor state of one node, with one record per key."""
 
-    def __init__(self, read_versions: Callable[[str], bytes], space: str = SPACE) -> None:
+    def __init__(
+        self, read_versions: Callable[[str], bytes], space: str = SPACE, partitions: int = 1
+    ) -> None:
+        self.index = KeyIndex(partitions)
         self._space = space
         self._read_versions = read_versions  # returns the replica's versions of a key
-        self._records = defaultdict[str, dynamo_pb2.PaxosRecord](dynamo_pb2.PaxosRecord)
+        self._records: dict[str, dynamo_pb2.PaxosRecord] = {}
         self.changed: dict[str, None] = {}
 
     def load(self, saved: Saved) -> None:
         for key, encoded in saved.scan(self._space):
-            self._records[key.decode()] = dynamo_pb2.PaxosRecord.FromString(encoded)
+            self._get_or_create_record(key.decode()).ParseFromString(encoded)
+
+    def _get_or_create_record(self, key: str) -> dynamo_pb2.PaxosRecord:
+        record = self._records.get(key)
+        if record is None:
+            record = self._records[key] = dynamo_pb2.PaxosRecord()
+            self.index.add(key)
+        return record
 
     def take_writes(self) -> list[Put]:
         """Return disk writes for the acceptor records that have changed since the last call.
@@ -58,7 +68,7 @@ class Acceptors:
 
     def prepare(self, key: str, ballot: dynamo_pb2.Ballot) -> dynamo_pb2.Promise:
         """Promise to accept nothing below ``ballot``, or refuse (phase 1b)."""
-        record = self._records[key]
+        record = self._get_or_create_record(key)
         if ballot_rank(ballot) <= ballot_rank(record.promised):
             return dynamo_pb2.Promise(verdict=_refusal_verdict(record))
         record.promised.CopyFrom(ballot)
@@ -74,7 +84,7 @@ class Acceptors:
 
     def propose(self, key: str, proposal: dynamo_pb2.Proposal) -> dynamo_pb2.Verdict:
         """Accept ``proposal`` unless a greater ballot was promised (phase 2b)."""
-        record = self._records[key]
+        record = self._get_or_create_record(key)
         if ballot_rank(proposal.ballot) < ballot_rank(record.promised):
             return _refusal_verdict(record)
         record.promised.CopyFrom(proposal.ballot)
@@ -87,7 +97,7 @@ class Acceptors:
 
         The caller must already have stored the proposal's value in the local replica.
         """
-        record = self._records[key]
+        record = self._get_or_create_record(key)
         if ballot_rank(chosen.ballot) > ballot_rank(record.committed.ballot):
             record.committed.CopyFrom(chosen)
             # A proposal accepted at a lower ballot can no longer be chosen.
@@ -109,12 +119,9 @@ class Acceptors:
     def get_record(self, key: str) -> dynamo_pb2.PaxosRecord | None:
         return self._records.get(key)
 
-    def keys(self) -> list[str]:
-        return list(self._records)
-
     def merge_record(self, key: str, other: dynamo_pb2.PaxosRecord) -> None:
         """Merge a former owner's Paxos state of ``key`` into this node's, after the key moved."""
-        record = self._records[key]
+        record = self._get_or_create_record(key)
         if ballot_rank(other.promised) > ballot_rank(record.promised):
             record.promised.CopyFrom(other.promised)
         if ballot_rank(other.committed.ballot) > ballot_rank(record.committed.ballot):

@@ -5,8 +5,10 @@ the same bytes from all replicas decodes nothing, and a large store is loaded fa
 """
 
 from collections.abc import Callable, Iterable, Iterator
+from itertools import islice
 from typing import Final
 
+from leaderless.dynamo.key_index import KeyIndex
 from leaderless.dynamo.merkle import MerkleForest
 from leaderless.dynamo.ring import Ring
 from replication.protocol import Erase, Put, Saved, Write
@@ -26,6 +28,8 @@ FALLBACK_SPACE: Final = "stand-in"  # keys held for their primaries, see ``hints
 
 # A decoded key takes about 2 KiB more than its bytes; 20,000 of them are 40 MiB.
 DECODED_MAX: Final = 20_000
+# Evicted at a time, since freeing them all would stall requests.
+EVICTED_KEYS: Final = 256
 # Replicas are compared many times a second, and in a small store most keys are unchanged.
 CONTENTS_CACHE_SIZE: Final = 4_096
 
@@ -34,8 +38,13 @@ class ReplicaStore:
     """A node's local store of the versions of each key. Writes are merged, never overwritten."""
 
     def __init__(
-        self, versioning: Versioning, space: str = SPACE, forest: MerkleForest | None = None
+        self,
+        versioning: Versioning,
+        partitions: int,
+        space: str = SPACE,
+        forest: MerkleForest | None = None,
     ) -> None:
+        self.index = KeyIndex(partitions)
         self._versioning = versioning
         self._space = space
         self._forest = forest  # updated with every write; None without anti-entropy
@@ -59,6 +68,8 @@ class ReplicaStore:
     def load(self, saved: Saved) -> None:
         stored = {key.decode(): encoded for key, encoded in saved.scan(self._space)}
         self._encoded.update(stored)
+        for key in stored:
+            self.index.add(key)
         if self._forest is not None:
             self._forest.load(stored)
 
@@ -92,6 +103,8 @@ class ReplicaStore:
         stored = self._decoded.get(key) or self.siblings(key)
         merged = self._versioning.merge(stored, incoming)
         if merged is not stored:
+            if stored is EMPTY_SIBLINGS:
+                self.index.add(key)
             self._encoded[key] = encoded if merged is incoming else None
             self._decoded[key] = merged
             self.changed[key] = None
@@ -105,6 +118,7 @@ class ReplicaStore:
     def drop(self, key: str) -> None:
         """Delete ``key`` and its version vector, so that a copy received later counts as new."""
         del self._encoded[key]
+        self.index.discard(key)
         self._decoded.pop(key, None)
         self._contents_cache.pop(key, None)
         self.changed[key] = None
@@ -131,9 +145,11 @@ class ReplicaStore:
         return writes
 
     def _evict_decoded(self) -> None:
-        for key in self.changed:
-            self.encoded_versions(key)
-        self._decoded = {}
+        excess = len(self._decoded) - DECODED_MAX
+        for key in list(islice(self._decoded, excess + EVICTED_KEYS)):
+            if key in self.changed:
+                self.encoded_versions(key)
+            del self._decoded[key]
 
     def contents(
         self, ring: Ring, is_fallback_copy: Callable[[str], bool]

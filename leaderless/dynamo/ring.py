@@ -89,8 +89,14 @@ class Ring:
 
     def owners(self, key: str) -> tuple[NodeId, ...]:
         """Return the current owners of ``key`` plus, during a ring change, its future owners."""
-        old_owners, new_owners = self.preference_list(key), self.next_owners(key)
-        return tuple(dict.fromkeys((*old_owners, *new_owners))) if new_owners else old_owners
+        return self.partition_owners(partition_of(key, len(self.preferences)))
+
+    def partition_owners(self, partition: int) -> tuple[NodeId, ...]:
+        """Return the ``owners`` of the keys in ``partition``."""
+        old_owners = self.preferences[partition]
+        if not self.next_preferences:
+            return old_owners
+        return tuple(dict.fromkeys((*old_owners, *self.next_preferences[partition])))
 
     def fallback_nodes(self, key: str) -> tuple[NodeId, ...]:
         """Return the fallback nodes of ``key``, in ring order."""

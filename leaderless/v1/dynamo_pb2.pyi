@@ -468,8 +468,8 @@ Global___Forwarded: _TypeAlias = Forwarded  # noqa: Y015
 
 @_typing.final
 class AntiEntropy(_message.Message):
-    """Two replicas compare their Merkle trees (Dynamo §4.7). The exchange is stateless, so any part may
-    be lost: the next exchange starts from the roots again.
+    """Two replicas compare their Merkle trees (Dynamo §4.7). Any part may be lost: the next exchange
+    starts from the roots again.
     """
 
     DESCRIPTOR: _descriptor.Descriptor
@@ -480,6 +480,12 @@ class AntiEntropy(_message.Message):
     KEYS_FIELD_NUMBER: _builtins.int
     DOUBTS_FIELD_NUMBER: _builtins.int
     SYNCS_FIELD_NUMBER: _builtins.int
+    FULL_FIELD_NUMBER: _builtins.int
+    DECLINED_FIELD_NUMBER: _builtins.int
+    full: _builtins.bool
+    """the message has reached its size limit, so more may follow"""
+    declined: _builtins.bool
+    """another peer is repairing the sender: send no more of this exchange"""
     @_builtins.property
     def roots(self) -> Global___MerkleRoots: ...
     @_builtins.property
@@ -501,10 +507,12 @@ class AntiEntropy(_message.Message):
         keys: _abc.Iterable[Global___MerkleKeys] | None = ...,
         doubts: _abc.Iterable[Global___KeyDoubt] | None = ...,
         syncs: _abc.Iterable[Global___KeySync] | None = ...,
+        full: _builtins.bool = ...,
+        declined: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["compared", b"compared", "roots", b"roots"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["compared", b"compared", "doubts", b"doubts", "keys", b"keys", "ranges", b"ranges", "roots", b"roots", "syncs", b"syncs"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["compared", b"compared", "declined", b"declined", "doubts", b"doubts", "full", b"full", "keys", b"keys", "ranges", b"ranges", "roots", b"roots", "syncs", b"syncs"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -1063,19 +1071,29 @@ class Pull(_message.Message):
     PARTITION_FIELD_NUMBER: _builtins.int
     AFTER_FIELD_NUMBER: _builtins.int
     NUMBER_FIELD_NUMBER: _builtins.int
+    KNOWN_FIELD_NUMBER: _builtins.int
+    UNTIL_FIELD_NUMBER: _builtins.int
     partition: _builtins.int
     after: _builtins.str
     number: _builtins.int
+    until: _builtins.str
+    """the last key that `known` covers; empty: it covers all"""
+    @_builtins.property
+    def known(self) -> _containers.RepeatedScalarFieldContainer[_builtins.int]:
+        """digests of the sender's keys after `after`: omit these versions"""
+
     def __init__(
         self,
         *,
         partition: _builtins.int = ...,
         after: _builtins.str = ...,
         number: _builtins.int = ...,
+        known: _abc.Iterable[_builtins.int] | None = ...,
+        until: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["after", b"after", "number", b"number", "partition", b"partition"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["after", b"after", "known", b"known", "number", b"number", "partition", b"partition", "until", b"until"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -1088,10 +1106,13 @@ class Chunk(_message.Message):
     NUMBER_FIELD_NUMBER: _builtins.int
     KEYS_FIELD_NUMBER: _builtins.int
     DONE_FIELD_NUMBER: _builtins.int
+    LAST_FIELD_NUMBER: _builtins.int
     number: _builtins.int
     """as in the request"""
     done: _builtins.bool
     """this is the last chunk"""
+    last: _builtins.str
+    """the last key that the chunk covers, if that key is omitted"""
     @_builtins.property
     def keys(self) -> _containers.RepeatedCompositeFieldContainer[Global___KeyMove]:
         """ascending"""
@@ -1102,10 +1123,11 @@ class Chunk(_message.Message):
         number: _builtins.int = ...,
         keys: _abc.Iterable[Global___KeyMove] | None = ...,
         done: _builtins.bool = ...,
+        last: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["done", b"done", "keys", b"keys", "number", b"number"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["done", b"done", "keys", b"keys", "last", b"last", "number", b"number"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

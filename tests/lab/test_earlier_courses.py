@@ -70,6 +70,7 @@ def test_everything_that_a_built_in_lab_asks_for_is_reproduced(lab):
         ('"partition"', '"stop"', False),
         ("ycsb-b", "ycsb-d", False),
         ("ycsb-b", "counter", False),
+        ("count = 20", "count = 2000", False),
         ("cluster.nodes = 3", 'cluster = { nodes = 3, leaderless = "epaxos" }', False),
     ],
 )

@@ -38,6 +38,9 @@ _FAULTS = (
     *(FaultKind.KILL, FaultKind.PAUSE, FaultKind.PARTITION),
     *(FaultKind.DELAY, FaultKind.JITTER, FaultKind.LOSS),
 )
+# Dynamo repairs more data than fits in one message in another order than the releases did.
+_DYNAMO_BYTES_MAX = 64 * 1024
+_KEY_OVERHEAD_BYTES = 128
 
 
 def is_reproduced_metric(name: str) -> bool:
@@ -76,4 +79,9 @@ def _is_reproduced_run(plan: Plan, side: Family) -> bool:
         and workload.keys.pick is not KeyDistribution.LATEST
         and not isinstance(workload.arrival, SteppedArrival)
         and plan.sync == "always"
+        and not (plan.faults and plan.backends[side].name == "dynamo" and _is_large(workload))
     )
+
+
+def _is_large(workload: GeneratedWorkload) -> bool:
+    return workload.keys.count * (workload.value_bytes + _KEY_OVERHEAD_BYTES) > _DYNAMO_BYTES_MAX

@@ -66,6 +66,9 @@ def test_the_figures_of_drawn_scenarios_are_true(size):
         pytest.param(11292, id="the undone delete was not acknowledged"),
         pytest.param(11803, id="a second fault takes the majority before the election"),
         pytest.param(12443, id="a truncated entry is followed by two elections"),
+        pytest.param(12792, id="a new value has a lower timestamp than a purged delete"),
+        pytest.param(12880, id="a fallback node is wiped after its handoff"),
+        pytest.param(12905, id="a region reads only during the fault"),
     ],
 )
 def test_the_figures_of_a_rare_case_are_true(seed):

@@ -21,7 +21,7 @@ from dataclasses import dataclass, field
 from itertools import accumulate, combinations
 from typing import Any
 
-from replication.checker.view import View, by_completion, end_ns
+from replication.checker.view import NEVER, View, by_completion, end_ns
 from replication.history import NodeEvent, Operation, OperationKind, Outcome, SeenVersion
 
 
@@ -107,8 +107,21 @@ def undone_deletes(view: View) -> list[NodeEvent]:
     first_events: dict[str, NodeEvent] = {}
     for event in view.events_named("delete_undone"):
         returned = event.fields["version"]["write_id"]
-        first_events.setdefault(deleted_by.get(returned, returned), event)
+        if not _was_written_after_deletes(view, event):
+            first_events.setdefault(deleted_by.get(returned, returned), event)
     return list(first_events.values())
+
+
+def _was_written_after_deletes(view: View, event: NodeEvent) -> bool:
+    """Return whether the value is a new one, whose timestamp is lower only by clock skew."""
+    returned = view.writes.get(event.fields["version"]["write_id"])
+    purged_ns = view.cached(purged_deletes)
+    deleted_ns = [
+        end_ns(delete)
+        for delete in view.by_key.get(event.fields["key"], ())
+        if purged_ns.get(delete.write_id or "", NEVER) <= event.time_ns
+    ]
+    return returned is not None and max(deleted_ns, default=NEVER) < returned.invoke_ns
 
 
 def effective_write_ids(view: View) -> set[str]:

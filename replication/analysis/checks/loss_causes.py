@@ -64,10 +64,26 @@ def find_loss_cause(view: View, write: Operation, winner: Operation | None) -> L
             return LossCause.LOST_SIBLING
         return LossCause.ROLLED_BACK if is_rolled_back else LossCause.UNEXPLAINED
     cause = _conflict_cause(view, write, winner)
-    # Nothing shows whether an overwritten write had reached another replica.
-    if cause is not LossCause.OVERWRITTEN_UNREAD and _was_only_on_lost_disks(view, write, winner):
-        return LossCause.LOST_DISK
-    return cause
+    # Nothing shows whether an overwritten write, or a hint for it, had reached another replica.
+    if cause is LossCause.OVERWRITTEN_UNREAD or _may_have_been_handed_off(view, write):
+        return cause
+    return LossCause.LOST_DISK if _was_only_on_lost_disks(view, write, winner) else cause
+
+
+def _may_have_been_handed_off(view: View, write: Operation) -> bool:
+    """Return whether a node delivered hints after it had stored ``write``, and before a wipe."""
+    wipes_ns = (
+        window.start_ns
+        for window in view.faults
+        if fault_spec(window.fault.kind).loses_data and window.start_ns >= write.invoke_ns
+    )
+    if (wiped_ns := min(wipes_ns, default=None)) is None:
+        return False
+    holders = _known_holders(write)
+    return any(
+        event.node in holders and end_ns(write) < event.time_ns < wiped_ns
+        for event in view.events_named("hints_delivered")
+    )
 
 
 def _conflict_cause(view: View, write: Operation, winner: Operation) -> LossCause:

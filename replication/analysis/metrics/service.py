@@ -40,7 +40,8 @@ def normal_latency_ns(view: View) -> Times:
 
     The limit is 1.5 times the 90th percentile latency of the acknowledged requests of the same kind
     and region before the first fault, however few. If there were none, it is based on the median of
-    those outside faults, some of which may have waited for a recovery, or else on the fastest.
+    those outside faults, some of which may have waited for a recovery. Without those too, reads
+    take the limit of the writes before the fault. The last resort is the fastest request.
     """
     requests, regions = view.columns, view.history.regions
     latency_ns = requests.complete - requests.intended
@@ -54,8 +55,13 @@ def normal_latency_ns(view: View) -> Times:
             client for client in requests.clients if regions.get(client) == region
         )
         for group in (local & requests.write, local & ~requests.write):
-            for baseline, percentile in ((before, 90), (outside, 50), (requests.ok, 0)):
-                sample_ns = latency_ns[group & baseline]
+            for sample, percentile in (
+                (group & before, 90),
+                (group & outside, 50),
+                (local & requests.write & before, 90),
+                (group & requests.ok, 0),
+            ):
+                sample_ns = latency_ns[sample]
                 if len(sample_ns):
                     usual_ns = np.percentile(sample_ns, percentile, method="inverted_cdf")
                     normal_ns[group] = int(NORMAL_LATENCY_FACTOR * usual_ns)

@@ -158,7 +158,8 @@ class MultiLeaderReader(CoreReader):
 
 class DynamoReader(CoreReader):
     def raw_keys(self, core):
-        return core._node.replica._encoded
+        replica, fallback = core._node.replica._encoded, core._node.fallback_store._encoded
+        return fallback | replica if fallback else replica
 
     def stored(self, core, key, raw):
         return _from_siblings(decode(raw), not core._node.settings.versions.keeps_siblings)

@@ -108,8 +108,9 @@ def _longest_outage(run: Run, is_write: bool) -> Truth:
         failover_ns = _unserved_ns(run, gap, victims, leaderless)
         no_quorum_ns = _unserved_ns(run, gap, victims, quorumless)
         low_ns = max(low_ns, failover_ns, no_quorum_ns)
-        # A request that an earlier fault blocks does not show the failover.
-        is_required |= len(victims) >= CONCLUSIVE_FAILURES or any(
+        # A request that an earlier fault blocks or delays does not show the outage.
+        new_victims = sum(op.intended_ns >= gap.start_ns for op in victims)
+        is_required |= new_victims >= CONCLUSIVE_FAILURES or any(
             _unserved_ns(run, gap, [op], [interval])
             for interval in leaderless
             for op in victims

@@ -114,6 +114,8 @@ def _during_faults(run: Run, kind: str, requests: list[Operation]) -> Truths:
     blocking = fault_intervals(run, (*BLOCKING, "replace"))
     # A fault may slow requests down without blocking them, as when a distant replica must answer.
     usual_ns, slowest_ns = {}, max(map(latency_ns, run.healthy), default=0)
+    if run.history.read_modify_write:  # that can happen to both the read and the write
+        slowest_ns += NOTICEABLE_NS
     for start_ns, healed_ns in blocking:
         second_half = [op for op in run.measured if op.intended_ns >= (start_ns + healed_ns) / 2]
         slowed_ns = [latency_ns(op) for op in second_half if is_ok(op) and end_ns(op) <= healed_ns]

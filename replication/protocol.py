@@ -187,6 +187,8 @@ class Saved(Protocol):
 
 
 REQUEST_IDS_PER_LIFETIME: Final = 2**32
+# A prime, so that the readings of a coarse clock give different steps.
+_LIFETIME_STEP_MAX: Final = 4093
 
 
 @dataclass(frozen=True, slots=True)
@@ -206,11 +208,13 @@ def begin_lifetime(saved: Saved, anywhere: int) -> ProcessLifetime:
     lifetime. (Ids that are scoped to a term or an epoch are exempt, since no two lifetimes lead the
     same term or epoch.)
 
-    Lifetimes are counted on disk. On an empty disk the count begins at ``anywhere``, an arbitrary
-    number that must differ from start to start.
+    Lifetimes are counted on disk. ``anywhere`` is an arbitrary number that must differ from start
+    to start. On an empty disk the count begins there. Otherwise it decides the size of the step, so
+    that a disk that was restored from a backup is unlikely to repeat a number.
     """
     stored = saved.get("meta", b"life")
-    number = 1 + (anywhere % 2**31 if stored is None else int(stored))
+    previous = anywhere if stored is None else int(stored) + anywhere % _LIFETIME_STEP_MAX
+    number = 1 + previous % 2**31
     record = Put("meta", b"life", b"%d" % number)
     return ProcessLifetime(number, count(number * REQUEST_IDS_PER_LIFETIME), record)
 

@@ -3,6 +3,7 @@
 With five nodes and N=3, the preference list of "acorn" is n1, n2, n3.
 """
 
+from copy import deepcopy
 from dataclasses import replace
 from random import Random
 
@@ -151,6 +152,21 @@ def test_forwards_from_a_wiped_node_are_not_treated_as_duplicates() -> None:
     assert cluster.write(NON_REPLICA, put(KEY, "b1")).served.node == FIRST_REPLICA
 
 
+def test_forwards_from_a_restored_node_are_not_treated_as_duplicates() -> None:
+    """All starts follow the same lifetime on disk. No write may get an earlier one's reply."""
+    cluster = Cluster()
+    backup = deepcopy(cluster.disks[NON_REPLICA])
+    counters = []
+    for write_id in ("a1", "b1", "c1"):
+        cluster.stop(NON_REPLICA)
+        cluster.disks[NON_REPLICA] = deepcopy(backup)
+        cluster.run(MS)
+        cluster.start(NON_REPLICA)
+        cluster.deliver()
+        counters.append(cluster.write(NON_REPLICA, put(KEY, write_id)).dot.counter)
+    assert counters == [1, 2, 3]
+
+
 def test_replies_to_an_earlier_process_lifetime_are_not_counted() -> None:
     """The acknowledgement of an old write must not count for a new write."""
     cluster = Cluster()
@@ -167,13 +183,13 @@ def test_replies_to_an_earlier_process_lifetime_are_not_counted() -> None:
     assert number not in cluster.replies
 
 
-def test_restart_increments_the_lifetime_number() -> None:
+def test_restart_raises_the_lifetime_number() -> None:
     cluster = Cluster()
     life = cluster.disks["n1"].get("meta", b"life")
     assert life is not None
     cluster.stop("n1")
     cluster.start("n1")
-    assert cluster.disks["n1"].get("meta", b"life") == b"%d" % (int(life) + 1)
+    assert int(cluster.disks["n1"].get("meta", b"life")) > int(life)
 
 
 def test_store_of_another_node_or_versioning_scheme_is_refused() -> None:

@@ -117,6 +117,9 @@ class ShardedCore:
         assert isinstance(message, sharded_pb2.ShardedMessage), "expected a ShardedMessage"
         groups = self.groups
         groups.now = now
+        if self._peers.has_restarted(sender, message.life):
+            for led_group in groups.led_groups:
+                led_group.on_peer_restarted(sender)
         gone_ns = self._peers.record_contact(sender, message.life, now.monotonic_ns)
         if gone_ns is not None:
             self._emit_event(event_pb2.Event(peer_trusted=event_pb2.PeerTrusted(peer=sender)))
@@ -226,13 +229,22 @@ class ShardedCore:
             and all(group.core.known_leader for group in groups if group.is_member),
             term=max(replica.term for replica in replicas),
             leader=groups[0].core.known_leader,
-            peers=[
-                control_pb2.PeerStatus(node=peer, alive=peer not in self._peers.suspected)
-                for peer in self._peers
-            ],
+            peers=[self._peer_status(peer) for peer in self._peers],
             keys=sum(len(replica.machine) for replica in replicas),
             counters=counters,
+            catching_up=self._members.is_missing_assigned_range
+            or any(group.is_catching_up for group in groups),
         )
+
+    def _peer_status(self, peer: NodeId) -> control_pb2.PeerStatus:
+        """Return a peer's status, with the sum of its lags in the ranges that this node leads."""
+        status = control_pb2.PeerStatus(node=peer, alive=peer not in self._peers.suspected)
+        for group in self.groups.led_groups:
+            leader = group.core.leader
+            if leader is not None and peer in leader.followers:
+                last_index = leader.replica.log.last_index
+                status.lag_entries += last_index - leader.followers[peer].match_index
+        return status
 
     def leadership(self) -> dict[str, tuple[int, int]]:
         """Return the term and the commit index of each range that this node leads."""

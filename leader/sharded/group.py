@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from leader.raft import RaftCore
 from leader.raft.core import HEAD_START_TIMEOUTS
 from leader.raft.leader import Leader
+from leader.raft.replica import Replica
 from leader.sharded.ranges import KeyRange, RangeMachine
 from leader.v1 import sharded_pb2
 from replication.protocol import Effect, Instant, NodeId
@@ -20,6 +21,22 @@ KEY_SAMPLE_SIZE = 100  # number of recently requested keys; a range is split at 
 
 class GroupLeader(Leader):
     """A leader whose heartbeats are triggered by its node, for all groups at once."""
+
+    def __init__(self, replica: Replica, now_ns: int) -> None:
+        super().__init__(replica, now_ns)
+        # The newest round when each follower's last restart became known.
+        self._restart_rounds: dict[NodeId, int] = {}
+
+    def on_follower_restarted(self, node: NodeId) -> None:
+        self._restart_rounds[node] = self.reads.round
+
+    def unconfirmed_followers(self) -> set[NodeId]:
+        """Return the followers that have not responded since a restart, and may have lost data."""
+        return {
+            node
+            for node, follower in self.followers.items()
+            if follower.round_confirmed <= self._restart_rounds.get(node, -1)
+        }
 
     def schedule_heartbeat(self) -> None:
         """Send a heartbeat with the next flush."""
@@ -99,6 +116,11 @@ class Group:
     def is_asleep(self) -> bool:
         return self._asleep_since_ns is not None
 
+    @property
+    def is_catching_up(self) -> bool:
+        """Whether this replica lacks entries of its leader. It sleeps only if it has them all."""
+        return self.is_member and not self.is_asleep and self.core.is_catching_up
+
     def now(self, node_now: Instant) -> Instant:
         """Convert the node's current time to this group's clock, which stops while it sleeps."""
         assert self._asleep_since_ns is None, "a sleeping group must be woken before use"
@@ -141,6 +163,15 @@ class Group:
             # A follower learns the commit index only up to the entries that it is known to have.
             if self._is_log_replicated(self.core.leader, silent):
                 self._announced_index = self.core.replica.commit_index
+
+    def on_peer_restarted(self, node: NodeId) -> None:
+        if isinstance(self.core.leader, GroupLeader):
+            self.core.leader.on_follower_restarted(node)
+
+    def has_unconfirmed_follower(self, silent: set[NodeId]) -> bool:
+        """Return whether a follower outside ``silent`` has not responded since its restart."""
+        leader = self.core.leader
+        return isinstance(leader, GroupLeader) and bool(leader.unconfirmed_followers() - silent)
 
     def is_caught_up(self, silent: set[NodeId]) -> bool:
         """Return whether this node leads an idle group in which only ``silent`` followers lag.

@@ -3,7 +3,7 @@
 *Sleep.* A group that has been idle for a while, and whose followers have its log and its commit
 index, needs no heartbeats: its leader announces this once, and all replicas pause their clocks. The
 node's heartbeats replace the group's. When a node is suspected, the others wake the groups that it
-leads; when it returns, they wake all groups in which it may have missed entries.
+leads; when it returns, they wake all groups in which it may have missed or lost entries.
 
 *Splits.* A leader counts the requests to its range. Above ``split_rate`` it appends a split to the
 log, at the median of the recently requested keys. An operator can also ask for a split.
@@ -43,6 +43,7 @@ class GroupMaintenance:
         self._settings = settings
         self._submit_command = command
         self._sleep_notices: dict[NodeId, list[sharded_pb2.Sleep]] = {}
+        self._recheck_due_ns: dict[Group, int] = {}  # see ``_wake_unconfirmed_groups``
         # Add jitter: nodes that balance at the same time might all choose the same target.
         self._balance_due_ns = now_ns + settings.balance_ns + rng.randrange(settings.balance_ns + 1)
         self.due_ns = now_ns
@@ -58,6 +59,7 @@ class GroupMaintenance:
         """
         now_ns = self._groups.now.monotonic_ns
         self.due_ns = now_ns + self._settings.heartbeat_ns
+        self._wake_unconfirmed_groups(now_ns)
         for group in self._groups.awake_groups:
             leader = group.core.leader
             if leader is None:
@@ -68,6 +70,8 @@ class GroupMaintenance:
                 for node in leader.followers:
                     self._sleep_notices.setdefault(node, []).append(group.sleep_notice())
                 self._groups.put_to_sleep(group)
+                if group.has_unconfirmed_follower(self._peers.suspected):
+                    self._recheck_due_ns[group] = now_ns + self._settings.election_timeout_max_ns
             else:
                 group.schedule_heartbeat(self._peers.suspected)
                 self._groups.collect_effects(group, [])
@@ -96,6 +100,18 @@ class GroupMaintenance:
         leader.append_extension(sharded_pb2.RangeCommand(at=at).SerializeToString())
         self._groups.collect_effects(group, [])
         return Indefinite("SPLIT_NOT_DONE", "the split is not applied yet")
+
+    def _wake_unconfirmed_groups(self, now_ns: int) -> None:
+        """Wake the groups that fell asleep before a restarted follower had responded.
+
+        A follower that has its data wakes the leader itself within an election timeout. One that
+        has lost its data may not know the group.
+        """
+        for group, due_ns in [*self._recheck_due_ns.items()]:
+            if due_ns <= now_ns:
+                del self._recheck_due_ns[group]
+                if group.has_unconfirmed_follower(self._peers.suspected):
+                    self._groups.wake(group)
 
     def _may_sleep(self, group: Group, now_ns: int) -> bool:
         is_idle = 0 < self._settings.sleep_after_ns <= now_ns - group.last_active_ns

@@ -167,7 +167,7 @@ class MembershipManager:
     @property
     def is_placement_complete(self) -> bool:
         """Whether all groups have their target placement, as far as this node knows."""
-        return not self._is_missing_assigned_range and all(
+        return not self.is_missing_assigned_range and all(
             map(self._has_target_placement, self._groups)
         )
 
@@ -177,7 +177,7 @@ class MembershipManager:
         Such a group may be under-replicated, and lose its majority without ``node``.
         """
         self._refresh_from_first_range()
-        return self._is_missing_assigned_range or any(
+        return self.is_missing_assigned_range or any(
             node in group.core.replica.configuration.all_voters
             and not self._has_target_placement(group)
             for group in self._groups
@@ -191,7 +191,7 @@ class MembershipManager:
         )
 
     @property
-    def _is_missing_assigned_range(self) -> bool:
+    def is_missing_assigned_range(self) -> bool:
         """Whether a range is placed on this node but has not been replicated to it yet.
 
         The end of one range is the first key of the next, which is also the name of that group.

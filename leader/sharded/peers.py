@@ -34,13 +34,18 @@ class FailureDetector:
     def time_since_contact_ns(self, node: NodeId, now_ns: int) -> int:
         return now_ns - self._by_node[node].heard_ns
 
+    def has_restarted(self, node: NodeId, boot_number: int) -> bool:
+        """Return whether ``node`` had another boot number in its last recorded message."""
+        peer = self._by_node.get(node)
+        return peer is not None and peer.boot_number not in (0, boot_number)
+
     def record_contact(self, node: NodeId, boot_number: int, now_ns: int) -> int | None:
         """Record a message; return the silence in ns if ``node`` was suspected or restarted."""
         peer = self._by_node.get(node)
         if peer is None:
             return None  # not a member
         gone_ns = now_ns - peer.heard_ns
-        gone = node in self.suspected or peer.boot_number not in (0, boot_number)
+        gone = node in self.suspected or self.has_restarted(node, boot_number)
         self.suspected.discard(node)
         peer.heard_ns, peer.boot_number = now_ns, boot_number
         return gone_ns if gone else None

@@ -47,6 +47,8 @@ class PrimaryBackupCore:
         self._now_ns = 0
         self._peer_heard_ns: dict[NodeId, int] = {}
         self._reported_role: tuple[event_pb2.Role.ValueType, int, NodeId] | None = None
+        # According to the last message of a primary. Before the first, the disk may be outdated.
+        self._lacks_records = True
 
     # The ``Core`` interface.
 
@@ -142,6 +144,7 @@ class PrimaryBackupCore:
             peers=peers,
             keys=len(replica.database),
             counters=asdict(replica.counters),
+            catching_up=self._lacks_records and self._known_primary() not in ("", replica.node),
         )
 
     def contents(self) -> Iterable[control_pb2.KeyContents]:
@@ -305,7 +308,9 @@ class PrimaryBackupCore:
             arbiter.handle_position(self.replica, sender, message.replicate)
         elif message.WhichOneof("kind") == "replicate":
             standby.handle_replicate(self.replica, sender, message.replicate)
+            self._lacks_records = standby.lacks_records(self.replica, message.replicate)
         else:
+            self._lacks_records = True
             self._incoming.on_chunk(self.replica, sender, message.resync_chunk)
 
     # Changes of role.

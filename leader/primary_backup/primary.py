@@ -246,6 +246,7 @@ class Primary:
     ) -> None:
         """Handle a standby's response to records of this epoch."""
         standby = self.standbys[sender]
+        hint = self.replica.log.last_index_with_term_at_most(result.hint_index, result.hint_epoch)
         if standby.transfer is not None:
             # A resync always runs to completion. Even a standby that matches our oldest record may
             # be unable to follow: its checkpoint may contain conflicting records after it.
@@ -253,12 +254,10 @@ class Primary:
         elif result.resync:
             standby.record_contact(now_ns, result.sent_ns)
             if result.sent_ns >= standby.matched_ns:  # else it has caught up since
+                standby.detect_lost_records(now_ns, result.sent_ns, hint)
                 self._begin_full_resync(standby)
-        else:
-            log = self.replica.log
-            hint = log.last_index_with_term_at_most(result.hint_index, result.hint_epoch)
-            if standby.on_response(now_ns, result, hint):
-                self._commit_and_acknowledge()
+        elif standby.on_response(now_ns, result, hint):
+            self._commit_and_acknowledge()
 
     def on_resync_acknowledged(
         self, now_ns: int, sender: NodeId, taken: primary_backup_pb2.ResyncTaken
@@ -270,10 +269,7 @@ class Primary:
             return
         standby.chunk_sent_ns = None
         if transfer.acknowledge_chunk(taken.number):
-            standby.transfer = None
-            standby.matched_ns = now_ns
-            standby.match_index = transfer.index
-            standby.next_index = transfer.index + 1
+            standby.end_resync(now_ns, transfer.index)
             self._commit_and_acknowledge()
 
     def on_resync_lost(

@@ -67,7 +67,8 @@ class Standby:
     in flight, new records are batched into the next message. Heartbeats detect lost records: a
     standby that lacks them rejects the heartbeat, and they are resent.
 
-    ``match_index`` decreases only if a standby has lost its disk.
+    ``match_index`` decreases only if the standby has lost records that it acknowledged, because its
+    disk was emptied or restored from a backup.
     """
 
     def __init__(self, node: NodeId, next_index: Index, now_ns: int, lease_ns: int) -> None:
@@ -85,6 +86,8 @@ class Standby:
         self.transfer: ResyncTransfer | None = None
         self._catch_up_target: tuple[int, Index] | None = None  # (sent at, last index then)
         self.matched_ns = now_ns  # when the newest message it accepted was sent
+        self._acknowledged_ns = now_ns  # when ``match_index`` last increased
+        self._loss_detected_ns = now_ns  # responses to earlier messages may describe a lost log
         self._reported_state = event_pb2.REPLICATION_STATE_STREAMING
 
     def record_sent(self, now_ns: int, last_index: Index, batch_last_index: Index) -> None:
@@ -100,6 +103,8 @@ class Standby:
         still match.
         """
         self.record_contact(now_ns, result.sent_ns)
+        if result.sent_ns < self._loss_detected_ns:
+            return False
         if result.success:
             self.matched_ns = max(self.matched_ns, result.sent_ns)
             while self.inflight and self.inflight[0] <= result.match_index:
@@ -107,19 +112,31 @@ class Standby:
             self.next_index = max(self.next_index, result.match_index + 1)
             if result.match_index <= self.match_index:
                 return False
-            self.match_index = result.match_index
+            self.match_index, self._acknowledged_ns = result.match_index, now_ns
             if self._catch_up_target is not None and self.match_index >= self._catch_up_target[1]:
                 self.caught_up_ns = max(self.caught_up_ns, self._catch_up_target[0])
             return True
-        if hint < self.match_index and result.sent_ns > self.matched_ns:
-            # It had more when older messages arrived, so it has lost its disk.
-            self.match_index = 0
+        self.detect_lost_records(now_ns, result.sent_ns, hint)
         outdated = result.sent_ns < self._resent_ns  # predates the last retransmission
         if not outdated and (self.inflight or result.prev_index == self.next_index - 1):
             self.inflight.clear()
             self._resent_ns = now_ns
             self.next_index = max(min(result.prev_index, hint + 1), self.match_index + 1)
         return False
+
+    def detect_lost_records(self, now_ns: int, sent_ns: int, hint: Index) -> None:
+        """Forget the standby's acknowledgements if its rejection proves that it has lost records.
+
+        Only the rejection of a message that was sent after the acknowledgement had arrived does.
+        """
+        if hint < self.match_index and sent_ns > self._acknowledged_ns:
+            self.match_index, self._loss_detected_ns = 0, now_ns
+
+    def end_resync(self, now_ns: int, index: Index) -> None:
+        """Record that the standby has installed the snapshot at ``index``."""
+        self.transfer = None
+        self.matched_ns = self._acknowledged_ns = now_ns
+        self.match_index, self.next_index = index, index + 1
 
     def record_contact(self, now_ns: int, sent_ns: int) -> None:
         self.heard_ns = now_ns

@@ -41,6 +41,12 @@ def handle_replicate(
     replica.send(primary, answer)
 
 
+def lacks_records(replica: Replica, message: primary_backup_pb2.Replicate) -> bool:
+    """Return whether this node, having handled ``message``, lacks earlier or committed records."""
+    has_gap = replica.log.last_index < message.prev_index
+    return has_gap or replica.commit_index < message.commit_index
+
+
 def _diverges_before_checkpoint(replica: Replica, message: primary_backup_pb2.Replicate) -> bool:
     """Return whether the logs diverge before the checkpoint, where rewinding is impossible."""
     log = replica.log

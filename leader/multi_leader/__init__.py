@@ -22,6 +22,10 @@ Guarantees of ``async``, as long as no disk loses data:
 * A write reaches all leaders even if its origin fails after replicating it to just one other.
 * A deleted key does not reappear: its tombstone is kept until every leader has it.
 
+A leader that was emptied or restored from a backup gets the others' writes again, and its own that
+they have. A restored leader learns of its loss from a peer's first message. A write that it accepts
+before that may reuse the number of a lost one, and the leaders may then differ on both keys.
+
 Membership is fixed, and there is no election or leadership transfer: when a leader fails, only its
 own unreplicated writes are unavailable until it returns.
 """

@@ -99,15 +99,23 @@ class AsyncCore:
         self._request_numbers = life.numbers
         self.keys.changes.append(life.record)
         origin = saved.get(META, ORIGIN)
-        self.origin = f"{self.node}#{life.number}" if origin is None else origin.decode()
+        self._life = life.number
+        self._has_restarted = origin is not None
         if origin is None:
-            self.keys.changes.append(Put(META, ORIGIN, self.origin.encode()))
+            self._begin_origin()
+        else:
+            self.origin = origin.decode()
         self.log.load(saved)
         self.keys.load(saved, self.origin)
         self._deduplicator.load(saved)
         role = event_pb2.RoleChanged(role=event_pb2.ROLE_LEADER, leader=self.node)
         self.keys.events.append(event_pb2.Event(role_changed=role))
         return self._collect_effects()
+
+    def _begin_origin(self) -> None:
+        """Number this leader's further writes from 1, under a name that it has never used."""
+        self.origin = self.keys.origin = f"{self.node}#{self._life}"
+        self.keys.changes.append(Put(META, ORIGIN, self.origin.encode()))
 
     def submit(self, now: Instant, request_id: RequestId, request: Request) -> list[Effect]:
         self._now_ns = now.monotonic_ns
@@ -213,7 +221,15 @@ class AsyncCore:
             peers=peers,
             keys=len(self.keys.siblings_by_key),
             counters=self._counters,
+            catching_up=self._is_catching_up(),
         )
+
+    def _is_catching_up(self) -> bool:
+        """Return whether this node may lack writes that its peers had when it started."""
+        reports = [p.first_report for p in self.peers.values() if p.first_report is not None]
+        if not reports:
+            return bool(self.peers)
+        return not all(vector_includes(self.log.applied, report) for report in reports)
 
     def contents(self) -> Iterable[control_pb2.KeyContents]:
         for key, siblings in items_in_key_order(self.keys.siblings_by_key):
@@ -309,11 +325,17 @@ class AsyncCore:
     def _send_records(self, to: NodeId, records: list[messages.Record], gap: bool) -> None:
         applied = vector_to_messages(self.log.applied)
         news = messages.News(origin=self.origin, applied=applied, records=records, gap=gap)
+        if self._has_restarted:
+            news.life = self._life
         self._counters["records_sent"] += len(records)
         self._send(to, "news", news)
 
     def _on_peer_update(self, peer: Peer, news: messages.News) -> None:
-        peer.record_progress(self._now_ns, news)
+        peer.record_progress(self._now_ns, news, self._settings.relay_after_ns)
+        if peer.applied.get(self.origin, 0) > self.log.applied.get(self.origin, 0):
+            # This disk is an older copy. Further writes would reuse the numbers and dots of the
+            # lost ones, which the peers send back once they belong to another origin.
+            self._begin_origin()
         self.keys.tombstones.record_peer_progress(peer)
         if len(self._buffered_records) > BUFFERED_RECORDS_MAX:
             self._buffered_records.clear()  # the peers will retransmit them

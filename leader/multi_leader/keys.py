@@ -202,6 +202,20 @@ class KeyStore:
         if tombstones and self._kind is not Versions.LWW:
             self.tombstones.add_tombstones(key, tombstones)
 
+    def discard(self, key: str) -> None:
+        """Drop a key whose tombstone the other leaders have purged, as if this one had too."""
+        stored = self.siblings_by_key[key]
+        self._remove(key)
+        self._purged_counter = max(self._purged_counter, stored.vector.max_counter(self.origin))
+        self._store_purge_mark(stored.newest_timestamp_ns())
+
+    def _remove(self, key: str) -> None:
+        del self.siblings_by_key[key]
+        # A delete that arrived in this turn must still be reported as stored.
+        self.changed_keys.setdefault(key, EMPTY_SIBLINGS)
+        name = key.encode()
+        self.changes.append(Erase(KEYS, name, name + b"\0"))
+
     def purge_tombstones(self, log: Log) -> None:
         """Purge the tombstones that all leaders have, once no older write can still arrive."""
         due, newest_ns = self.tombstones.take_purgeable(log), 0
@@ -216,17 +230,17 @@ class KeyStore:
                 self.siblings_by_key[key] = Siblings(live, stored.vector, stored.seen)
                 self.changes.append(Put(KEYS, name, encode(self.siblings_by_key[key])))
             else:
-                del self.siblings_by_key[key]
-                # A delete that arrived in this turn must still be reported as stored.
-                self.changed_keys.setdefault(key, EMPTY_SIBLINGS)
-                self.changes.append(Erase(KEYS, name, name + b"\0"))
+                self._remove(key)
             self._purged_counter = max(self._purged_counter, stored.vector.max_counter(self.origin))
             newest_ns = max(newest_ns, stored.newest_timestamp_ns())
             write_ids = [tombstone.write_id for tombstone in tombstones]
             purged = event_pb2.TombstonePurged(key=key, write_ids=write_ids)
             self.events.append(event_pb2.Event(tombstone_purged=purged))
         if due:
-            # Ensure that no dot is reused, and that no later write gets an earlier timestamp.
-            stamp_ns = self._versioning.timestamp_ns(0, newest_ns)
-            mark = b"%d %d" % (self._purged_counter, stamp_ns)
-            self.changes.append(Put(META, PURGE_MARK_KEY, mark))
+            self._store_purge_mark(newest_ns)
+
+    def _store_purge_mark(self, newest_ns: int) -> None:
+        """Ensure that no dot is reused, and that no later write gets an earlier timestamp."""
+        stamp_ns = self._versioning.timestamp_ns(0, newest_ns)
+        mark = b"%d %d" % (self._purged_counter, stamp_ns)
+        self.changes.append(Put(META, PURGE_MARK_KEY, mark))

@@ -28,21 +28,37 @@ class Peer:
 
     node: NodeId
     origin: Origin = ""  # empty until its first message
+    life: int = 0  # the process lifetime that reported ``applied``
+    life_heard_ns: int = 0
     heard_ns: int = 0
     applied: Positions = field(default_factory=dict)  # as reported by the peer
+    first_report: Positions | None = None  # ``applied`` when this node first heard from it
     sent: Positions = field(default_factory=dict)
     # By origin: when the peer last made progress or was up to date.
     last_progress_ns: dict[Origin, int] = field(default_factory=dict)
     outgoing_snapshot: OutgoingSnapshot | None = None
 
-    def record_progress(self, now_ns: int, news: messages.News) -> None:
-        """Record the peer's progress. Reports may be delayed, so progress never decreases."""
+    def record_progress(self, now_ns: int, news: messages.News, silence_ns: int) -> None:
+        """Record the peer's progress.
+
+        Reports may be delayed, so progress decreases only with a new origin or process lifetime. A
+        lifetime with a lower number is either over or runs on a restored disk. It counts as new
+        once the higher one has been silent for ``silence_ns``.
+        """
         self.heard_ns = now_ns
-        if news.origin != self.origin:
-            # The peer has a new disk, or this is its first message.
+        reported = vector_from_messages(news.applied)
+        if self.first_report is None:
+            self.first_report = reported
+        has_lost_writes = news.life != self.life and not vector_includes(reported, self.applied)
+        may_be_over = news.life < self.life and now_ns - self.life_heard_ns < silence_ns
+        if has_lost_writes and may_be_over and news.origin == self.origin:
+            return
+        self.life, self.life_heard_ns = news.life, now_ns
+        if news.origin != self.origin or has_lost_writes:
+            # The peer has a new disk or an older copy of its disk, or this is its first message.
             self.origin, self.applied, self.sent, self.last_progress_ns = news.origin, {}, {}, {}
             self.outgoing_snapshot = None
-        for origin, number in vector_from_messages(news.applied).items():
+        for origin, number in reported.items():
             if number > self.applied.get(origin, 0):
                 self.applied[origin] = number
                 self.last_progress_ns[origin] = now_ns

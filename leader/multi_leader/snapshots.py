@@ -21,7 +21,7 @@ from leader.multi_leader.peers import OutgoingSnapshot, Peer
 from leader.multi_leader.settings import MultiLeaderSettings
 from leader.v1 import multi_leader_pb2 as messages
 from replication.protocol import NodeId
-from replication.values.versions import Siblings, decode, encode
+from replication.values.versions import EMPTY_SIBLINGS, Siblings, decode, encode
 
 
 @dataclass(slots=True)
@@ -127,10 +127,35 @@ class SnapshotTransfers:
         self._send(sender, "page_taken", answer)
 
     def _install_snapshot(self, snapshot: IncomingSnapshot) -> None:
-        for item in snapshot.keys:
-            self._keys.merge(item.key, decode(item.siblings))
+        state = {item.key: decode(item.siblings) for item in snapshot.keys}
+        self._drop_deleted_versions(state, snapshot.upto)
+        for key, siblings in state.items():
+            self._keys.merge(key, siblings)
         self._keys.changes += self._log.advance_to_snapshot(snapshot.upto)
         self._incoming = None
+
+    def _drop_deleted_versions(self, state: dict[str, Siblings], upto: Positions) -> None:
+        """Drop the values that the sender of the snapshot ``state`` has deleted and purged.
+
+        Only a node that was restored from a backup has such values. The snapshot has no trace of
+        them, although they are not among the writes that follow it.
+        """
+        later_writes: dict[str, list[Siblings]] = {}
+        for origin, number in self._log.applied.items():
+            covered = upto.get(origin, 0)
+            if not self._log.has_records_after(origin, covered):
+                return  # any value may be one that the sender has not seen yet
+            for record in self._log.records_after(origin, covered, number):
+                later_writes.setdefault(record.key, []).append(decode(record.siblings))
+        for key, stored in [*self._keys.siblings_by_key.items()]:
+            writes = later_writes.get(key, [])
+            sources = [state.get(key, EMPTY_SIBLINGS), *writes]
+            live = [dot for dot, version in stored.versions.items() if not version.tombstone]
+            if all(any(source.vector.covers(*dot) for source in sources) for dot in live):
+                continue
+            self._keys.discard(key)
+            for write in writes:
+                self._keys.merge(key, write)
 
     def discard_if_obsolete(self) -> None:
         """Discard a partial snapshot if its writes have arrived by another route."""

@@ -1,0 +1,61 @@
+"""An asynchronous leader whose disk is restored from a backup."""
+
+from copy import deepcopy
+
+import pytest
+
+from replication.values.versions import Versions
+from tests.support.harness.multi_leader_cluster import MultiLeaderCluster
+from tests.support.harness.raft_cluster import MS, SECOND, delete, get
+
+
+def restore_n3(cluster, backup):
+    cluster.disks["n3"] = deepcopy(backup)
+    cluster.start("n3")
+
+
+def test_a_restored_leader_gets_its_own_writes_back_and_reuses_none_of_their_numbers():
+    cluster = MultiLeaderCluster()
+    backup = deepcopy(cluster.disks["n3"])
+    for key in "abc":
+        cluster.write("n3", key, b"1", "c")
+        cluster.run(200 * MS)
+        restore_n3(cluster, backup)
+        assert cluster.cores["n3"].status().catching_up
+        cluster.run(100 * MS)
+    cluster.run(SECOND)
+    assert not cluster.cores["n3"].status().catching_up
+    for key in "abc":
+        assert cluster.read_all_nodes(key) == [[b"1"]] * 3
+
+
+@pytest.mark.parametrize("versions", [Versions.DVV, Versions.HLC])
+def test_a_restored_leader_drops_what_was_deleted_and_purged_and_keeps_its_new_writes(versions):
+    cluster = MultiLeaderCluster(versions=versions)
+    for key in ["gone", "rewritten"]:
+        cluster.write("n1", key, b"old", "c")
+    cluster.run(200 * MS)
+    backup = deepcopy(cluster.disks["n3"])
+    for sequence, key in enumerate(["gone", "rewritten"], 1):
+        request = delete(key, "d", sequence)
+        request.context = cluster.replies[cluster.submit("n1", get(key, local=True))].context
+        cluster.submit("n1", request)
+    cluster.run(SECOND)
+    assert cluster.cores["n1"].status().keys == 0
+    restore_n3(cluster, backup)
+    cluster.write("n3", "rewritten", b"new", "c")
+    cluster.run(SECOND)
+    assert cluster.read_all_nodes("gone") == [[]] * 3
+    assert cluster.read_all_nodes("rewritten") == [[b"new"]] * 3
+
+
+def test_an_old_report_of_any_process_lifetime_does_not_move_the_progress_back():
+    cluster = MultiLeaderCluster()
+    cluster.start("n3")
+    cluster.run(100 * MS)
+    old = [envelope.message for envelope in cluster.delivered if envelope.sender == "n3"]
+    cluster.write("n1", "k", b"1", "c")
+    cluster.run(100 * MS)
+    for message in reversed(old):
+        cluster.receive("n1", "n3", message)
+        assert [peer.match_index for peer in cluster.cores["n1"].status().peers] == [1, 1]

@@ -166,6 +166,7 @@ class EPaxosCore:
             backend="epaxos",
             role=self._admission.role,
             serving=replica.peers.has_quorum,
+            catching_up=replica.peers.had_more_commits(log.committed.prefix),
             last_index=sum(log.highest),
             commit_index=len(log.committed),
             applied_index=len(replica.machine.executed),

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum
 
-from leaderless.epaxos.instances import Vector
+from leaderless.epaxos.instances import Vector, union
 from leaderless.epaxos.quorums import Quorums
 from leaderless.v1 import epaxos_pb2
 
@@ -30,6 +30,7 @@ class Peer:
     committed: Vector  # this and the next two: from its last heartbeat
     hears_me: bool = False
     has_quorum: bool = False
+    first_committed: Vector | None = None  # from its first heartbeat since this replica started
     heard: bool = False  # within the timeout
     suspected: bool = False  # silent for the timeout; at the start, a peer is neither
 
@@ -69,6 +70,13 @@ class Peers:
         peer = self.by_index[sender]
         peer.hears_me, peer.has_quorum = self._me in heartbeat.hears, heartbeat.has_quorum
         peer.committed = tuple(heartbeat.committed)
+        if peer.first_committed is None:
+            peer.first_committed = peer.committed
+
+    def had_more_commits(self, own: Sequence[int]) -> bool:
+        """Return whether a peer's first heartbeat reported instances outside the set ``own``."""
+        reports = (peer.first_committed for peer in self.by_index.values())
+        return any(report and union([own, report]) != tuple(own) for report in reports)
 
     def update_connections(self) -> None:
         """Recompute ``connected`` and ``has_quorum`` after a peer has changed."""

@@ -12,7 +12,7 @@ the last ``operation_timeout`` of every partition. Any other late request was on
 the end. It and all requests due after it are *undecided*, because leaving out only the successes
 would lower the success rate. A late request that the fault only slowed down is undecided by itself:
 it waited no longer than others from its node that succeeded during the fault, or its quorum did not
-need the nodes that had crashed.
+need the healing.
 """
 
 from dataclasses import dataclass
@@ -20,9 +20,9 @@ from dataclasses import dataclass
 import numpy as np
 
 from replication.analysis.metrics.leadership import disables_nodes
-from replication.checker.view import FaultWindow, Mask, Times, View
+from replication.checker.view import FaultWindow, Mask, Times, View, end_ns
 from replication.errors import Conflict
-from replication.history import Operation
+from replication.history import FaultRecord, Operation
 from replication.plan.metrics import SLOW_REQUEST_NS
 
 NORMAL_LATENCY_FACTOR = 1.5  # times the 90th percentile
@@ -99,7 +99,7 @@ def classify_fault_ends(view: View) -> FaultEnds:
         slowed_ns = _slowed_latency_ns(view, steady & requests.ok & ~crossing)
         undecided |= crossing & (waited_ns <= slowed_ns)
         for position in np.flatnonzero(crossing & ~undecided):
-            undecided[position] = _bypassed_crash(requests.operations[position], last)
+            undecided[position] = _bypassed_faults(view, requests.operations[position])
     return FaultEnds(late, undecided)
 
 
@@ -118,15 +118,28 @@ def _slowed_latency_ns(view: View, in_time: Mask) -> Times:
     return slowed_ns
 
 
-def _bypassed_crash(request: Operation, window: FaultWindow) -> bool:
-    """Return whether a request had a quorum without the nodes that had crashed.
+def _bypassed_faults(view: View, request: Operation) -> bool:
+    """Return whether a request had a quorum without any fault's healing.
 
-    After a pause or partition this proves nothing: the client may have waited for such a node, and
-    tried another one only on its answer. A write that was sent later has waited for its read.
+    A write that was sent only after the healing may have waited for its read.
     """
-    if not window.fault.takes_down or not request.replicas or request.invoke_ns > window.end_ns:
-        return False
-    return {request.node, *request.replicas}.isdisjoint(window.fault.nodes)
+    healed = [
+        window.fault
+        for window in view.faults
+        if request.invoke_ns < window.end_ns < end_ns(request) and disables_nodes(window.fault)
+    ]
+    return bool(request.replicas and healed) and all(_bypassed(request, each) for each in healed)
+
+
+def _bypassed(request: Operation, fault: FaultRecord) -> bool:
+    quorum = {request.node, *request.replicas}
+    if fault.takes_down:
+        return quorum.isdisjoint(fault.nodes)
+    # The client may have waited for a silent node, and tried another one only on its answer.
+    contacted = quorum | {request.first_node or request.node}
+    if fault.sides:
+        return any({request.client, *contacted} <= {*side} for side in fault.sides)
+    return contacted.isdisjoint(fault.nodes)
 
 
 def success_rate(view: View, selected: Mask) -> float | None:

@@ -108,7 +108,7 @@ def _during_faults(run: Run, kind: str, requests: list[Operation]) -> Truths:
     A request that succeeded after the fault is *blocked* if it had waited noticeably by then. Those
     that were due nearer to the end may be left out. If one of them succeeded after the end, it may
     count as blocked too, unless it was fast, or no request waited for the end. The same goes for a
-    request whose quorum did not need the nodes that had crashed.
+    request whose quorum did not need the affected nodes.
     """
     healthy_ns = healthy_latencies_ns(run, KINDS[kind])
     blocking = fault_intervals(run, (*BLOCKING, "replace"))
@@ -130,7 +130,7 @@ def _during_faults(run: Run, kind: str, requests: list[Operation]) -> Truths:
         elif end_ns(op) <= healed_ns:
             (last_served if is_last else served).append(op)
         else:
-            (in_flight if is_last or _bypassed_crashes(run, op) else blocked).append(op)
+            (in_flight if is_last or _bypassed_faults(run, op) else blocked).append(op)
     is_harmless = (served or last_served) and not (failed or last_failed or blocked)
     maybe_blocked = [
         op
@@ -154,13 +154,16 @@ def _during_faults(run: Run, kind: str, requests: list[Operation]) -> Truths:
     return truths
 
 
-def _bypassed_crashes(run: Run, op: Operation) -> bool:
-    """Return whether the faults that ended during a request were crashes of other nodes."""
-    ended = [fault for fault in run.faults if op.invoke_ns < fault.end_ns < end_ns(op)]
-    return bool(op.replicas and ended) and all(
-        fault.kind in ("kill", "stop", "wipe") and fault.nodes.isdisjoint([op.node, *op.replicas])
-        for fault in ended
-    )
+def _bypassed_faults(run: Run, op: Operation) -> bool:
+    """Return whether the faults that ended during a request hit only nodes that it did not use."""
+    ended = [f for f in run.faults if op.invoke_ns < f.end_ns < end_ns(op) and f.kind in BLOCKING]
+    for fault in ended:
+        used = {op.node, *op.replicas}
+        if fault.kind in ("pause", "partition"):
+            used.add(op.first_node)
+        if used & fault.nodes:
+            return False
+    return bool(op.replicas and ended)
 
 
 def _awaited_healing(run: Run, op: Operation) -> bool:

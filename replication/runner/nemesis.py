@@ -131,7 +131,8 @@ class Nemesis:
         """
         self._load_start_ns = load_start_ns
         timing = self._plan.timing
-        self.operator.run_end_ns = load_start_ns + timing.duration_ns + timing.settle_ns
+        self.operator.load_end_ns = load_start_ns + timing.duration_ns
+        self.operator.settle_end_ns = self.operator.load_end_ns + timing.settle_ns
         # Steps that are due at the same time keep their order in the schedule.
         steps = [(self._due_ns(step), step) for step in schedule(self._plan, self._family)]
         steps.sort(key=lambda timed_step: timed_step[0])

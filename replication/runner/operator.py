@@ -24,8 +24,8 @@ class Operator:
     ) -> None:
         self.members = list(members)  # current members, updated by commands
         self.all_time_members = list(members)  # past and present members
-        # A membership change that is not complete by then is left unfinished.
-        self.run_end_ns = 0
+        # A membership change is retried during the load, and while settling if it is in progress.
+        self.load_end_ns = self.settle_end_ns = 0
         self.ended_changes: set[int] = set()  # the faults whose change has succeeded or failed
         self._system = system
         self._machines = machines
@@ -113,7 +113,7 @@ class Operator:
         """Send a command about ``node`` that is no fault, and return whether it succeeded."""
         candidates = [member for member in self.members if member not in (*self._departed, node)]
         session = CommandSession([*candidates, node], None, request)
-        return await self._retry_until_response(session, 0) is not None
+        return await self._retry_until(session, self._timeout_end_ns()) is not None
 
     async def _change_membership(
         self,
@@ -129,7 +129,9 @@ class Operator:
         A change that is still in progress at the end has not failed, but does not end either.
         """
         session = self._new_session(request, leaving, leader)
-        response = await self._retry_until_response(session, self.run_end_ns)
+        response = await self._retry_until(session, max(self.load_end_ns, self._timeout_end_ns()))
+        if response is None and await self._is_in_progress(session, joining):
+            response = await self._retry_until(session, self.settle_end_ns)
         if response is not None:
             await self._record_response(session, response, joining, note)
             self.members[:] = [member for member in self.members if member != leaving]
@@ -148,12 +150,13 @@ class Operator:
         return is_in_progress
 
     async def _is_in_progress(self, session: CommandSession, joining: NodeId | None) -> bool:
-        """Return whether the cluster serves, and has accepted a change that has no response."""
+        """Return whether a majority serves, and has accepted a change that has no response."""
         if session.is_refused or not session.may_have_applied:
             return False
-        statuses = await self._system.statuses(self.all_time_members)
-        listed = command.current_members(self.all_time_members, [*statuses.values()])
-        return bool(listed) and joining in (None, *listed)
+        statuses = await self._system.statuses(self.members)
+        serving = [status for status in statuses.values() if status.serving]
+        listed = command.current_members(self.all_time_members, serving)
+        return 2 * len(serving) > len(self.members) and joining in (None, *listed)
 
     def _new_session(
         self,
@@ -173,7 +176,7 @@ class Operator:
         self, session: CommandSession, evidence_node: NodeId | None, note: EvidenceRecorder
     ) -> None:
         """Send a command that moves no data, with retries, and record its result."""
-        response = await self._retry_until_response(session, 0)
+        response = await self._retry_until(session, self._timeout_end_ns())
         if response is None:
             note(Evidence(session.describe_failure(), False))
         else:
@@ -197,12 +200,14 @@ class Operator:
                 else silent
             )
 
-    async def _retry_until_response(
-        self, session: CommandSession, until_ns: int
+    def _timeout_end_ns(self) -> int:
+        return self._system.clock.now_ns() + command.COMMAND_TIMEOUT_NS
+
+    async def _retry_until(
+        self, session: CommandSession, give_up_ns: int
     ) -> control_pb2.CommandResponse | None:
-        """Retry until ``until_ns``, but at least for the command timeout; None on failure."""
+        """Return the command's response; None if it is refused, or has none by ``give_up_ns``."""
         clock = self._system.clock
-        give_up_ns = max(until_ns, clock.now_ns() + command.COMMAND_TIMEOUT_NS)
         while (left_ns := give_up_ns - clock.now_ns()) > 0:
             timeout_s = min(command.ATTEMPT_TIMEOUT_NS, left_ns) / 1e9
             try:

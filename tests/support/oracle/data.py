@@ -38,11 +38,15 @@ def _loss_truths(run: Run) -> Truths:
 def _resurrected(run: Run, write: Operation) -> set[str]:
     """Return the deleted values that a node stored after it had purged the tombstone of a write."""
     returned: set[str] = set()
-    for record in run.nodes.values() if write.kind is OperationKind.DELETE else ():
+    for node, record in run.nodes.items() if write.kind is OperationKind.DELETE else ():
         changes = record.keys[write.key].changes()
         for position, (time_ns, before, after) in enumerate(changes):
             is_purge = not after.versions and time_ns not in record.wiped_ns
             if not is_purge or write.write_id not in before.write_ids:
+                continue
+            # A node also drops the keys that it does not own.
+            placement = record.placement.at(time_ns)
+            if placement is not None and node not in placement(write.key):
                 continue
             returned |= {
                 version.write_id

@@ -161,7 +161,10 @@ def _bypassed_faults(run: Run, op: Operation) -> bool:
         used = {op.node, *op.replicas}
         if fault.kind in ("pause", "partition"):
             used.add(op.first_node)
-        if used & fault.nodes:
+        is_client_isolated = any(
+            op.client in side and fault.nodes & {*side} for side in fault.sides
+        )
+        if used & fault.nodes or is_client_isolated:
             return False
     return bool(op.replicas and ended)
 

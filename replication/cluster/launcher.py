@@ -91,6 +91,7 @@ class Cluster:
         self._peer_addresses: Mapping[NodeId, str] = {}
         self._paused: set[NodeId] = set()
         self._starting: set[NodeId] = set()  # restarted, and not yet ready for calls
+        self._killed: set[NodeId] = set()  # and not yet reaped
         self._machines = machines or [
             LocalMachine(
                 spec.all_nodes, spec.backend.path, spec.folder, spec.cpu_share, spec.access
@@ -196,8 +197,8 @@ class Cluster:
     # Single nodes.
 
     def is_up(self, node: NodeId) -> bool:
-        """Whether the node's process can answer: it is running, not paused and not starting."""
-        return self.is_running(node) and node not in self._paused | self._starting
+        """Whether the node's process can answer: it runs, and is not paused, starting or killed."""
+        return self.is_running(node) and node not in self._paused | self._starting | self._killed
 
     def is_running(self, node: NodeId) -> bool:
         """Return whether the node's process exists, even if it is paused."""
@@ -216,7 +217,11 @@ class Cluster:
     async def kill(self, node: NodeId) -> Evidence:
         """Kill a node with SIGKILL. Unlike in a power loss, the page cache survives."""
         self._paused.discard(node)
-        evidence = await self._machine_of[node].kill(node)
+        self._killed.add(node)
+        try:
+            evidence = await self._machine_of[node].kill(node)
+        finally:
+            self._killed.discard(node)
         await self.control.disconnect(node)
         return evidence
 

@@ -8,10 +8,12 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+import grpc
 import grpc.aio
 import pytest
 
 from replication.cluster.control import ControlCallFailed
+from replication.cluster.launcher import Cluster
 from replication.cluster.links import LinkFaults
 from replication.cluster.processes import (
     NodeCounters,
@@ -162,6 +164,36 @@ def test_nodes_that_were_down_get_the_current_link_faults() -> None:
         cluster.down = set()
         await links.resend_to_node("n1", started=False)
         assert faults_on(cluster, "n1") == set()
+
+    asyncio.run(work())
+
+
+def test_a_kill_during_a_change_of_the_links_is_no_error() -> None:
+    async def work() -> None:
+        signalled, reaped = asyncio.Event(), asyncio.Event()
+
+        async def kill(node: str) -> None:
+            signalled.set()
+            await reaped.wait()
+
+        async def call(node: str, request: object) -> None:
+            await signalled.wait()
+            code = grpc.StatusCode.UNAVAILABLE
+            error: Any = SimpleNamespace(code=lambda: code, details=lambda: "connection reset")
+            raise ControlCallFailed(node, "SetLinkFaults", error)
+
+        process = SimpleNamespace(pid=1)
+        machine: Any = SimpleNamespace(nodes=["n1"], kill=kill, status=lambda node: process)
+        spec: Any = SimpleNamespace(all_nodes=["n1", "n2"])
+        absent: Any = SimpleNamespace(nodes=["n2"], status=lambda node: SimpleNamespace(pid=None))
+        cluster: Any = Cluster(spec, [machine, absent])
+        cluster.control.call = call
+        rules = [LinkRule("n1", "n2", loss=0.5)]
+        changing = asyncio.create_task(LinkFaults(cluster).set_rules(rules))
+        killing = asyncio.create_task(cluster.kill("n1"))
+        await changing
+        reaped.set()
+        await killing
 
     asyncio.run(work())
 

@@ -1,6 +1,7 @@
 """The facts about a variant's setup that texts may quote, as in ``{crash.leader.setup.rate}``."""
 
 from replication.backends.registry import ATTACH, load_backend
+from replication.plan.model import FaultKind
 from replication.plan.plan import Plan
 from replication.plan.redundancy import redundancy
 from replication.plan.workload import GeneratedWorkload, OpenArrival, SteppedArrival
@@ -48,7 +49,9 @@ def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
             facts["rate"] = f"{workload.arrival.rate_per_s:,g}"
     if plan.steps is not None:
         facts["objective"] = describe_objective(plan.steps.objective)
-    for fault in plan.faults[:1]:
+    # A bandwidth limit next to another fault is a part of the environment.
+    faults = [fault for fault in plan.faults if fault.kind is not FaultKind.BANDWIDTH]
+    for fault in (faults or plan.faults)[:1]:
         durations_ns["fault-duration"] = (fault.until_ns or plan.timing.duration_ns) - fault.at_ns
         if size_ns := fault.delay_ns or fault.jitter_ns or (fault.clock and fault.clock.offset_ns):
             durations_ns["fault-size"] = abs(size_ns)

@@ -24,6 +24,8 @@ STORED: Table = json.loads(FILE.read_bytes())
 # The third needs a removed item that returns, which no stored history has.
 # No release could raise its load in steps.
 ALWAYS_ZERO = {"failed-visible", "gossip-unheard", "resurrected-elements", "capacity"}
+# Nor did any record the catch-up of a node. tests/suite/test_recovery.py checks these.
+ALWAYS_ZERO |= {"catch-up-time", "catch-up-missed", "catch-up-sent", "catch-up-p99"}
 
 
 @pytest.mark.long

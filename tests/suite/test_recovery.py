@@ -33,6 +33,11 @@ MECHANISMS = {
     "leader": "log",
     "leaderless": "streaming",
 }
+DYNAMO_LIMITS = {
+    "hints": "hint_bytes_per_s",
+    "merkle": "anti_entropy",
+    "leaderless": "transfer_bytes_per_s",
+}
 BYTES_PER_S = 1_000_000
 
 
@@ -86,7 +91,7 @@ def test_each_case_uses_its_mechanism_within_the_bandwidth(variant):
     assert side.problems == report.lower_bounds == []
     assert report.mechanism == MECHANISMS[variant]
     assert report.bytes_by_mechanism[report.mechanism] > 0.85 * report.sent_bytes
-    assert report.limited_by == ("anti_entropy" if variant == "merkle" else "bandwidth")
+    assert report.limited_by == DYNAMO_LIMITS.get(variant, "bandwidth")
     assert report.link_bytes_per_s == BYTES_PER_S
     assert report.sent_bytes <= BYTES_PER_S * report.duration_ns / 1e9
 
@@ -140,10 +145,12 @@ def test_the_section_shows_its_table_and_its_chart_and_the_terminal_the_table():
     section, results = results_of({variant: observed(variant)[2] for variant in MECHANISMS})
     heading, *blocks = section_blocks(section, results)
     assert heading.topic == section.title
+    assert results.cases["recovery.log"].setup["fault-duration"] == "1.5 s"
     table, chart = (block for block in blocks if isinstance(block, Table | Chart))
     assert [plain_text(row[1]).lower() for row in table.rows] == [*MECHANISMS.values()]
     assert chart.html.count("<polyline") == len(MECHANISMS)
     printed = blocks_to_text([table], 80).strip().splitlines()
+    # No row wraps. The title, the headings and the note have a line each.
     assert len(printed) == len(MECHANISMS) + 3
     figure = {"kind": "bars", "metric": "catch-up-time", "of": ["recovery"]}
     results.suite = results.suite.model_validate({**results.suite.model_dump(), "figure": figure})

@@ -123,7 +123,8 @@ def _find_limit(view: View, report: CatchUpReport, deliveries: Sequence[NodeEven
     settings = view.history.settings
     parts_ns = {"": report.duration_ns * LIMIT_FRACTION_MIN}
     rate_setting = _RATE_SETTINGS.get(report.mechanism, "")
-    rates = {BANDWIDTH: report.link_bytes_per_s, rate_setting: settings.get(rate_setting, 0)}
+    # The setting wins a tie, because a node with several senders has several links.
+    rates = {rate_setting: settings.get(rate_setting, 0), BANDWIDTH: report.link_bytes_per_s}
     if lowest := min(filter(rates.get, rates), key=rates.__getitem__, default=""):
         parts_ns[lowest] = (report.sent_bytes or 0) * SECOND_NS / rates[lowest]
     times_ns = [report.start_ns, *(min(event.time_ns, report.end_ns) for event in deliveries)]

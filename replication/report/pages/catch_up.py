@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from replication.analysis.metrics.catch_up import BANDWIDTH, MERKLE
+from replication.plan.units import bandwidth_text
 from replication.report.charts.grid import describe_repetitions
 from replication.report.documents.model import Cell, Span, Table
 from replication.report.documents.series import Series, comparable
@@ -17,11 +18,12 @@ CATCH_UP_COLUMNS = {
     "p99": "catch-up-p99",
 }
 _MECHANISMS = {MERKLE: "Merkle"}
+_RATE_LIMIT = "rate limit"
 _LIMITS = {
-    BANDWIDTH: "bandwidth",
-    "hint_bytes_per_s": "rate limit",
-    "anti_entropy_bytes_per_s": "rate limit",
-    "transfer_bytes_per_s": "rate limit",
+    BANDWIDTH: BANDWIDTH,
+    "hint_bytes_per_s": _RATE_LIMIT,
+    "anti_entropy_bytes_per_s": _RATE_LIMIT,
+    "transfer_bytes_per_s": _RATE_LIMIT,
     "hint_delay_max": "hint delay",
     "anti_entropy": "Merkle timer",
 }
@@ -32,20 +34,27 @@ def catch_up_table(all_series: Sequence[Series]) -> Table:
     """Return a row for each series. Its mechanism and its limit are those of the median run."""
     shown = comparable(all_series)
     rows: list[list[Cell]] = []
+    rates: dict[str, set[int]] = {}  # by the name of the limit
     for series in shown:
         time = series.figure(TIME)
         if time is None or (report := time.shown.run.side.catch_up) is None:
             continue
+        limit = _LIMITS.get(report.limited_by, "")
+        known = {**time.shown.run.side.settings, BANDWIDTH: report.link_bytes_per_s}
+        if limit in (BANDWIDTH, _RATE_LIMIT):
+            rates.setdefault(limit, set()).add(known[report.limited_by])
         figures = (series.figure(metric) for metric in CATCH_UP_COLUMNS.values())
         rows.append(
             [
                 series.name,
                 _MECHANISMS.get(report.mechanism, report.mechanism) or _UNKNOWN,
                 *(figure.number() if figure else _UNKNOWN for figure in figures),
-                _LIMITS.get(report.limited_by, _UNKNOWN),
+                limit or _UNKNOWN,
             ]
         )
     notes = [source_note(shown), describe_repetitions(shown)]
+    for limit, values in rates.items():
+        notes.append(f"The {limit} is {' or '.join(map(bandwidth_text, sorted(values)))}.")
     if unobserved := [series.system for series in shown if _is_unobserved(series)]:
         notes.append(
             f"No catch-up could be observed for {join_names([*dict.fromkeys(unobserved)])}."

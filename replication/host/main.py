@@ -80,11 +80,11 @@ def _tune_garbage_collector() -> None:
 
     A node's data is freed by reference counting; only library garbage has cycles, and it is
     short-lived. Full collections cost a fifth of a loaded node's CPU and pause it for up to 0.1 s
-    per 100,000 objects, which looks like a slow network to the cluster. The objects of
-    a large batch stay below the first threshold, so most of them are never scanned.
+    per 100,000 objects, which looks like a slow network to the cluster, so they are rare. The first
+    threshold is low, because a young object can refer to many values, as a snapshot's chunk does.
     """
     gc.freeze()
-    gc.set_threshold(20_000, 2, 250)
+    gc.set_threshold(1_000, 60, 250)
 
 
 def _log_exit_reason(error: BaseException) -> int:

@@ -384,6 +384,22 @@ def test_a_disk_that_fails_to_sync_stops_the_node_and_nothing_is_acknowledged(
 
 
 @pytest.mark.long
+def test_an_idle_node_compacts_a_small_store(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("replication.host.node.IDLE_POLLS", 1)
+
+    async def run() -> None:
+        async with asyncio.timeout(60), nodes_in_process(tmp_path, 1) as nodes:
+            client, node = nodes.clients["n1"], nodes.processes["n1"].node
+            await client.put("key", bytes(500_000))
+            await client.put("key", b"small")
+            await eventually(lambda: node.store.stored_bytes < 50_000, "the store is compacted")
+
+    asyncio.run(run())
+
+
+@pytest.mark.long
 @pytest.mark.parametrize("sync", ["always", "off"])
 def test_store_is_compacted_while_the_node_serves(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, sync: str

@@ -11,7 +11,7 @@ from replication.protocol import NodeId
 from replication.runner.faults import EvidenceRecorder
 from replication.runner.node_state import NodeFaultState
 from replication.system import Evidence, System
-from replication.v1 import control_pb2
+from replication.v1 import control_pb2, event_pb2
 
 STATUS_TIMEOUT_S = 0.25
 
@@ -156,7 +156,24 @@ class Operator:
         statuses = await self._system.statuses(self.members)
         serving = [status for status in statuses.values() if status.serving]
         listed = command.current_members(self.all_time_members, serving)
-        return 2 * len(serving) > len(self.members) and joining in (None, *listed)
+        if 2 * len(serving) <= len(self.members) or joining not in (None, *listed):
+            return False
+        return not await self._has_stuck_leader(serving)
+
+    async def _has_stuck_leader(self, statuses: Sequence[control_pb2.NodeStatus]) -> bool:
+        """Return whether a leader cannot commit, which without check-quorum it does not notice."""
+        waiting = {
+            status.node: status.commit_index
+            for status in statuses
+            if status.role == event_pb2.ROLE_LEADER and status.commit_index < status.last_index
+        }
+        give_up_ns = self._timeout_end_ns()
+        while waiting and self._system.clock.now_ns() < give_up_ns:
+            await asyncio.sleep(command.RETRY_PAUSE_NS / 1e9)
+            for node, status in (await self._system.statuses([*waiting])).items():
+                if status.commit_index > waiting[node]:
+                    del waiting[node]
+        return bool(waiting)
 
     def _new_session(
         self,

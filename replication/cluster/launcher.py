@@ -197,8 +197,12 @@ class Cluster:
     # Single nodes.
 
     def is_up(self, node: NodeId) -> bool:
-        """Whether the node's process can answer: it runs, and is not paused, starting or killed."""
-        return self.is_running(node) and node not in self._paused | self._starting | self._killed
+        """Whether the node's process can answer: it is running, not paused and not starting."""
+        return self.is_running(node) and node not in self._paused | self._starting
+
+    def is_being_killed(self, node: NodeId) -> bool:
+        """Return whether ``kill`` is waiting for the node's exit. Until then it counts as up."""
+        return node in self._killed
 
     def is_running(self, node: NodeId) -> bool:
         """Return whether the node's process exists, even if it is paused."""

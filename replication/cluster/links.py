@@ -138,7 +138,7 @@ class LinkFaults:
             request = control_pb2.SetLinkFaultsRequest(faults=faults)
             await self._cluster.control.call(node, request)
         except ControlCallFailed:
-            if self._cluster.is_up(node):
+            if self._cluster.is_up(node) and not self._cluster.is_being_killed(node):
                 raise
             # The node was killed or paused during the call; ``resend_to_node`` sends its faults
             # later.

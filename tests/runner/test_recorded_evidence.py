@@ -119,6 +119,9 @@ class FakeCluster:
     def is_up(self, node: str) -> bool:
         return node not in self.down
 
+    def is_being_killed(self, node: str) -> bool:
+        return False
+
 
 def link_faults(cluster: FakeCluster) -> LinkFaults:
     fake: Any = cluster

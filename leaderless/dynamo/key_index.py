@@ -3,7 +3,7 @@
 from collections import defaultdict
 from collections.abc import Collection
 
-from replication.values.tokens import partition_of
+from replication.values.tokens import HASH_BITS, cached_position, partition_of
 
 
 class KeyIndex:
@@ -14,7 +14,8 @@ class KeyIndex:
         self._keys: defaultdict[int, dict[str, None]] = defaultdict(dict)
 
     def add(self, key: str) -> None:
-        self._keys[partition_of(key, self._partitions)][key] = None
+        # This is ``partition_of``, inlined because every insert pays for it.
+        self._keys[cached_position(key) * self._partitions >> HASH_BITS][key] = None
 
     def discard(self, key: str) -> None:
         self._keys[partition_of(key, self._partitions)].pop(key, None)

@@ -38,20 +38,30 @@ BUFFERED_KEYS_MAX: Final = 1024
 BUFFERED_BYTES_MAX: Final = 2 * 1024 * 1024
 
 Digest = int  # 64 bits; 0: no data
+_EMPTY_HASHER: Final = blake2b(digest_size=8)
 
 
 def key_digest(key_position: int, encoded: bytes) -> Digest:
     """Return the 64-bit digest of a key's ring position and versions, or 0 without versions."""
     if not encoded:
         return 0
-    whole = key_position.to_bytes(8, "big") + encoded
-    return int.from_bytes(blake2b(whole, digest_size=8).digest(), "big")
+    # Copying a hasher is faster than creating one.
+    hasher = _EMPTY_HASHER.copy()
+    hasher.update(key_position.to_bytes(8, "big") + encoded)
+    return int.from_bytes(hasher.digest(), "big")
 
 
 def child_nodes(node: int) -> range:
     """Return the numbers of the children of ``node``, which is not a leaf."""
     first = node * FANOUT + 1
     return range(first, first + FANOUT)
+
+
+def _path_to_root(node: int) -> tuple[int, ...]:
+    return (node, *_path_to_root((node - 1) >> FANOUT_BITS)) if node else (0,)
+
+
+_PATHS_TO_ROOT: Final = tuple(map(_path_to_root, range(NODE_COUNT)))
 
 
 class MerkleTree:
@@ -82,11 +92,8 @@ class MerkleTree:
         else:
             del digests[key]
         nodes = self._nodes
-        node = leaf
-        while node:
+        for node in _PATHS_TO_ROOT[leaf]:
             nodes[node] ^= change
-            node = (node - 1) >> FANOUT_BITS
-        nodes[0] ^= change
 
     def load_key(self, leaf: int, key: str, digest: Digest) -> None:
         """Add a key without updating the tree's digests. Call ``recompute_digests`` afterwards."""
@@ -152,10 +159,11 @@ class MerkleForest:
             self._apply_buffered()
 
     def _apply_buffered(self) -> None:
+        trees, partition_and_leaf = self._trees, self._partition_and_leaf
         for key, encoded in self._buffered.items():
             where = cached_position(key)
-            partition, leaf = self._partition_and_leaf(where)
-            self._trees[partition].update(leaf, key, key_digest(where, encoded))
+            partition, leaf = partition_and_leaf(where)
+            trees[partition].update(leaf, key, key_digest(where, encoded))
         self._buffered.clear()
         self._buffered_bytes = 0
 

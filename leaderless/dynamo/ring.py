@@ -89,7 +89,10 @@ class Ring:
 
     def owners(self, key: str) -> tuple[NodeId, ...]:
         """Return the current owners of ``key`` plus, during a ring change, its future owners."""
-        return self.partition_owners(partition_of(key, len(self.preferences)))
+        partition = partition_of(key, len(self.preferences))
+        if not self.next_preferences:
+            return self.preferences[partition]
+        return self.partition_owners(partition)
 
     def partition_owners(self, partition: int) -> tuple[NodeId, ...]:
         """Return the ``owners`` of the keys in ``partition``."""

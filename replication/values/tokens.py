@@ -5,11 +5,15 @@ from hashlib import blake2b
 
 HASH_BITS = 64
 POSITION_CACHE_SIZE = 16_384  # every step of an operation needs its key's position
+_EMPTY_HASHER = blake2b(digest_size=HASH_BITS // 8)
 
 
 def hash_position(key: str) -> int:
     """Return the position (token) of ``key`` on the ring, 0 to 2**64 - 1."""
-    return int.from_bytes(blake2b(key.encode(), digest_size=HASH_BITS // 8).digest(), "big")
+    # Copying a hasher is faster than creating one.
+    hasher = _EMPTY_HASHER.copy()
+    hasher.update(key.encode())
+    return int.from_bytes(hasher.digest(), "big")
 
 
 cached_position = lru_cache(maxsize=POSITION_CACHE_SIZE)(hash_position)

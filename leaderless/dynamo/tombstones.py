@@ -24,6 +24,7 @@ from replication.values.versions import EMPTY_VECTOR, Siblings
 
 RETRY_DELAY_NS: Final = 500 * MILLISECOND_NS  # until the next attempt
 PURGE_VOTES_MAX: Final = 64  # keys at a time
+KEYS_PER_STEP: Final = 256  # further keys that are due wait for the next step
 PURGED_MAX: Final = 10_000  # purged keys remembered to detect zombies
 
 
@@ -63,7 +64,9 @@ class TombstoneCollector:
         for key in node.new_tombstone_keys:
             self._schedule_if_deleted(now, key)
         node.new_tombstone_keys.clear()
-        while self._due_heap and self._due_heap[0][0] <= now.monotonic_ns:
+        for _ in range(KEYS_PER_STEP):
+            if not self._due_heap or self._due_heap[0][0] > now.monotonic_ns:
+                break
             _, key = heappop(self._due_heap)
             self._scheduled_keys.discard(key)
             siblings = node.replica.siblings(key)

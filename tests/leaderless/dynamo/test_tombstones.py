@@ -8,6 +8,7 @@ from dataclasses import replace
 from leaderless.dynamo import DynamoSettings
 from leaderless.dynamo.settings import Hints, Purge, Quorum, ReadRepair
 from replication.client.command import remove_member_request
+from replication.protocol import Instant
 from replication.v1 import storage_pb2
 from replication.values.versions import Versions
 from tests.support.harness.dynamo_cluster import MS, SECOND, Cluster, delete, put, write_name
@@ -44,6 +45,21 @@ def test_purging_by_time_resurrects_a_deleted_key() -> None:
     undone = cluster.events_of_kind("delete_undone")
     assert {write_name(event.delete_undone.version) for event in undone} == {"a1"}
     assert cluster.counters("n1")["deletes_undone"] == 1
+
+
+def test_many_tombstones_are_purged_in_several_steps(monkeypatch) -> None:
+    monkeypatch.setattr("leaderless.dynamo.tombstones.KEYS_PER_STEP", 2)
+    cluster = Cluster(replace(TIME, n=5))
+    for number in range(5):
+        cluster.result("n1", delete(f"k{number}", f"a{number + 1}", b""))
+    cluster.run(100 * MS)
+    core, now = cluster.cores["n1"], cluster.instant("n1")
+    later = Instant(now.monotonic_ns + 3 * SECOND, now.wall_ns + 3 * SECOND)
+    keys_left = []
+    for _ in range(3):
+        core.wake(later)
+        keys_left.append(len(core.node_state.replica))
+    assert keys_left == [3, 1, 0]
 
 
 def test_resurrection_is_reported_after_the_key_was_deleted_and_purged_again() -> None:

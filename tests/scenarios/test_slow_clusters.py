@@ -49,7 +49,10 @@ def test_an_overloaded_leader_sheds_load_and_stays_leader() -> None:
     """Its capacity is half the load: it serves that half, and sends its heartbeats on time."""
     changes = ('simulation.processor.request="12ms"', 'simulation.processor.message="2ms"')
     history = run(Family.LEADER, *changes, "workload.clients=100")
-    assert success_rate(history) > 0.48
+    # A request takes 12 ms, and the response of each of two followers 2 ms.
+    capacity = (history.load_end_ns - history.load_start_ns) / 16_000_000
+    served_ns = [each.complete_ns for each in history.operations if each.outcome is Outcome.OK]
+    assert sum(at_ns <= history.load_end_ns for at_ns in served_ns) > 0.98 * capacity
     load = [event.name for event in history.events if event.time_ns > history.load_start_ns]
     assert "election_started" not in load
 

@@ -6,6 +6,7 @@ from pathlib import Path
 import grpc.aio
 import pytest
 
+from replication.node.admission import QUEUE_DELAY_NS_MAX
 from replication.v1 import storage_pb2
 from tests.support.harness.host_cluster import (
     Client,
@@ -20,7 +21,7 @@ def test_pipeline_answers_every_operation_and_coalesces_what_completes_together(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # Admit a thousand operations in one turn.
-    for limit in "QUEUE_DELAY_NS_MAX", "TURN_BUDGET_NS_MIN", "TURN_BUDGET_NS_MAX":
+    for limit in "TURN_BUDGET_NS_MIN", "TURN_BUDGET_NS_MAX":
         monkeypatch.setattr(f"replication.node.admission.{limit}", 10**12)
 
     async def scenario(nodes: Nodes, client: Client) -> None:
@@ -74,7 +75,7 @@ def test_a_bulk_load_without_timeouts_gets_backpressure_instead_of_refusals(
         assert len(reasons) == count
         assert set(reasons) == ({"", "Overloaded"} if timeout_ms else {""})
 
-    run_on_one_node(tmp_path, scenario)
+    run_on_one_node(tmp_path, scenario, QUEUE_DELAY_NS_MAX)
 
 
 def test_pipeline_reports_each_kind_of_failure_by_its_class(tmp_path: Path) -> None:
@@ -113,7 +114,7 @@ def test_time_in_buffers_counts_as_waiting_and_against_the_timeout(tmp_path: Pat
         assert "the node is behind" in failures[1].message
         assert "the deadline passed" in failures[2].message
 
-    run_on_one_node(tmp_path, scenario)
+    run_on_one_node(tmp_path, scenario, QUEUE_DELAY_NS_MAX)
 
 
 @pytest.mark.long

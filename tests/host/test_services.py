@@ -149,9 +149,6 @@ def test_calls_that_wait_share_turns_and_syncs(
                 await asyncio.gather(*(client.put(f"k{number}") for _ in range(200)))
             return node.disk.syncs
 
-    monkeypatch.setattr(
-        "replication.node.admission.QUEUE_DELAY_NS_MAX", 60 * 10**9
-    )  # or a busy machine would shed load
     together = asyncio.run(syncs_of_many_puts())
     monkeypatch.setattr("replication.host.server.PREFETCHED_CALLS", 1)
     assert together < asyncio.run(syncs_of_many_puts()) / 2

@@ -12,6 +12,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import grpc
 import grpc.aio
@@ -105,11 +106,18 @@ class Nodes:
     clients: dict[str, Client] = field(default_factory=dict)
 
 
+# A garbage collection in the test's process would otherwise make its nodes shed load.
+UNLIMITED_DELAY_NS = 10**12
+
+
 @contextlib.asynccontextmanager
-async def nodes_in_process(folder: Path, count: int, **changes: Any) -> AsyncIterator[Nodes]:
+async def nodes_in_process(
+    folder: Path, count: int, queue_delay_ns: int = UNLIMITED_DELAY_NS, **changes: Any
+) -> AsyncIterator[Nodes]:
     """Run ``count`` nodes on this loop; none of them may have failed at the end."""
     nodes = Nodes()
-    with reserve_ports(count) as ports:
+    queue_delay = patch("replication.node.admission.QUEUE_DELAY_NS_MAX", queue_delay_ns)
+    with queue_delay, reserve_ports(count) as ports:
         for name, config in make_configs(folder, ports, **changes).items():
             nodes.processes[name] = HostProcess(config)
             await nodes.processes[name].start()
@@ -131,11 +139,15 @@ async def nodes_in_process(folder: Path, count: int, **changes: Any) -> AsyncIte
     assert not failures, failures
 
 
-def run_on_one_node(folder: Path, scenario: Callable[[Nodes, Client], Awaitable[None]]) -> None:
+def run_on_one_node(
+    folder: Path,
+    scenario: Callable[[Nodes, Client], Awaitable[None]],
+    queue_delay_ns: int = UNLIMITED_DELAY_NS,
+) -> None:
     """Run ``scenario`` against one node in this process, for at most 20 s."""
 
     async def run() -> None:
-        async with asyncio.timeout(20), nodes_in_process(folder, 1) as nodes:
+        async with asyncio.timeout(20), nodes_in_process(folder, 1, queue_delay_ns) as nodes:
             await scenario(nodes, nodes.clients["n1"])
 
     asyncio.run(run())

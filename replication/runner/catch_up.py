@@ -258,11 +258,12 @@ class _LogHistory:
             for number, states in enumerate(self._replica_states(entry))
             for time_ns, logs in states
         )
-        has_entry = {}
-        for time_ns, simultaneous in groupby(changes, key=lambda change: change[0]):
+        has_entry: dict[int, bool] = {}
+        for _, group in groupby(changes, key=lambda change: change[0]):
+            simultaneous = [*group]
             has_entry.update({number: is_in for _, number, is_in in simultaneous})
             if len({*has_entry.values()}) == 1:
-                return time_ns
+                return simultaneous[0][0]
         return None
 
     def _replica_states(self, entry: _Entry) -> list[list[tuple[int, _Logs]]]:

@@ -40,8 +40,9 @@ def normal_latency_ns(view: View) -> Times:
 
     The limit is 1.5 times the 90th percentile latency of the acknowledged requests of the same kind
     and region before the first fault, however few. If there were none, it is based on the median of
-    those outside faults, some of which may have waited for a recovery. Without those too, reads
-    take the limit of the writes before the fault. The last resort is the fastest request.
+    those outside faults, some of which may have waited for a recovery. Without those too, it is
+    based on the writes before the fault, of that region or else of all. The last resort is the
+    fastest request.
     """
     requests, regions = view.columns, view.history.regions
     latency_ns = requests.complete - requests.intended
@@ -59,6 +60,7 @@ def normal_latency_ns(view: View) -> Times:
                 (group & before, 90),
                 (group & outside, 50),
                 (local & requests.write & before, 90),
+                (requests.write & before, 100),
                 (group & requests.ok, 0),
             ):
                 sample_ns = latency_ns[sample]

@@ -94,7 +94,7 @@ def _longest_outage(run: Run, is_write: bool) -> Truth:
     bound_max = None
     for gap in _find_gaps(run, is_write):
         faults = [f for f in run.faults if f.start_ns < gap.end_ns and f.end_ns > gap.start_ns]
-        is_unobserved |= bool(faults) and gap.end_ns - gap.start_ns > 2 * NOTICEABLE_NS
+        is_unobserved |= bool(faults) and gap.end_ns - gap.start_ns > NOTICEABLE_NS
         # A request that is due just after an election may still have to find the new leader.
         follows_failover = any(
             gap.start_ns < up_ns and op.intended_ns - NOTICEABLE_NS < up_ns < end_ns(op)

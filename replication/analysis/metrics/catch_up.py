@@ -84,7 +84,7 @@ def _node_events(view: View, report: CatchUpReport, name: str) -> list[NodeEvent
 
 
 def _bytes_by_log(view: View, report: CatchUpReport, missed: Sequence[Operation]) -> dict[str, int]:
-    """Return the bytes of log entries and snapshots, or 0 if they cannot be told apart."""
+    """Return the bytes of log entries and snapshots, or 0 if they are indistinguishable."""
     counters = view.history.counters.get(report.node, {})
     events = _node_events(view, report, "snapshot_installed")
     snapshots = [event for event in events if event.time_ns <= report.end_ns]

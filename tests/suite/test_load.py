@@ -19,9 +19,10 @@ def test_the_comparison_has_the_eight_rows_with_a_claim_for_each_side():
         *("Complexity", "Example systems", "Use case", "Latency across regions"),
     ]
     assert all(
-        section.finding and section.chart and {c.side for c in section.claim} == {*SIDES}
-        for section in sections[:8]
+        section.chart and {c.side for c in section.claim} == {*SIDES} for section in sections[:8]
     )
+    # Its claims come from documentation, so no run could support a finding.
+    assert [section.title for section in sections if not section.finding] == ["Example systems"]
 
 
 def test_suites_are_not_scenarios():

@@ -1,7 +1,6 @@
 """The texts of a suite: their references become numbers, and statements are tested first."""
 
 from collections.abc import Iterator
-from dataclasses import replace
 
 from replication.report.documents.model import Line, Span, plain_text
 from replication.report.documents.series import Figure, describe_source
@@ -10,7 +9,6 @@ from replication.suite.conditions import Trial, Truth, evaluate
 from replication.suite.references import Reference, parse_text, references_in
 from replication.suite.results import Results
 from replication.suite.schema import ConclusionTable, StatementTable
-from replication.wording.phrases import pluralize
 
 
 def fill_text(
@@ -70,25 +68,14 @@ def true_statement(
 ) -> Line | None:
     """Return a statement's text if it applies to what ran, and its claims and conditions held.
 
-    It is printed next to medians, so a rare example is not enough. If it was true in every run,
-    but they are too few for an interval, it says so.
+    It is printed next to medians, so a rare example is not enough.
     """
     trial = statement_trial(statement, results)
-    if trial is None or trial.truth in (Truth.FALSE, Truth.UNTESTED):
+    if trial is None or trial.truth is not Truth.TRUE:
         return None
     if any(2 * sum(each.outcomes) <= len(each.outcomes) for each in trial.evaluations):
         return None
-    line = fill_text(statement.text, results, with_source=with_source)
-    if line is None or trial.truth is Truth.TRUE:
-        return line
-    if not all(all(each.outcomes) for each in trial.deciding):
-        return None
-    runs = pluralize(min(len(each.outcomes) for each in trial.deciding), "run")
-    *start, last = line
-    note = Span(f" ({runs}: inconclusive)", "note")
-    if not last.text.endswith("."):
-        return [*line, note]
-    return [*start, replace(last, text=last.text[:-1]), note, Span(".")]
+    return fill_text(statement.text, results, with_source=with_source)
 
 
 def conclusion_lines(results: Results) -> Iterator[Line]:

@@ -165,6 +165,7 @@ def test_a_conclusion_is_printed_only_if_it_held_in_every_run(finished):
     result, _ = finished
     assert "Raft was down for" in result.stdout
     assert "This is false" not in result.stdout
+    assert "cannot decide this" not in result.stdout
     assert "Raft lost 0. (simulated)" in result.stdout
 
 

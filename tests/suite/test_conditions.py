@@ -181,7 +181,7 @@ def test_what_is_inconclusive_has_the_command_that_repeats_more():
         ("messages < 6", FIVE, "Yes."),
         ("messages > 6", FIVE, "No."),
         ("messages < 6", [], "No."),
-        ("messages < 6", [1, 2], "Yes (2 runs: inconclusive)."),
+        ("messages < 6", [1, 2], "These runs leave it open."),
         ("messages < 5", FIVE, "These runs leave it open."),
         ("messages > 6", [1], "These runs leave it open."),
         ("lost-writes = 0", [0, 0, 1], "No."),

@@ -51,6 +51,10 @@ set = ["leaderless.dynamo.w=2"]
 
 [[conclusion]]
 text = "{leader} was down for {crash.leader.write-outage}."
+when = ["crash.leader.write-outage > 0"]
+
+[[conclusion]]
+text = "Two runs cannot decide this."
 when = ["crash.leader.write-outage > crash.leader.control.write-outage"]
 
 [[conclusion]]

@@ -73,9 +73,24 @@ def _column_title(title: str, results: Results) -> str:
     return filled.strip()
 
 
+def planned_rows(chart: ChartTable, results: Results) -> list[RowTable]:
+    """Return the rows of a grid, whose ``{setup.NAME}`` refers to their first variant with a plan.
+
+    A row is left out if that plan lacks what its label quotes, such as a third region.
+    """
+    rows = []
+    for row in chart.rows(results.suite):
+        case_ids = [case_id for case_id in row.of if case_id]
+        planned = [case_id for case_id in case_ids if results.cases[case_id].setup]
+        if planned and not results.cases[planned[0]].setup.keys() >= {*row.own_facts}:
+            continue
+        rows.append(row.with_setup_of((planned or case_ids)[0]) if case_ids else row)
+    return rows
+
+
 def grid_rows(chart: ChartTable, results: Results) -> list[tuple[RowTable, Row]]:
     """Return each row of a grid as the suite file describes it, and with its series."""
-    listed = chart.rows(results.suite)
+    listed = planned_rows(chart, results)
     chosen = [_setups(row, results) for row in listed if not _is_fixed(row, results)]
     return [
         (row, _row(row, chart, results))

@@ -12,6 +12,7 @@ Name = Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]+$")]
 Side = Literal["leader", "leaderless"]
 SIDES: tuple[Side, ...] = ("leader", "leaderless")
 SEEDS_MAX = 20
+_OWN_SETUP = "{setup."  # in a row of a grid, it begins a reference to the setup of that row
 # One leader for all keys; replicas that agree on one order of a key's writes; N, R and W.
 Design = Literal["single-leader", "consensus", "quorum"]
 
@@ -153,7 +154,18 @@ class RowTable(Section):
     @property
     def quotes_setup(self) -> bool:
         """Whether the note has references. In any other note, braces are plain text."""
-        return ".setup." in self.note
+        return ".setup." in self.note or _OWN_SETUP in self.note
+
+    @property
+    def own_facts(self) -> list[str]:
+        """The names of the facts that the label quotes as ``{setup.NAME}``."""
+        return re.findall(r"\{setup\.([^{}]*)\}", self.label)
+
+    def with_setup_of(self, case_id: str) -> "RowTable":
+        """Return the row with each ``{setup.NAME}`` as a reference to one of its variants."""
+        prefix = f"{{{case_id}.setup."
+        texts = {key: getattr(self, key).replace(_OWN_SETUP, prefix) for key in ("label", "note")}
+        return self.model_copy(update=texts)
 
     def case_ids(self, column_count: int) -> list[str]:
         """Return the variant of each cell; "" for a cell without one."""
@@ -187,9 +199,11 @@ class ChartTable(Section):
     @property
     def labels(self) -> list[str]:
         """The titles of a grid and of its columns and rows, which may name the systems."""
-        rows = [row.label for row in self.row]
-        rows += (row.note for row in self.row if row.quotes_setup)
-        return [self.title, *(column.title for column in self.column), *rows]
+        labels = [self.title, *(column.title for column in self.column)]
+        for written in self.row:
+            row = written.with_setup_of(next(filter(None, written.of), ""))
+            labels += [row.label, row.note] if row.quotes_setup else [row.label]
+        return labels
 
 
 class SectionTable(Section):

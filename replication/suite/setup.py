@@ -1,19 +1,24 @@
 """The facts about a variant's setup that texts may quote, as in ``{crash.leader.setup.rate}``."""
 
+from collections import Counter
+from itertools import combinations
+
 from replication.backends.registry import ATTACH, load_backend
 from replication.plan.model import FaultKind
 from replication.plan.plan import Plan
 from replication.plan.redundancy import redundancy
+from replication.plan.regions import assign_regions
 from replication.plan.workload import GeneratedWorkload, OpenArrival, SteppedArrival
 from replication.promises import Promises
 from replication.protocol import Family
 from replication.wording.amounts import format_count, format_exact_duration
-from replication.wording.phrases import describe_objective
+from replication.wording.phrases import describe_objective, join_names, pluralize
 
 SETUP_NAMES = (
     "system", "nodes", "copies", "quorums", "conflicts", "cpu-share", "regions", "election-timeout",
     "clients", "keys", "rate", "value-bytes", "items", "think", "retries", "timeout",
-    "fault-duration", "fault-size", "objective",
+    "fault-duration", "fault-size", "objective", "w", "r",
+    "region-1", "region-2", "region-3", "placement", "round-trips",
 )  # fmt: skip
 
 
@@ -27,7 +32,10 @@ def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
         "quorums": _quorum_sizes(promises),
         "conflicts": _conflict_strategy(promises),
         "cpu-share": f"{100 * plan.cpu_share:g} %",
+        **_region_facts(plan),
     }
+    if facts["quorums"]:
+        facts["w"], facts["r"] = str(promises.w), str(promises.r)
     # An attached cluster has its own settings.
     if promises.election is not None and not choice.name.startswith(ATTACH):
         ends_ns = dict.fromkeys(
@@ -37,7 +45,7 @@ def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
     counts = {
         "nodes": len(plan.nodes),
         "copies": redundancy(plan, family).copies,
-        "regions": len(plan.regions) or 1,
+        "regions": len({*plan.regions[: len(plan.nodes)]}) or 1,
         "clients": len(plan.clients),
         "retries": plan.conflict_retries,
     }
@@ -57,6 +65,27 @@ def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
             durations_ns["fault-size"] = abs(size_ns)
     facts |= {name: format_count(count) for name, count in counts.items() if count is not None}
     return facts | {name: format_exact_duration(ns) for name, ns in durations_ns.items()}
+
+
+def _region_facts(plan: Plan) -> dict[str, str]:
+    """Return the facts about the regions that have nodes; none if the plan has no regions.
+
+    ``region-1`` is the first region with clients, whose metrics have the path ``regions.0``.
+    """
+    region_of = assign_regions(plan.regions, plan.nodes, {})
+    if not region_of:
+        return {}
+    node_counts = Counter(region_of.values())
+    parts = [f"{name} ({pluralize(count, 'node')})" for name, count in node_counts.items()]
+    facts = {"placement": join_names(parts, None)}
+    client_regions = {region_of.get(client.home) for client in plan.clients}
+    with_clients = [name for name in node_counts if name in client_regions]
+    for number, name in enumerate(with_clients[:3], 1):
+        facts[f"region-{number}"] = name
+    if trips_ns := [plan.round_trips[pair] for pair in combinations(node_counts, 2)]:
+        ends_ns = dict.fromkeys([min(trips_ns), max(trips_ns)])
+        facts["round-trips"] = " to ".join(map(format_exact_duration, ends_ns))
+    return facts
 
 
 def _quorum_sizes(promises: Promises) -> str:

@@ -27,7 +27,7 @@ from replication.report.documents.formats import NO_BREAK_SPACE, join_units
 from replication.report.documents.model import Line, Span, Style
 from replication.report.documents.tables import source_note
 from replication.report.pages.capacity import CAPACITY
-from replication.suite.charts import grid_columns, grid_rows, plain_label, row_note
+from replication.suite.charts import grid_columns, grid_rows, plain_label, planned_rows, row_note
 from replication.suite.results import Results
 from replication.suite.schema import ChartTable
 
@@ -114,7 +114,7 @@ def _widths(chart: ChartTable, results: Results, width: int) -> list[int]:
 
     Spare room goes to the labels first, and then to headings that would be wrapped.
     """
-    columns, rows = grid_columns(chart, results), chart.rows(results.suite)
+    columns, rows = grid_columns(chart, results), planned_rows(chart, results)
     widths = []
     for column in columns:
         units = {metric_unit(row.metric or column.metric) for row in rows}

@@ -29,7 +29,17 @@ from dataclasses import InitVar, dataclass, field
 from itertools import count
 from pathlib import Path
 from random import Random
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Protocol, TypeAlias, TypeVar
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    ClassVar,
+    Final,
+    Literal,
+    Protocol,
+    TypeAlias,
+    TypeVar,
+    runtime_checkable,
+)
 
 from google.protobuf.message import Message
 
@@ -261,6 +271,14 @@ class Core(Protocol):
         keeps calling the core between two keys. If the iterator then raises RuntimeError or
         LookupError, the node lists the keys again, and does nothing else meanwhile.
         """
+
+
+@runtime_checkable
+class InspectsKeys(Protocol):
+    """A core whose values ``replication kv get --all-replicas`` can show."""
+
+    def inspect_key(self, key: str) -> control_pb2.InspectKeyResponse:
+        """Return this node's versions of ``key`` with their values, and change nothing."""
 
 
 class HostedCore(Core, Protocol):

@@ -550,6 +550,12 @@ class ReplicaCore:
             owners = self._preference_list(key)
             yield control_pb2.KeyContents(key=key, owners=owners, versions=versions)
 
+    def inspect_key(self, key: str) -> control_pb2.InspectKeyResponse:
+        response = control_pb2.InspectKeyResponse(owners=self._preference_list(key))
+        for _, stored in _checked_values([(key, self._values().get(key))]):
+            response.versions.extend(_to_versions(stored))
+        return response
+
 
 _EXPECTED_VALUES = "self.values must map each key to its Value"
 

@@ -213,6 +213,9 @@ class CertifiedCore:
     def contents(self) -> Iterable[control_pb2.KeyContents]:
         return self.raft.contents()
 
+    def inspect_key(self, key: str) -> control_pb2.InspectKeyResponse:
+        return self.raft.inspect_key(key)
+
     def replication_progress(self, *, everything: bool, key_stride: int = 1) -> list[LogProgress]:
         return self.raft.replication_progress(everything=everything)
 

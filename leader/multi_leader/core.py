@@ -236,6 +236,10 @@ class AsyncCore:
             versions = [without_value(version) for version in siblings.distinct_versions()]
             yield control_pb2.KeyContents(key=key, owners=self.members, versions=versions)
 
+    def inspect_key(self, key: str) -> control_pb2.InspectKeyResponse:
+        versions = visible_versions(self.keys.siblings_of(key))
+        return control_pb2.InspectKeyResponse(owners=self.members, versions=versions)
+
     def replication_progress(self, *, everything: bool, key_stride: int = 1) -> list[KeyProgress]:
         keys = self.keys.siblings_by_key if everything else self._changed_keys
         lww = self.keys.last_write_wins

@@ -151,6 +151,15 @@ class PrimaryBackupCore:
         for key, version in self.replica.database.items():
             yield key_contents(key, self.replica.data_nodes, version)
 
+    def inspect_key(self, key: str) -> control_pb2.InspectKeyResponse:
+        database = self.replica.database
+        version = database.get(key)
+        return control_pb2.InspectKeyResponse(
+            owners=self.replica.data_nodes,
+            versions=[] if version is None else [version],
+            applied_index=database.applied_index,
+        )
+
     def replication_progress(self, *, everything: bool, key_stride: int = 1) -> list[LogProgress]:
         """Return the epoch and index of the last record written, and where each epoch starts."""
         if self.replica.is_arbiter:

@@ -233,6 +233,15 @@ class RaftCore:
     def contents(self) -> Iterable[control_pb2.KeyContents]:
         return list_key_contents(self.replica)
 
+    def inspect_key(self, key: str) -> control_pb2.InspectKeyResponse:
+        machine = self.replica.machine
+        version = machine.get(key)
+        return control_pb2.InspectKeyResponse(
+            owners=sorted(self.replica.configuration.members),
+            versions=[] if version is None else [version],
+            applied_index=machine.applied_index,
+        )
+
     def replication_progress(self, *, everything: bool, key_stride: int = 1) -> list[LogProgress]:
         """Return the term and index of the last log entry that this node has written to disk."""
         log, members = self.replica.log, self.replica.configuration.members

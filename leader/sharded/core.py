@@ -261,6 +261,10 @@ class ShardedCore:
                 if following is None or item.key < following.name:
                     yield item
 
+    def inspect_key(self, key: str) -> control_pb2.InspectKeyResponse:
+        group = self.groups.group_for_key(key)
+        return group.core.inspect_key(key) if group.is_member else control_pb2.InspectKeyResponse()
+
     def replication_progress(self, *, everything: bool, key_stride: int = 1) -> list[LogProgress]:
         """Return the last position written in each range, or in those that the last flush wrote."""
         written = (

@@ -55,6 +55,7 @@ from replication.protocol import (
     begin_lifetime,
 )
 from replication.v1 import control_pb2, event_pb2
+from replication.values.counters_and_sets import visible_versions
 from replication.values.placement import format_regions
 from replication.values.versions import decode, make_versioning
 
@@ -339,6 +340,14 @@ class DynamoCore:
         node = self._node
         yield from node.replica.contents(node.ring, self._leftover_cleanup.needs_handoff)
         yield from node.fallback_store.contents(node.ring, lambda _: True)
+
+    def inspect_key(self, key: str) -> control_pb2.InspectKeyResponse:
+        node = self._node
+        return control_pb2.InspectKeyResponse(
+            owners=node.ring.preference_list(key),
+            versions=visible_versions(node.replica.siblings(key)),
+            fallback_versions=visible_versions(node.fallback_store.siblings(key)),
+        )
 
     def replication_progress(self, *, everything: bool, key_stride: int = 1) -> list[KeyProgress]:
         """Return the version vector and replicas of each key that the last ``flush`` wrote.

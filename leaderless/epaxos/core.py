@@ -184,6 +184,11 @@ class EPaxosCore:
         for key, data in items_in_key_order(self.replica.machine.versions):
             yield key_contents(key, self.replica.members, storage_pb2.Version.FromString(data))
 
+    def inspect_key(self, key: str) -> control_pb2.InspectKeyResponse:
+        data = self.replica.machine.versions.get(key)
+        versions = [] if data is None else [storage_pb2.Version.FromString(data)]
+        return control_pb2.InspectKeyResponse(owners=self.replica.members, versions=versions)
+
     # Messages.
 
     def _dispatch(self, sender: int, message: EPaxosMessage) -> None:

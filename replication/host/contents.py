@@ -3,7 +3,7 @@
 import asyncio
 from time import monotonic_ns
 
-from replication.protocol import Core
+from replication.protocol import Core, InspectsKeys
 from replication.v1 import control_pb2
 
 SLICE_NS = 1_000_000  # the longest time for which a listing delays the node's other work
@@ -23,3 +23,16 @@ async def list_contents(core: Core) -> list[control_pb2.KeyContents]:
         # This core's iterator does not survive a change of its keys. A bug is raised again here.
         return list(core.contents())
     return contents
+
+
+async def inspect_key(core: Core, key: str) -> control_pb2.InspectKeyResponse:
+    """Return what ``core`` stores for ``key``; without the values if it can only list its keys."""
+    if isinstance(core, InspectsKeys):
+        return core.inspect_key(key)
+    response = control_pb2.InspectKeyResponse(omits_values=True)
+    for entry in await list_contents(core):
+        if entry.key == key:
+            response.owners[:] = entry.owners
+            versions = response.fallback_versions if entry.stand_in else response.versions
+            versions.extend(entry.versions)
+    return response

@@ -21,7 +21,7 @@ from replication.errors import InvalidRequest, NotLeader, OperationError, WrongC
 from replication.host import large_batches
 from replication.host.clock import validate_clock_fault
 from replication.host.config import CLUSTER_METADATA, DRAIN_METADATA, REDIRECT_METADATA
-from replication.host.contents import list_contents
+from replication.host.contents import inspect_key, list_contents
 from replication.host.forwarding import Forwarder, FutureSink, Result
 from replication.host.message_limits import (
     PIPELINE_OPERATIONS_MAX,
@@ -408,6 +408,11 @@ class ControlService(control_pb2_grpc.ControlServiceServicer):
         for start in range(0, len(contents), CONTENTS_CHUNK_KEYS):
             chunk = contents[start : start + CONTENTS_CHUNK_KEYS]
             yield control_pb2.ListContentsResponse(keys=chunk)
+
+    async def InspectKey(
+        self, request: control_pb2.InspectKeyRequest, _context: _Context
+    ) -> control_pb2.InspectKeyResponse:
+        return await inspect_key(self._node.core, request.key)
 
     async def Command(self, request: control_pb2.CommandRequest, context: _Context) -> Any:
         """Run an operator's command, such as adding a member, and reply when it is done.

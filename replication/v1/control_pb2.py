@@ -27,7 +27,7 @@ from replication.v1 import peer_pb2 as replication_dot_v1_dot_peer__pb2
 from replication.v1 import storage_pb2 as replication_dot_v1_dot_storage__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1creplication/v1/control.proto\x12\x0ereplication.v1\x1a\x1areplication/v1/event.proto\x1a\x19replication/v1/peer.proto\x1a\x1creplication/v1/storage.proto\"\x0f\n\rStatusRequest\"f\n\x0eStatusResponse\x12*\n\x06status\x18\x01 \x01(\x0b\x32\x1a.replication.v1.NodeStatus\x12(\n\x04host\x18\x02 \x01(\x0b\x32\x1a.replication.v1.HostStatus\"\xfa\x02\n\nNodeStatus\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x0f\n\x07\x62\x61\x63kend\x18\x02 \x01(\t\x12\"\n\x04role\x18\x03 \x01(\x0e\x32\x14.replication.v1.Role\x12\x0f\n\x07serving\x18\x04 \x01(\x08\x12\x0c\n\x04term\x18\x05 \x01(\x04\x12\x0e\n\x06leader\x18\x06 \x01(\t\x12\x12\n\nlast_index\x18\x07 \x01(\x04\x12\x14\n\x0c\x63ommit_index\x18\x08 \x01(\x04\x12\x15\n\rapplied_index\x18\t \x01(\x04\x12)\n\x05peers\x18\n \x03(\x0b\x32\x1a.replication.v1.PeerStatus\x12\x0c\n\x04keys\x18\x0b \x01(\x04\x12:\n\x08\x63ounters\x18\x0c \x03(\x0b\x32(.replication.v1.NodeStatus.CountersEntry\x12\x13\n\x0b\x63\x61tching_up\x18\r \x01(\x08\x1a/\n\rCountersEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x04:\x02\x38\x01\"w\n\nPeerStatus\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\r\n\x05\x61live\x18\x02 \x01(\x08\x12\x13\n\x0bmatch_index\x18\x03 \x01(\x04\x12\x12\n\nnext_index\x18\x04 \x01(\x04\x12\x13\n\x0blag_entries\x18\n \x01(\x04\x12\x0e\n\x06lag_ns\x18\x0b \x01(\x03\"\xec\x01\n\nHostStatus\x12\x0b\n\x03pid\x18\x01 \x01(\r\x12\x14\n\x0cinbox_length\x18\x02 \x01(\x04\x12\x15\n\rinbox_refused\x18\x03 \x01(\x04\x12\r\n\x05syncs\x18\x04 \x01(\x04\x12\x10\n\x08persists\x18\x05 \x01(\x04\x12\x13\n\x0bstore_bytes\x18\x06 \x01(\x04\x12)\n\x05links\x18\x07 \x03(\x0b\x32\x1a.replication.v1.LinkStatus\x12\x13\n\x0b\x63pu_seconds\x18\x08 \x01(\x01\x12\x14\n\x0csync_seconds\x18\t \x01(\x01\x12\x18\n\x10reports_progress\x18\n \x01(\x08\"\x9d\x02\n\nLinkStatus\x12\x0c\n\x04peer\x18\x01 \x01(\t\x12\x15\n\rmessages_sent\x18\x02 \x01(\x04\x12\x12\n\nbytes_sent\x18\x03 \x01(\x04\x12\x13\n\x0b\x66rames_sent\x18\x04 \x01(\x04\x12\x19\n\x11messages_received\x18\x05 \x01(\x04\x12\x18\n\x10outbound_dropped\x18\x06 \x01(\x04\x12\x17\n\x0finbound_dropped\x18\x07 \x01(\x04\x12\x0f\n\x07\x64\x65layed\x18\x08 \x01(\x04\x12\x15\n\rqueue_dropped\x18\t \x01(\x04\x12\x12\n\nduplicated\x18\n \x01(\x04\x12\x11\n\treordered\x18\x0b \x01(\x04\x12\x11\n\tthrottled\x18\x0c \x01(\x04\x12\x11\n\tconnected\x18\r \x01(\x08\"A\n\x14SetLinkFaultsRequest\x12)\n\x06\x66\x61ults\x18\x01 \x03(\x0b\x32\x19.replication.v1.LinkFault\"\x17\n\x15SetLinkFaultsResponse\"\x15\n\x13ListContentsRequest\"A\n\x14ListContentsResponse\x12)\n\x04keys\x18\x01 \x03(\x0b\x32\x1b.replication.v1.KeyContents\"g\n\x0bKeyContents\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\x0e\n\x06owners\x18\x02 \x03(\t\x12)\n\x08versions\x18\x03 \x03(\x0b\x32\x17.replication.v1.Version\x12\x10\n\x08stand_in\x18\x04 \x01(\x08\"\xc1\x02\n\x0e\x43ommandRequest\x12\x41\n\x13transfer_leadership\x18\x01 \x01(\x0b\x32\".replication.v1.TransferLeadershipH\x00\x12/\n\nadd_member\x18\x02 \x01(\x0b\x32\x19.replication.v1.AddMemberH\x00\x12\x35\n\rremove_member\x18\x03 \x01(\x0b\x32\x1c.replication.v1.RemoveMemberH\x00\x12\x37\n\x0ereplace_member\x18\x04 \x01(\x0b\x32\x1d.replication.v1.ReplaceMemberH\x00\x12\x31\n\x0bsplit_range\x18\x06 \x01(\x0b\x32\x1a.replication.v1.SplitRangeH\x00\x42\t\n\x07\x63ommandJ\x04\x08\x05\x10\x06R\x07\x62\x61rrier\" \n\x12TransferLeadership\x12\n\n\x02to\x18\x01 \x01(\t\"*\n\tAddMember\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x0f\n\x07learner\x18\x02 \x01(\x08\"\x1c\n\x0cRemoveMember\x12\x0c\n\x04node\x18\x01 \x01(\t\")\n\rReplaceMember\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\n\n\x02\x62y\x18\x02 \x01(\t\"\x18\n\nSplitRange\x12\n\n\x02\x61t\x18\x01 \x01(\t\"H\n\x0f\x43ommandResponse\x12&\n\x06served\x18\x01 \x01(\x0b\x32\x16.replication.v1.Served\x12\r\n\x05words\x18\x02 \x01(\t\"O\n\x14SetClockFaultRequest\x12\x11\n\toffset_ns\x18\x01 \x01(\x03\x12\x11\n\tdrift_ppm\x18\x02 \x01(\x03\x12\x11\n\tstrobe_ns\x18\x03 \x01(\x03\"L\n\x15SetClockFaultResponse\x12\x1c\n\x14wall_error_before_ns\x18\x01 \x01(\x03\x12\x15\n\rwall_error_ns\x18\x02 \x01(\x03\"E\n\x13SetDiskFaultRequest\x12\x0f\n\x07slow_ns\x18\x01 \x01(\x03\x12\x0f\n\x07stalled\x18\x02 \x01(\x08\x12\x0c\n\x04\x66ull\x18\x03 \x01(\x08\"Z\n\x14SetDiskFaultResponse\x12\x14\n\x0csyncs_slowed\x18\x01 \x01(\x04\x12\x15\n\rsyncs_stalled\x18\x02 \x01(\x04\x12\x15\n\rrefused_write\x18\x03 \x01(\x08\"\x13\n\x11ListProbesRequest\";\n\x12ListProbesResponse\x12%\n\x06probes\x18\x01 \x03(\x0b\x32\x15.replication.v1.Probe\" \n\x10LosePowerRequest\x12\x0c\n\x04torn\x18\x01 \x01(\x08\";\n\x11LosePowerResponse\x12\x12\n\nlost_bytes\x18\x01 \x01(\x04\x12\x12\n\nkept_bytes\x18\x02 \x01(\x04\x32\xc0\x05\n\x0e\x43ontrolService\x12G\n\x06Status\x12\x1d.replication.v1.StatusRequest\x1a\x1e.replication.v1.StatusResponse\x12\\\n\rSetLinkFaults\x12$.replication.v1.SetLinkFaultsRequest\x1a%.replication.v1.SetLinkFaultsResponse\x12[\n\x0cListContents\x12#.replication.v1.ListContentsRequest\x1a$.replication.v1.ListContentsResponse0\x01\x12J\n\x07\x43ommand\x12\x1e.replication.v1.CommandRequest\x1a\x1f.replication.v1.CommandResponse\x12\\\n\rSetClockFault\x12$.replication.v1.SetClockFaultRequest\x1a%.replication.v1.SetClockFaultResponse\x12Y\n\x0cSetDiskFault\x12#.replication.v1.SetDiskFaultRequest\x1a$.replication.v1.SetDiskFaultResponse\x12S\n\nListProbes\x12!.replication.v1.ListProbesRequest\x1a\".replication.v1.ListProbesResponse\x12P\n\tLosePower\x12 .replication.v1.LosePowerRequest\x1a!.replication.v1.LosePowerResponseB0\n\x0ereplication.v1P\x01Z\x1creplication/v1;replicationv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1creplication/v1/control.proto\x12\x0ereplication.v1\x1a\x1areplication/v1/event.proto\x1a\x19replication/v1/peer.proto\x1a\x1creplication/v1/storage.proto\"\x0f\n\rStatusRequest\"f\n\x0eStatusResponse\x12*\n\x06status\x18\x01 \x01(\x0b\x32\x1a.replication.v1.NodeStatus\x12(\n\x04host\x18\x02 \x01(\x0b\x32\x1a.replication.v1.HostStatus\"\xfa\x02\n\nNodeStatus\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x0f\n\x07\x62\x61\x63kend\x18\x02 \x01(\t\x12\"\n\x04role\x18\x03 \x01(\x0e\x32\x14.replication.v1.Role\x12\x0f\n\x07serving\x18\x04 \x01(\x08\x12\x0c\n\x04term\x18\x05 \x01(\x04\x12\x0e\n\x06leader\x18\x06 \x01(\t\x12\x12\n\nlast_index\x18\x07 \x01(\x04\x12\x14\n\x0c\x63ommit_index\x18\x08 \x01(\x04\x12\x15\n\rapplied_index\x18\t \x01(\x04\x12)\n\x05peers\x18\n \x03(\x0b\x32\x1a.replication.v1.PeerStatus\x12\x0c\n\x04keys\x18\x0b \x01(\x04\x12:\n\x08\x63ounters\x18\x0c \x03(\x0b\x32(.replication.v1.NodeStatus.CountersEntry\x12\x13\n\x0b\x63\x61tching_up\x18\r \x01(\x08\x1a/\n\rCountersEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x04:\x02\x38\x01\"w\n\nPeerStatus\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\r\n\x05\x61live\x18\x02 \x01(\x08\x12\x13\n\x0bmatch_index\x18\x03 \x01(\x04\x12\x12\n\nnext_index\x18\x04 \x01(\x04\x12\x13\n\x0blag_entries\x18\n \x01(\x04\x12\x0e\n\x06lag_ns\x18\x0b \x01(\x03\"\xec\x01\n\nHostStatus\x12\x0b\n\x03pid\x18\x01 \x01(\r\x12\x14\n\x0cinbox_length\x18\x02 \x01(\x04\x12\x15\n\rinbox_refused\x18\x03 \x01(\x04\x12\r\n\x05syncs\x18\x04 \x01(\x04\x12\x10\n\x08persists\x18\x05 \x01(\x04\x12\x13\n\x0bstore_bytes\x18\x06 \x01(\x04\x12)\n\x05links\x18\x07 \x03(\x0b\x32\x1a.replication.v1.LinkStatus\x12\x13\n\x0b\x63pu_seconds\x18\x08 \x01(\x01\x12\x14\n\x0csync_seconds\x18\t \x01(\x01\x12\x18\n\x10reports_progress\x18\n \x01(\x08\"\x9d\x02\n\nLinkStatus\x12\x0c\n\x04peer\x18\x01 \x01(\t\x12\x15\n\rmessages_sent\x18\x02 \x01(\x04\x12\x12\n\nbytes_sent\x18\x03 \x01(\x04\x12\x13\n\x0b\x66rames_sent\x18\x04 \x01(\x04\x12\x19\n\x11messages_received\x18\x05 \x01(\x04\x12\x18\n\x10outbound_dropped\x18\x06 \x01(\x04\x12\x17\n\x0finbound_dropped\x18\x07 \x01(\x04\x12\x0f\n\x07\x64\x65layed\x18\x08 \x01(\x04\x12\x15\n\rqueue_dropped\x18\t \x01(\x04\x12\x12\n\nduplicated\x18\n \x01(\x04\x12\x11\n\treordered\x18\x0b \x01(\x04\x12\x11\n\tthrottled\x18\x0c \x01(\x04\x12\x11\n\tconnected\x18\r \x01(\x08\"A\n\x14SetLinkFaultsRequest\x12)\n\x06\x66\x61ults\x18\x01 \x03(\x0b\x32\x19.replication.v1.LinkFault\"\x17\n\x15SetLinkFaultsResponse\"\x15\n\x13ListContentsRequest\"A\n\x14ListContentsResponse\x12)\n\x04keys\x18\x01 \x03(\x0b\x32\x1b.replication.v1.KeyContents\"g\n\x0bKeyContents\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\x0e\n\x06owners\x18\x02 \x03(\t\x12)\n\x08versions\x18\x03 \x03(\x0b\x32\x17.replication.v1.Version\x12\x10\n\x08stand_in\x18\x04 \x01(\x08\" \n\x11InspectKeyRequest\x12\x0b\n\x03key\x18\x01 \x01(\t\"\xc7\x01\n\x12InspectKeyResponse\x12\x0e\n\x06owners\x18\x01 \x03(\t\x12)\n\x08versions\x18\x02 \x03(\x0b\x32\x17.replication.v1.Version\x12\x32\n\x11\x66\x61llback_versions\x18\x03 \x03(\x0b\x32\x17.replication.v1.Version\x12\x1a\n\rapplied_index\x18\x04 \x01(\x04H\x00\x88\x01\x01\x12\x14\n\x0comits_values\x18\x05 \x01(\x08\x42\x10\n\x0e_applied_index\"\xc1\x02\n\x0e\x43ommandRequest\x12\x41\n\x13transfer_leadership\x18\x01 \x01(\x0b\x32\".replication.v1.TransferLeadershipH\x00\x12/\n\nadd_member\x18\x02 \x01(\x0b\x32\x19.replication.v1.AddMemberH\x00\x12\x35\n\rremove_member\x18\x03 \x01(\x0b\x32\x1c.replication.v1.RemoveMemberH\x00\x12\x37\n\x0ereplace_member\x18\x04 \x01(\x0b\x32\x1d.replication.v1.ReplaceMemberH\x00\x12\x31\n\x0bsplit_range\x18\x06 \x01(\x0b\x32\x1a.replication.v1.SplitRangeH\x00\x42\t\n\x07\x63ommandJ\x04\x08\x05\x10\x06R\x07\x62\x61rrier\" \n\x12TransferLeadership\x12\n\n\x02to\x18\x01 \x01(\t\"*\n\tAddMember\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x0f\n\x07learner\x18\x02 \x01(\x08\"\x1c\n\x0cRemoveMember\x12\x0c\n\x04node\x18\x01 \x01(\t\")\n\rReplaceMember\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\n\n\x02\x62y\x18\x02 \x01(\t\"\x18\n\nSplitRange\x12\n\n\x02\x61t\x18\x01 \x01(\t\"H\n\x0f\x43ommandResponse\x12&\n\x06served\x18\x01 \x01(\x0b\x32\x16.replication.v1.Served\x12\r\n\x05words\x18\x02 \x01(\t\"O\n\x14SetClockFaultRequest\x12\x11\n\toffset_ns\x18\x01 \x01(\x03\x12\x11\n\tdrift_ppm\x18\x02 \x01(\x03\x12\x11\n\tstrobe_ns\x18\x03 \x01(\x03\"L\n\x15SetClockFaultResponse\x12\x1c\n\x14wall_error_before_ns\x18\x01 \x01(\x03\x12\x15\n\rwall_error_ns\x18\x02 \x01(\x03\"E\n\x13SetDiskFaultRequest\x12\x0f\n\x07slow_ns\x18\x01 \x01(\x03\x12\x0f\n\x07stalled\x18\x02 \x01(\x08\x12\x0c\n\x04\x66ull\x18\x03 \x01(\x08\"Z\n\x14SetDiskFaultResponse\x12\x14\n\x0csyncs_slowed\x18\x01 \x01(\x04\x12\x15\n\rsyncs_stalled\x18\x02 \x01(\x04\x12\x15\n\rrefused_write\x18\x03 \x01(\x08\"\x13\n\x11ListProbesRequest\";\n\x12ListProbesResponse\x12%\n\x06probes\x18\x01 \x03(\x0b\x32\x15.replication.v1.Probe\" \n\x10LosePowerRequest\x12\x0c\n\x04torn\x18\x01 \x01(\x08\";\n\x11LosePowerResponse\x12\x12\n\nlost_bytes\x18\x01 \x01(\x04\x12\x12\n\nkept_bytes\x18\x02 \x01(\x04\x32\x95\x06\n\x0e\x43ontrolService\x12G\n\x06Status\x12\x1d.replication.v1.StatusRequest\x1a\x1e.replication.v1.StatusResponse\x12\\\n\rSetLinkFaults\x12$.replication.v1.SetLinkFaultsRequest\x1a%.replication.v1.SetLinkFaultsResponse\x12[\n\x0cListContents\x12#.replication.v1.ListContentsRequest\x1a$.replication.v1.ListContentsResponse0\x01\x12S\n\nInspectKey\x12!.replication.v1.InspectKeyRequest\x1a\".replication.v1.InspectKeyResponse\x12J\n\x07\x43ommand\x12\x1e.replication.v1.CommandRequest\x1a\x1f.replication.v1.CommandResponse\x12\\\n\rSetClockFault\x12$.replication.v1.SetClockFaultRequest\x1a%.replication.v1.SetClockFaultResponse\x12Y\n\x0cSetDiskFault\x12#.replication.v1.SetDiskFaultRequest\x1a$.replication.v1.SetDiskFaultResponse\x12S\n\nListProbes\x12!.replication.v1.ListProbesRequest\x1a\".replication.v1.ListProbesResponse\x12P\n\tLosePower\x12 .replication.v1.LosePowerRequest\x1a!.replication.v1.LosePowerResponseB0\n\x0ereplication.v1P\x01Z\x1creplication/v1;replicationv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -61,36 +61,40 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_LISTCONTENTSRESPONSE']._serialized_end=1463
   _globals['_KEYCONTENTS']._serialized_start=1465
   _globals['_KEYCONTENTS']._serialized_end=1568
-  _globals['_COMMANDREQUEST']._serialized_start=1571
-  _globals['_COMMANDREQUEST']._serialized_end=1892
-  _globals['_TRANSFERLEADERSHIP']._serialized_start=1894
-  _globals['_TRANSFERLEADERSHIP']._serialized_end=1926
-  _globals['_ADDMEMBER']._serialized_start=1928
-  _globals['_ADDMEMBER']._serialized_end=1970
-  _globals['_REMOVEMEMBER']._serialized_start=1972
-  _globals['_REMOVEMEMBER']._serialized_end=2000
-  _globals['_REPLACEMEMBER']._serialized_start=2002
-  _globals['_REPLACEMEMBER']._serialized_end=2043
-  _globals['_SPLITRANGE']._serialized_start=2045
-  _globals['_SPLITRANGE']._serialized_end=2069
-  _globals['_COMMANDRESPONSE']._serialized_start=2071
-  _globals['_COMMANDRESPONSE']._serialized_end=2143
-  _globals['_SETCLOCKFAULTREQUEST']._serialized_start=2145
-  _globals['_SETCLOCKFAULTREQUEST']._serialized_end=2224
-  _globals['_SETCLOCKFAULTRESPONSE']._serialized_start=2226
-  _globals['_SETCLOCKFAULTRESPONSE']._serialized_end=2302
-  _globals['_SETDISKFAULTREQUEST']._serialized_start=2304
-  _globals['_SETDISKFAULTREQUEST']._serialized_end=2373
-  _globals['_SETDISKFAULTRESPONSE']._serialized_start=2375
-  _globals['_SETDISKFAULTRESPONSE']._serialized_end=2465
-  _globals['_LISTPROBESREQUEST']._serialized_start=2467
-  _globals['_LISTPROBESREQUEST']._serialized_end=2486
-  _globals['_LISTPROBESRESPONSE']._serialized_start=2488
-  _globals['_LISTPROBESRESPONSE']._serialized_end=2547
-  _globals['_LOSEPOWERREQUEST']._serialized_start=2549
-  _globals['_LOSEPOWERREQUEST']._serialized_end=2581
-  _globals['_LOSEPOWERRESPONSE']._serialized_start=2583
-  _globals['_LOSEPOWERRESPONSE']._serialized_end=2642
-  _globals['_CONTROLSERVICE']._serialized_start=2645
-  _globals['_CONTROLSERVICE']._serialized_end=3349
+  _globals['_INSPECTKEYREQUEST']._serialized_start=1570
+  _globals['_INSPECTKEYREQUEST']._serialized_end=1602
+  _globals['_INSPECTKEYRESPONSE']._serialized_start=1605
+  _globals['_INSPECTKEYRESPONSE']._serialized_end=1804
+  _globals['_COMMANDREQUEST']._serialized_start=1807
+  _globals['_COMMANDREQUEST']._serialized_end=2128
+  _globals['_TRANSFERLEADERSHIP']._serialized_start=2130
+  _globals['_TRANSFERLEADERSHIP']._serialized_end=2162
+  _globals['_ADDMEMBER']._serialized_start=2164
+  _globals['_ADDMEMBER']._serialized_end=2206
+  _globals['_REMOVEMEMBER']._serialized_start=2208
+  _globals['_REMOVEMEMBER']._serialized_end=2236
+  _globals['_REPLACEMEMBER']._serialized_start=2238
+  _globals['_REPLACEMEMBER']._serialized_end=2279
+  _globals['_SPLITRANGE']._serialized_start=2281
+  _globals['_SPLITRANGE']._serialized_end=2305
+  _globals['_COMMANDRESPONSE']._serialized_start=2307
+  _globals['_COMMANDRESPONSE']._serialized_end=2379
+  _globals['_SETCLOCKFAULTREQUEST']._serialized_start=2381
+  _globals['_SETCLOCKFAULTREQUEST']._serialized_end=2460
+  _globals['_SETCLOCKFAULTRESPONSE']._serialized_start=2462
+  _globals['_SETCLOCKFAULTRESPONSE']._serialized_end=2538
+  _globals['_SETDISKFAULTREQUEST']._serialized_start=2540
+  _globals['_SETDISKFAULTREQUEST']._serialized_end=2609
+  _globals['_SETDISKFAULTRESPONSE']._serialized_start=2611
+  _globals['_SETDISKFAULTRESPONSE']._serialized_end=2701
+  _globals['_LISTPROBESREQUEST']._serialized_start=2703
+  _globals['_LISTPROBESREQUEST']._serialized_end=2722
+  _globals['_LISTPROBESRESPONSE']._serialized_start=2724
+  _globals['_LISTPROBESRESPONSE']._serialized_end=2783
+  _globals['_LOSEPOWERREQUEST']._serialized_start=2785
+  _globals['_LOSEPOWERREQUEST']._serialized_end=2817
+  _globals['_LOSEPOWERRESPONSE']._serialized_start=2819
+  _globals['_LOSEPOWERRESPONSE']._serialized_end=2878
+  _globals['_CONTROLSERVICE']._serialized_start=2881
+  _globals['_CONTROLSERVICE']._serialized_end=3670
 # @@protoc_insertion_point(module_scope)

@@ -402,6 +402,69 @@ class KeyContents(_message.Message):
 Global___KeyContents: _TypeAlias = KeyContents  # noqa: Y015
 
 @_typing.final
+class InspectKeyRequest(_message.Message):
+    DESCRIPTOR: _descriptor.Descriptor
+
+    KEY_FIELD_NUMBER: _builtins.int
+    key: _builtins.str
+    def __init__(
+        self,
+        *,
+        key: _builtins.str = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["key", b"key"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___InspectKeyRequest: _TypeAlias = InspectKeyRequest  # noqa: Y015
+
+@_typing.final
+class InspectKeyResponse(_message.Message):
+    DESCRIPTOR: _descriptor.Descriptor
+
+    OWNERS_FIELD_NUMBER: _builtins.int
+    VERSIONS_FIELD_NUMBER: _builtins.int
+    FALLBACK_VERSIONS_FIELD_NUMBER: _builtins.int
+    APPLIED_INDEX_FIELD_NUMBER: _builtins.int
+    OMITS_VALUES_FIELD_NUMBER: _builtins.int
+    applied_index: _builtins.int
+    """of the key's replicated log, if there is one"""
+    omits_values: _builtins.bool
+    """the core only lists its contents"""
+    @_builtins.property
+    def owners(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """as in KeyContents; empty if this node does not know them"""
+
+    @_builtins.property
+    def versions(self) -> _containers.RepeatedCompositeFieldContainer[_storage_pb2.Version]:
+        """empty: this node has no copy of its own"""
+
+    @_builtins.property
+    def fallback_versions(self) -> _containers.RepeatedCompositeFieldContainer[_storage_pb2.Version]:
+        """held for an owner, awaiting hinted handoff"""
+
+    def __init__(
+        self,
+        *,
+        owners: _abc.Iterable[_builtins.str] | None = ...,
+        versions: _abc.Iterable[_storage_pb2.Version] | None = ...,
+        fallback_versions: _abc.Iterable[_storage_pb2.Version] | None = ...,
+        applied_index: _builtins.int | None = ...,
+        omits_values: _builtins.bool = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_applied_index", b"_applied_index", "applied_index", b"applied_index"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_applied_index", b"_applied_index", "applied_index", b"applied_index", "fallback_versions", b"fallback_versions", "omits_values", b"omits_values", "owners", b"owners", "versions", b"versions"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    _WhichOneofReturnType__applied_index: _TypeAlias = _typing.Literal["applied_index"]  # noqa: Y015
+    _WhichOneofArgType__applied_index: _TypeAlias = _typing.Literal["_applied_index", b"_applied_index"]  # noqa: Y015
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__applied_index) -> _WhichOneofReturnType__applied_index | None: ...
+
+Global___InspectKeyResponse: _TypeAlias = InspectKeyResponse  # noqa: Y015
+
+@_typing.final
 class CommandRequest(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 

@@ -49,6 +49,11 @@ class ControlServiceStub(object):
                 request_serializer=replication_dot_v1_dot_control__pb2.ListContentsRequest.SerializeToString,
                 response_deserializer=replication_dot_v1_dot_control__pb2.ListContentsResponse.FromString,
                 _registered_method=True)
+        self.InspectKey = channel.unary_unary(
+                '/replication.v1.ControlService/InspectKey',
+                request_serializer=replication_dot_v1_dot_control__pb2.InspectKeyRequest.SerializeToString,
+                response_deserializer=replication_dot_v1_dot_control__pb2.InspectKeyResponse.FromString,
+                _registered_method=True)
         self.Command = channel.unary_unary(
                 '/replication.v1.ControlService/Command',
                 request_serializer=replication_dot_v1_dot_control__pb2.CommandRequest.SerializeToString,
@@ -94,6 +99,13 @@ class ControlServiceServicer(object):
 
     def ListContents(self, request, context):
         """Lists the keys and versions of this replica, without the values.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def InspectKey(self, request, context):
+        """Returns what this node stores for one key. It contacts no other node and repairs nothing.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -152,6 +164,11 @@ def add_ControlServiceServicer_to_server(servicer, server):
                     servicer.ListContents,
                     request_deserializer=replication_dot_v1_dot_control__pb2.ListContentsRequest.FromString,
                     response_serializer=replication_dot_v1_dot_control__pb2.ListContentsResponse.SerializeToString,
+            ),
+            'InspectKey': grpc.unary_unary_rpc_method_handler(
+                    servicer.InspectKey,
+                    request_deserializer=replication_dot_v1_dot_control__pb2.InspectKeyRequest.FromString,
+                    response_serializer=replication_dot_v1_dot_control__pb2.InspectKeyResponse.SerializeToString,
             ),
             'Command': grpc.unary_unary_rpc_method_handler(
                     servicer.Command,
@@ -260,6 +277,33 @@ class ControlService(object):
             '/replication.v1.ControlService/ListContents',
             replication_dot_v1_dot_control__pb2.ListContentsRequest.SerializeToString,
             replication_dot_v1_dot_control__pb2.ListContentsResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def InspectKey(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/replication.v1.ControlService/InspectKey',
+            replication_dot_v1_dot_control__pb2.InspectKeyRequest.SerializeToString,
+            replication_dot_v1_dot_control__pb2.InspectKeyResponse.FromString,
             options,
             channel_credentials,
             insecure,

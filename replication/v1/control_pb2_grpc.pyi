@@ -38,6 +38,8 @@ class ControlServiceStub:
     """Replaces all link faults of this node."""
     ListContents: _grpc.UnaryStreamMultiCallable[_control_pb2.ListContentsRequest, _control_pb2.ListContentsResponse]
     """Lists the keys and versions of this replica, without the values."""
+    InspectKey: _grpc.UnaryUnaryMultiCallable[_control_pb2.InspectKeyRequest, _control_pb2.InspectKeyResponse]
+    """Returns what this node stores for one key. It contacts no other node and repairs nothing."""
     Command: _grpc.UnaryUnaryMultiCallable[_control_pb2.CommandRequest, _control_pb2.CommandResponse]
     """Runs an operator command and responds when it is done. Errors are those of storage operations:
     the wrong node responds with NotLeader and a leader hint.
@@ -59,6 +61,8 @@ class ControlServiceAsyncStub(ControlServiceStub):
     """Replaces all link faults of this node."""
     ListContents: _aio.UnaryStreamMultiCallable[_control_pb2.ListContentsRequest, _control_pb2.ListContentsResponse]  # type: ignore[assignment]
     """Lists the keys and versions of this replica, without the values."""
+    InspectKey: _aio.UnaryUnaryMultiCallable[_control_pb2.InspectKeyRequest, _control_pb2.InspectKeyResponse]  # type: ignore[assignment]
+    """Returns what this node stores for one key. It contacts no other node and repairs nothing."""
     Command: _aio.UnaryUnaryMultiCallable[_control_pb2.CommandRequest, _control_pb2.CommandResponse]  # type: ignore[assignment]
     """Runs an operator command and responds when it is done. Errors are those of storage operations:
     the wrong node responds with NotLeader and a leader hint.
@@ -95,6 +99,14 @@ class ControlServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_abc.Iterator[_control_pb2.ListContentsResponse], _abc.AsyncIterator[_control_pb2.ListContentsResponse]]:
         """Lists the keys and versions of this replica, without the values."""
+
+    @_abc_1.abstractmethod
+    def InspectKey(
+        self,
+        request: _control_pb2.InspectKeyRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_control_pb2.InspectKeyResponse, _abc.Awaitable[_control_pb2.InspectKeyResponse]]:
+        """Returns what this node stores for one key. It contacts no other node and repairs nothing."""
 
     @_abc_1.abstractmethod
     def Command(

@@ -21,11 +21,15 @@ open_option = click.option(
 )
 
 
+def is_open_requested() -> bool:
+    context = click.get_current_context(silent=True)
+    return context is not None and bool(context.meta.get(_IS_REQUESTED))
+
+
 def open_if_requested(page: Path) -> None:
     """With ``--open``, show ``page`` once the command has printed its results."""
-    context = click.get_current_context(silent=True)
-    if context is not None and context.meta.get(_IS_REQUESTED):
-        context.call_on_close(partial(_open, page))
+    if is_open_requested():
+        click.get_current_context().call_on_close(partial(_open, page))
 
 
 def _open(page: Path) -> None:

@@ -2,13 +2,14 @@
 
 import json
 import time
+from collections.abc import Sequence
 from dataclasses import asdict
 from pathlib import Path
 from typing import NoReturn
 
 import click
 
-from replication.cli.browser import open_if_requested, open_option
+from replication.cli.browser import is_open_requested, open_if_requested, open_option
 from replication.cli.exit_codes import ExitCode, exit_with_error
 from replication.cli.options import (
     CSV,
@@ -86,7 +87,7 @@ def _delete_old_runs(runs: Path, age: str, dry_run: bool) -> None:
 
 
 @click.command("report")
-@click.argument("run", default="latest")
+@click.argument("names", nargs=-1, metavar="[RUN...]")
 @click.option("--fresh", is_flag=True, help="Analyse the histories again and rewrite all reports.")
 @click.option(
     "--svg",
@@ -99,17 +100,21 @@ def _delete_old_runs(runs: Path, age: str, dry_run: bool) -> None:
 @full_option
 @open_option
 def report_command(
-    run: str, fresh: bool, svg: Path | None, runs: Path, output: str, full: bool
+    names: tuple[str, ...], fresh: bool, svg: Path | None, runs: Path, output: str, full: bool
 ) -> None:
     """Print the report of RUN again, with the same exit code.
 
     RUN is "latest", a run folder or a prefix of its name, or a scenario name (its newest run).
+
+    Several runs are shown side by side, below the settings in which they differ. Each has its own
+    columns, and the exit code is that of the worst run.
 
     \b
     $ replication report
     $ replication report --open
     $ replication report leader-crash --format md --svg crash.svg
     $ replication report runs/20261123T215503Z-leader-crash-1 --fresh
+    $ replication report leader-crash leader-partition
     """
     from replication.cli.compare import print_findings
     from replication.report.charts.run_timelines import outcomes_svg
@@ -123,6 +128,11 @@ def report_command(
         read_findings,
     )
 
+    if len(names) > 1:
+        if svg is not None:
+            raise click.UsageError("--svg needs a single run.")
+        _report_side_by_side(runs, names, output, fresh, full)
+    run = names[0] if names else "latest"
     folder = find_run(runs, run)
     open_if_requested(folder / PAGE)
     if (folder / SUITE_FILE).is_file():
@@ -136,6 +146,32 @@ def report_command(
     if svg is not None:
         one = read_findings(find_single_run(runs, run))
         svg.write_text(outcomes_svg(for_display(one)), encoding="utf-8")
+    print_findings(findings, output, full)
+
+
+def _report_side_by_side(
+    runs: Path, names: Sequence[str], output: str, fresh: bool, full: bool
+) -> NoReturn:
+    """Print what differs between the runs called ``names``, then their results, and exit."""
+    from replication.cli.compare import print_findings
+    from replication.cli.stored_runs import read_comparable_runs
+    from replication.report.documents.markdown import blocks_to_markdown
+    from replication.report.documents.terminal import print_blocks
+    from replication.report.pages import side_by_side
+
+    if is_open_requested():
+        raise click.UsageError("--open needs a single run.")
+    stored = read_comparable_runs(runs, names, fresh=fresh)
+    comparison = side_by_side.SideBySide(
+        [variant for own in stored for variant in side_by_side.stored_variants(own)]
+    )
+    findings = comparison.runs()
+    if output == TEXT:
+        print_blocks(comparison.blocks())
+    elif output == MARKDOWN:
+        click.echo(blocks_to_markdown(comparison.blocks()))
+    if output in (TEXT, MARKDOWN) and not full:
+        findings = side_by_side.without_repeated_sides(findings)
     print_findings(findings, output, full)
 
 

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from replication.analysis.findings import RunFindings
+from replication.errors import ConfigError
 from replication.plan.load import PLAN_FILE
 from replication.plan.units import toml_value
 
@@ -20,8 +21,8 @@ def changed_settings(runs: Mapping[str, RunFindings]) -> dict[str, dict[str, str
     directories; if one is missing, no differences are known.
     """
     try:
-        settings = {name: dict(_flatten(_read_scenario(run))) for name, run in runs.items()}
-    except (OSError, ValueError, KeyError):
+        settings = {name: read_settings(run) for name, run in runs.items()}
+    except ConfigError:
         return {name: {} for name in runs}
     paths = dict.fromkeys(path for values in settings.values() for path in values)
     varied = [path for path in paths if len({v.get(path) for v in settings.values()}) > 1]
@@ -38,10 +39,21 @@ def _is_pinned_target(path: str, runs: Mapping[str, RunFindings]) -> bool:
     return path.endswith(".target") and any(pinned) and not all(pinned)
 
 
-def _read_scenario(run: RunFindings) -> object:
+def read_settings(run: RunFindings) -> dict[str, str]:
+    """Return the settings that a stored run's scenario states, by their paths.
+
+    Raises ConfigError if the run's plan cannot be read.
+    """
     if run.folder is None:
-        raise FileNotFoundError(PLAN_FILE)
-    return json.loads((Path(run.folder) / PLAN_FILE).read_text(encoding="utf-8"))["scenario"]
+        raise ConfigError([f"{run.name} was not stored, so its settings are unknown"])
+    path = Path(run.folder) / PLAN_FILE
+    try:
+        return dict(_flatten(json.loads(path.read_text(encoding="utf-8"))["scenario"]))
+    except OSError as error:
+        problem = error.strerror
+    except (ValueError, KeyError, TypeError):
+        problem = "expected a plan in JSON"
+    raise ConfigError([f"cannot read the run's settings from {path}: {problem}"])
 
 
 def _flatten(value: object, path: str = "") -> Iterator[tuple[str, str]]:

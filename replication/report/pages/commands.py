@@ -34,8 +34,11 @@ def reproduce_commands(runs: Sequence[RunFindings]) -> list[str]:
         return separate
     merged = [*commands[0][:2], *scenarios]
     options = [_options(words) for words in commands]
-    # An option that only some runs have aims a fault at the same node, which a sweep does itself.
-    for key in (key for key in options[0] if all(key in other for other in options)):
+    shared = [key for key in options[0] if all(key in other for other in options)]
+    # A sweep itself aims the faults of some of its runs at the nodes that another run's faults hit.
+    if any(key not in shared and not key[1].endswith(".target=") for own in options for key in own):
+        return separate
+    for key in shared:
         option, prefix = key
         values = list(dict.fromkeys(other[key] for other in options))
         if option != "--seed" or len(values) == 1:

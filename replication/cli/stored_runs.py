@@ -1,0 +1,69 @@
+"""Reads the stored runs that ``report`` shows side by side."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+
+import click
+
+from replication import api
+from replication.analysis.findings import METRIC_DEFINITIONS, RunFindings
+from replication.errors import ConfigError
+from replication.history.files import has_history
+from replication.report.storage.run_directory import (
+    RUNS,
+    SUITE_FILE,
+    compared_run_names,
+    find_run,
+    read_findings,
+)
+
+
+def read_comparable_runs(
+    runs: Path, names: Sequence[str], *, fresh: bool
+) -> list[list[RunFindings]]:
+    """Return the findings for each of ``names``: those of one run, or of all runs of a sweep.
+
+    All have the same metric definitions. If the stored ones differ, the older runs are analysed
+    again, which changes no file. With ``fresh``, all are analysed and their reports rewritten.
+
+    Raises ConfigError for runs that cannot be compared.
+    """
+    folders = _find_folders(runs, names)
+    read = api.analyse if fresh else read_findings
+    # A run may have been moved since its findings were written.
+    found = {path: replace(read(path), folder=str(path)) for own in folders for path in own}
+    if len({run.metric_definitions for run in found.values()}) > 1:
+        for path, run in found.items():
+            if run.metric_definitions != METRIC_DEFINITIONS:
+                found[path] = _analyse_again(path, run)
+    return [[found[path] for path in own] for own in folders]
+
+
+def _find_folders(runs: Path, names: Sequence[str]) -> list[list[Path]]:
+    """Return the run folders that each name refers to."""
+    folders = []
+    named_by: dict[Path, str] = {}
+    for name in names:
+        folder = find_run(runs, name)
+        if (folder / SUITE_FILE).is_file():
+            raise ConfigError([f"{name!r} is a suite; choose one of its runs in {folder / RUNS}"])
+        own = [folder.parent / run for run in compared_run_names(folder)] or [folder]
+        for path in own:
+            if (earlier := named_by.get(path.resolve())) is not None:
+                problem = f"{earlier!r} and {name!r} both refer to {path}"
+                raise ConfigError([f"{problem}; `replication runs` lists the other runs"])
+            named_by[path.resolve()] = name
+        folders.append(own)
+    return folders
+
+
+def _analyse_again(folder: Path, run: RunFindings) -> RunFindings:
+    difference = (
+        f"{folder} was stored with version {run.metric_definitions} of the metric definitions"
+    )
+    if not all(has_history(folder / family) for family in run.sides):
+        problem = f"{difference}, and has no history from which to compute those of this release"
+        raise ConfigError([f"{problem}; run it again: {run.again}"])
+    click.echo(f"{difference}; its figures here are computed again from its history", err=True)
+    return replace(api.check_run(folder), folder=str(folder))

@@ -46,15 +46,19 @@ class _AccessOptions(TypedDict):
     no_token: bool
 
 
-def find_cluster(runs: Path, name: str | None) -> "ClusterState":
-    """Return the cluster called ``name``, or the only one for None; else raise ConfigError."""
+def find_cluster(runs: Path, name: str | None, option: str = "") -> "ClusterState":
+    """Return the cluster called ``name``, or the only one for None; else raise ConfigError.
+
+    ``option`` is the one that takes the name, unless the command takes it as an argument.
+    """
     clusters = find_clusters(runs, name)
     if len(clusters) > 1:
-        if len({state.folder.parent for state in clusters}) > 1:
-            choices = (f"{state.name} --out {state.folder.parents[1]}" for state in clusters)
-            raise ConfigError([f"several clusters are up; specify one: {', '.join(choices)}"])
-        names = ", ".join(state.name for state in clusters)
-        raise ConfigError([f"several clusters are up: {names}; specify one by name"])
+        has_several_folders = len({state.folder.parent for state in clusters}) > 1
+        choices = []
+        for state in clusters:
+            out = f" --out {state.folder.parents[1]}" if has_several_folders else ""
+            choices.append(f"{option} {state.name}{out}".lstrip())
+        raise ConfigError([f"several clusters are up; specify one: {', '.join(choices)}"])
     return clusters[0]
 
 

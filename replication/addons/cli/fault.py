@@ -201,7 +201,8 @@ def _add_subcommand(action: "Action", help_text: str, *arguments: Decorator) -> 
     def run_action(cluster: str | None, runs: Path, **fields: Unpack[_RequestFields]) -> None:
         from replication.addons.service.requests import request
 
-        state, trigger_text = find_cluster(runs, cluster), fields.get("trigger_text")
+        state = find_cluster(runs, cluster, "--cluster")
+        trigger_text = fields.get("trigger_text")
         if trigger_text and not state.is_database:
             reason = f"clients connect to the nodes of {state.name} directly, not through a proxy"
             raise ConfigError([f"--at needs a real database: {reason}"])

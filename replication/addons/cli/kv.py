@@ -117,8 +117,13 @@ def kv_command() -> None:
 @kv_command.command("get")
 @click.argument("key")
 @replicas_option
+@click.option(
+    "--all-replicas",
+    is_flag=True,
+    help="Show what each node stores for KEY, with its version. Nothing is repaired.",
+)
 @_common_options
-def get_command(key: str, **parameters: Any) -> None:
+def get_command(key: str, all_replicas: bool, **parameters: Any) -> None:
     """Print the value of KEY.
 
     Siblings are printed one per line. The exit code is 1 if the key does not exist. With --json the
@@ -127,8 +132,16 @@ def get_command(key: str, **parameters: Any) -> None:
     \b
     $ replication kv get color
     blue
+    $ replication kv get color --all-replicas
+    node  role     value   version                           applied index
+    n1    replica  'blue'  write ad2eeb2e2c9c4b8e3c354731:1  2
+    n2    replica  (down)
+    ...
     """
     options = _Options(**parameters)
+    if all_replicas:
+        _show_replicas(key, options)
+        return
     with _open_store(_find_cluster(options), options, writes=False) as store:
         read = store.get(key, consistency=options.consistency, r=options.replicas or 0)
     live = read.values
@@ -142,6 +155,31 @@ def get_command(key: str, **parameters: Any) -> None:
         click.echo(note, err=True)
     if not live:
         click.echo(f"{key} does not exist", err=True)
+        raise SystemExit(1)
+
+
+def _show_replicas(key: str, options: _Options) -> None:
+    """Print each node's copy of ``key``; exit with 1 if none of those that answer has a value."""
+    from replication.addons.cli import replica_table
+    from replication.addons.service.replicas import inspect_replicas
+
+    others = {
+        "--node": options.node,
+        "--consistency": options.consistency,
+        "--replicas": options.replicas,
+    }
+    if given := [name for name, value in others.items() if value is not None]:
+        raise ConfigError([f"--all-replicas cannot be combined with {given[0]}"])
+    copies = inspect_replicas(_find_cluster(options), key, options.timeout)
+    if options.as_json:
+        click.echo(json.dumps(replica_table.json_record(key, copies), indent=2))
+    else:
+        click.echo("\n".join(replica_table.table_lines(copies)))
+    for copy in copies:
+        if copy.error:
+            click.echo(copy.error, err=True)
+    if not any(copy.has_value for copy in copies):
+        click.echo(f"no node that answered has a value for {key}", err=True)
         raise SystemExit(1)
 
 
@@ -284,7 +322,7 @@ def _find_cluster(options: _Options) -> "ClusterState":
     """Return the chosen cluster; raise ConfigError if the other options do not fit it."""
     from replication.addons.cli.clusters import find_cluster
 
-    state = find_cluster(options.runs, options.cluster)
+    state = find_cluster(options.runs, options.cluster, "--cluster")
     problems = []
     if options.node not in (None, *state.endpoints):
         nodes = ", ".join(state.endpoints)

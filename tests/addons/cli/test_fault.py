@@ -185,12 +185,14 @@ def test_several_clusters_are_shown_together_and_selected_by_name(tmp_path: Path
         both = shell.output("status")
         assert "raft (" in both
         assert "dynamo (" in both
-        for line in ("fault kill n1", "status --format json"):
+        for line, choices in {
+            "fault kill n1": "--cluster dynamo, --cluster raft",
+            "kv put color blue": "--cluster dynamo, --cluster raft",
+            "status --format json": "dynamo, raft",
+        }.items():
             which = shell(line)
             assert which.exit_code == ExitCode.USAGE
-            assert (
-                which.stderr.strip() == "several clusters are up: dynamo, raft; specify one by name"
-            )
+            assert which.stderr.strip() == f"several clusters are up; specify one: {choices}"
         assert shell.output("fault kill n1 --cluster dynamo").endswith("was killed")
         assert role_of(shell, "n1") == "not"  # responding: dynamo comes first
         assert shell.output("down dynamo") == "dynamo is down"

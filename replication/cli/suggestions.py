@@ -18,9 +18,6 @@ SYNONYMS = {
     **dict.fromkeys(("list", "ls"), "scenarios"),
     **dict.fromkeys(("bench", "benchmark", "test", "demo"), "compare"),
     **dict.fromkeys(("install", "download"), "systems --get NAME"),
-    "get": "kv get KEY",
-    "put": "kv put KEY VALUE",
-    "kill": "fault kill leader",
     "start": "up raft",
     "stop": "down",
     "init": "new my-scenario.toml",
@@ -28,6 +25,15 @@ SYNONYMS = {
     "open": "report --open",
     "metrics": "settings measures",
     "version": "--version",
+}
+# Subcommands that are typed without their command: that command, and example arguments.
+SUBCOMMANDS = {
+    **dict.fromkeys(("get", "delete"), ("kv", "KEY")),
+    **dict.fromkeys(("put", "cas"), ("kv", "KEY VALUE")),
+    "transact": ("kv", "KEY=VALUE..."),
+    **dict.fromkeys(("kill", "pause", "partition", "blackhole"), ("fault", "leader")),
+    "resume": ("fault", "NODE"),
+    **dict.fromkeys(("heal", "switchover", "lag", "delay", "reset-connections"), ("fault", "")),
 }
 TAKE_SYSTEMS = ("compare", "simulate", "run", "fuzz", "up")
 DESCRIBE = ("show", "settings", "validate", "scenarios", "systems")
@@ -117,6 +123,9 @@ def explain_unknown_name(error: UnknownName) -> str:
 def explain_unknown_command(word: str, rest: Sequence[str]) -> str:
     """Return the message for the first argument ``word``, which is not a command."""
     problem = f"No such command '{word}'."
+    if word in SUBCOMMANDS:
+        command, example = SUBCOMMANDS[word]
+        return f"{problem} Try: replication {command} {word} {shell_join(rest) or example}".rstrip()
     if word in SYNONYMS:
         listed = word in ("list", "ls") and rest and closest_name(rest[0], COMMAND_NAMES)
         return f"{problem} Try: replication {listed or SYNONYMS[word]}"
@@ -151,7 +160,7 @@ def _explain_unknown_option(option: str, context: click.Context) -> str:
         return f"{problem} Try: {corrected_command({option: ''}, word)}"
     if "leader" in options and same_name(word, installed_backends()):
         return f"{problem} Try: {corrected_command({option: word})}"
-    if "set" in options and len(option) > 2 and _is_setting(setting := word.replace("-", "_")):
+    if "set" in options and _is_setting(setting := word.replace("-", "_")):
         return f"{problem} {setting} is a setting. Try: --set {setting}=VALUE"
     if meant := closest_name(word, options, cutoff=0.65):
         return f"{problem} Did you mean '--{meant}'?"

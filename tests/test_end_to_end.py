@@ -15,7 +15,6 @@ import pytest
 
 from replication.cli import ExitCode
 from replication.cluster.process import process_state
-from replication.report.pages.terminal_summary import LINES_MAX
 from tests.support.paths import ROOT
 
 SHORT = (
@@ -110,7 +109,8 @@ def test_compare_reports_a_failover_and_stores_all_its_files(tmp_path: Path) -> 
     expected = ExitCode.UNKNOWN if too_busy else ExitCode.MET
     assert done.returncode == expected, done.stdout + done.stderr
     assert done.stderr == "", "progress is only for terminals"
-    assert len(done.stdout.splitlines()) <= LINES_MAX
+    for part in ("kill the leader (n", "Raft's failover: ", "write outage", "/failover.html"):
+        assert part in done.stdout
     record = findings(tmp_path)
     leader, leaderless = record["sides"]["leader"], record["sides"]["leaderless"]
     for side in (leader, leaderless):

@@ -13,6 +13,7 @@ from replication.report.pages import summary
 from replication.report.pages.notes import collect_notes
 from replication.report.pages.run_report import all_results, for_display, run_report
 from replication.report.pages.terminal_summary import short_summary
+from replication.report.pages.topic_reports import topic_report_paths
 from replication.report.storage.run_directory import PAGE
 
 
@@ -48,21 +49,23 @@ def summary_blocks(
     quiet: bool = False,
     announced: Collection[str] = (),
 ) -> list[Block]:
-    """Return the short summary of ``runs``, which ends with the path of their report."""
+    """Return the short summary of ``runs``, which ends with the paths of their reports."""
     runs = _displayed(runs)
     notes = [note for note in collect_notes(runs) if note.kind not in announced]
     if quiet:
         notes = [note for note in notes if note.is_warning]
-    return short_summary(runs, notes, [*_next_steps(runs, page)], width)
+    return [*short_summary(runs, notes, width), *_next_steps(runs, page)]
 
 
 def _next_steps(runs: Sequence[RunFindings], page: Path | None) -> Iterator[Block]:
     yield from summary.advice_blocks(runs)
     if len(runs) == 1:
         yield from [Command(f"{runs[0].folder}/{PAGE}", "Report")] if runs[0].folder else []
+        yield from topic_report_paths(runs)
         yield from summary.command_blocks(runs)
     elif page:
         yield Command(str(page), "Report")
+        yield from topic_report_paths(runs)
 
 
 def markdown(runs: Sequence[RunFindings], *, full: bool = False) -> str:

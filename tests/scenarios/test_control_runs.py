@@ -8,11 +8,9 @@ import pytest
 
 from replication.analysis.metrics.control import affected_metrics, headline_metrics
 from replication.analysis.metrics.lookup import metric_value
-from replication.checker.findings import Verdict
 from replication.plan.load import load_scenario
 from replication.report.pages import variants
 from replication.report.pages.caveats import is_client_bound
-from replication.report.pages.terminal_summary import LINES_MAX
 from tests.support import reports
 from tests.support.harness.shipped_runs import WITH_FAULTS, simulate
 
@@ -53,9 +51,10 @@ def test_the_headline_survives_its_control_run(name):
     run, control = simulate(source, slower + smaller, control=True)
     [(_, headline), _] = variants.variant_headlines([run, control])
     assert run.answer
-    # At a lower rate an expectation may fail, and the summary lists every one that does.
-    for shown in ([run], [run, control]) if run.verdict is Verdict.VALID or not slower else ():
-        assert len(reports.terminal(*shown).splitlines()) <= LINES_MAX
+    for shown in ([run], [run, control]):
+        text = reports.terminal(*shown, width=80)
+        assert "Height: slowest request" in text
+        assert all(len(line) <= 80 for line in text.splitlines() if "replication " not in line)
     assert not set("[]{}") & set(headline)
 
     metrics = headline_metrics(run.answer_form, run.measures[:1])

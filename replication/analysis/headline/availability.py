@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence, Set
 
 from replication.analysis.findings import SideFindings
 from replication.analysis.headline.harms import (
-    describe_failures,
+    FAILED_SHARE_MAX,
     failed_or_slow_clause,
     has_many_failures,
 )
@@ -22,10 +22,9 @@ _WHOLE_RUN = ("write-outage", "failover-write-outage", "writes-acknowledged")
 def describe_no_outage(
     side: SideFindings, outages: Sequence[Metric], reported: Sequence[Metric]
 ) -> str:
-    """Return a sentence saying that a system had no outage, and how many requests failed.
+    """Return a sentence saying that a system had no outage, and if the fault hit many requests.
 
-    Example: "Dynamo had no outage; it failed 5 of 568 writes (timed out)." ``outages`` are the
-    metrics that are 0, and ``reported`` all metrics of the headline.
+    ``outages`` are the metrics that are 0, and ``reported`` all metrics of the headline.
     """
     kinds = _operation_kinds(outages)
     # Say "read" or "write" if the other kind had an outage or has its own sentence.
@@ -35,16 +34,11 @@ def describe_no_outage(
         for other in {"read", "write"}.difference(kinds)
     )
     subject = f"{kinds[0]} outage" if ambiguous else "outage"
-    if has_many_failures(side):  # they get a sentence of their own
-        return f"{side.title} had no {subject}."
-    clauses = [f"{side.title} had no {subject}"]
-    if failures := describe_failures(side, kinds):
-        clauses.append(f"it failed {failures}")
-    if affected := failed_or_slow_clause(side):
-        clauses.append(affected)
-    elif not failures:
-        clauses.append(f"none of its {' or '.join(f'{kind}s' for kind in kinds)} failed")
-    return f"{'; '.join(clauses)}."
+    is_affected = (metric_value(side, "fault-failed-or-slow") or 0) > FAILED_SHARE_MAX
+    # Many failures get a sentence of their own.
+    if is_affected and not has_many_failures(side) and (affected := failed_or_slow_clause(side)):
+        return f"{side.title} had no {subject}, but {affected}."
+    return f"{side.title} had no {subject}."
 
 
 def _operation_kinds(outages: Sequence[Metric]) -> list[str]:

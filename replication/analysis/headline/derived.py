@@ -7,7 +7,7 @@ reader sees the contrast. The same holds if it is the scenario's first metric.
 from collections.abc import Collection, Sequence
 
 from replication.analysis.findings import SideFindings
-from replication.analysis.headline.harms import Severity, find_harms
+from replication.analysis.headline.harms import Severity, headline_harms
 from replication.analysis.metrics.lookup import metric_value, with_companions
 from replication.plan.metrics import Unit, find_metric, metric_label
 from replication.wording.phrases import upper_first
@@ -28,11 +28,11 @@ def derive_templates(
     sides: Collection[SideFindings], measures: Sequence[str]
 ) -> dict[Severity, str]:
     """Return the template that opens the sentences on each kind of harm."""
-    found = [harm for side in sides for harm in find_harms(side)]
-    harms = [harm for harm in found if not harm.is_minor]
+    harms = [harm for side in sides for harm in headline_harms(side)]
+    has_faults = all(side.faults for side in sides)
     first = find_metric(measures[0]) if measures else None
     subjects = {harm.kind for harm in harms} | {first.name if first else ""}
-    if not first and not found and all(side.faults for side in sides):
+    if not first and not harms and has_faults:
         subjects |= {"write-outage", "read-outage"}  # to state that the fault caused none
     templates = {}
     if "lost-writes" in subjects:
@@ -47,7 +47,7 @@ def derive_templates(
         templates[Severity.LATENCY] = " ".join(
             f"{upper_first(metric_label(name))}: [{{{name}}} with {{system}}]." for name in names
         )
-    elif not harms and not first:
+    elif not harms and not first and not has_faults:
         templates[Severity.LATENCY] = _LATENCY
     if Severity.LATENCY in templates and (first is None or first.is_latency):
         # With regions, the latency depends on where the leader happens to be.

@@ -31,6 +31,8 @@ NOT_RECOVERED = "not recovered"
 UNAVAILABLE = "was unavailable "
 _CHECKS_NAMED_MAX = 3
 _KINDS = "write", "read"
+_OUTAGE_MARGIN = 1.25  # requests also fail shortly before and after an outage
+_FAILURES, _SLOW = "failures", "slow"
 _CONFLICTS = ("concurrent-siblings", "refused-conflicts")
 
 
@@ -57,7 +59,7 @@ class Harm:
     phrase: str
     size: float  # comparable within its kind
     metrics: tuple[str, ...] = ()  # the rows that show it
-    is_minor: bool = False  # it is named only if the system had nothing worse
+    is_minor: bool = False  # no headline has it, and a table only if the system had nothing worse
 
     @property
     def is_routine(self) -> bool:
@@ -68,10 +70,12 @@ class Harm:
 def find_harms(side: SideFindings, named: Set[str] = frozenset()) -> list[Harm]:
     """Return the harms of a system, without those that the metrics ``named`` already show.
 
-    On a busy machine, only those that don't depend on timing count. A run that failed has none.
+    On a busy machine, only those that don't depend on timing count. Of a run that failed, only
+    violated guarantees and lost data count, because the failure may have caused the others.
     """
     if side.problems:
-        return []
+        losses = [h for h in _data_harms(side, frozenset()) if h.severity is Severity.DATA_LOSS]
+        return [*_violated_checks(side), *losses]
     harms = [*_violations(side), *_data_harms(side, named), *_conflicts(side, named)]
     if not side.has_unreliable_timing:
         harms += [*_outages(side, named), *_failures(side), *_slowdowns(side)]
@@ -85,6 +89,36 @@ def largest_harms(side: SideFindings, named: Set[str] = frozenset()) -> list[Har
     if any(not harm.is_minor and harm.kind not in _CONFLICTS for harm in find_harms(side)):
         return major
     return harms[: len(major) + 1]
+
+
+def headline_harms(side: SideFindings, named: Set[str] = frozenset()) -> list[Harm]:
+    """Return the harms that belong in a headline, without those that the metrics ``named`` show.
+
+    That excludes the minor ones, the requests that failed because of an outage, and the conflicts
+    of a run whose subject is a fault.
+    """
+    omitted = set(_CONFLICTS) if side.faults else set()
+    if _outages_explain_failures(side):
+        omitted.add(_FAILURES)
+    return [h for h in find_harms(side, named) if not h.is_minor and h.kind not in omitted]
+
+
+def request_harms_outside_headline(side: SideFindings) -> list[Harm]:
+    """Return the failed requests that a headline omits, and the slow ones if nothing was worse."""
+    stated = {harm.kind for harm in headline_harms(side)}
+    failures = [harm for harm in find_harms(side) if harm.kind == _FAILURES]
+    slow = [harm for harm in largest_harms(side) if harm.kind == _SLOW]
+    return [harm for harm in (*failures, *slow) if harm.kind not in stated]
+
+
+def _outages_explain_failures(side: SideFindings) -> bool:
+    """Return whether the failed reads and writes are about those that were due in an outage."""
+    duration_ns = side.load_end_ns - side.measure_start_ns
+    for kind in _KINDS:
+        share, outage_ns = _failed_share(side, kind), metric_value(side, f"{kind}-outage") or 0
+        if share > FAILED_SHARE_MAX and share * duration_ns > _OUTAGE_MARGIN * outage_ns:
+            return False
+    return True
 
 
 def harms_hidden_by_medians(side: SideFindings) -> Iterator[Harm]:
@@ -145,7 +179,7 @@ def failed_or_slow_clause(side: SideFindings) -> str:
     return f"during the fault, {format_percentage(during)} {total} {outcome}"
 
 
-def _violations(side: SideFindings) -> Iterator[Harm]:
+def _violated_checks(side: SideFindings) -> Iterator[Harm]:
     violated = [
         name
         for name, finding in side.findings.items()
@@ -157,6 +191,10 @@ def _violations(side: SideFindings) -> Iterator[Harm]:
         yield Harm(
             Severity.GUARANTEE, "violation", f"violated its guarantees ({checks})", len(violated)
         )
+
+
+def _violations(side: SideFindings) -> Iterator[Harm]:
+    yield from _violated_checks(side)
     if side.beyond_tolerance:
         phrase = f"had a fault beyond what it tolerates ({side.beyond_tolerance})"
         yield Harm(Severity.GUARANTEE, "tolerance", phrase, 1)
@@ -220,7 +258,7 @@ def _failures(side: SideFindings) -> Iterator[Harm]:
         metrics = tuple(_success_rate_metric(side, kind) for kind in kinds)
         is_minor = worst <= FAILED_SHARE_MAX
         yield Harm(
-            Severity.UNAVAILABILITY, "failures", f"failed {failures}", worst, metrics, is_minor
+            Severity.UNAVAILABILITY, _FAILURES, f"failed {failures}", worst, metrics, is_minor
         )
 
 
@@ -253,7 +291,7 @@ def _slowdowns(side: SideFindings) -> Iterator[Harm]:
         metric = f"{slowest}-max"
         longest = format_metric(metric, metric_value(side, metric))
         phrase = f"had slow requests: {clause}, and the slowest {slowest} took {longest}"
-        yield Harm(Severity.LATENCY, "slow", phrase, during, ("fault-failed-or-slow", metric), True)
+        yield Harm(Severity.LATENCY, _SLOW, phrase, during, ("fault-failed-or-slow", metric), True)
 
 
 def _failed_share(side: SideFindings, kind: str) -> float:

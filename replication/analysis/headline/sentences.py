@@ -17,6 +17,7 @@ from replication.plan.metrics import (
 )
 
 _SENTENCE_END = re.compile(r"(?<=\.) ")
+_STOP_IN_CLAUSE = re.compile(r"\.\]\.?(?=\s|$)")
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +48,8 @@ class Sentence:
 
 
 def parse_template(template: str) -> list[Sentence]:
+    """Return the sentences. A full stop may be inside or outside the brackets of a clause."""
+    template = _STOP_IN_CLAUSE.sub("].", template)
     return [_parse_sentence(text) for text in _SENTENCE_END.split(template) if text]
 
 

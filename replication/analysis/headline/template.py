@@ -21,7 +21,7 @@ from replication.analysis.headline.harms import (
     describe_outage,
     find_harms,
     harms_hidden_by_medians,
-    largest_harms,
+    headline_harms,
 )
 from replication.analysis.headline.losses import reveal_hidden_losses
 from replication.analysis.headline.sentences import (
@@ -65,9 +65,15 @@ def build_headline(
     The harms that ``template`` leaves out follow it. Without one, they make up the headline, the
     largest first, together with the first of the scenario's ``measures``.
 
-    If a system failed to run, the headline begins with its error and omits its metrics.
+    If a system failed to run, the headline begins with its error. Of its metrics, the headline
+    has only the violated guarantees and the lost data.
     """
-    sentences = [_describe_failure(side) for side in sides.values() if side.problems]
+    sentences = []
+    for side in sides.values():
+        if side.problems:
+            sentences.append(_describe_failure(side))
+            if phrases := [harm.phrase for harm in find_harms(side)]:
+                sentences.append(f"It {_join_phrases(phrases)}.")
     served = [side for side in sides.values() if not side.problems]
     templates = {Severity.GUARANTEE: template} if template else derive_templates(served, measures)
     forms = {severity: _applicable(text, served) for severity, text in templates.items()}
@@ -160,13 +166,8 @@ def _applicable(template: str, sides: Collection[SideFindings]) -> list[Sentence
 
 def _harms_to_add(side: SideFindings, named: Set[str], *, has_template: bool) -> list[Harm]:
     """Return the harms that the sentences with the metrics ``named`` would leave out."""
-    has_outage_sentence = not named.isdisjoint(("write-outage", "read-outage"))
-    if has_template:
-        harms = find_harms(side, named)
-        return [harm for harm in harms if not harm.is_minor and not harm.is_routine]
-    harms = largest_harms(side, named)
-    # The sentence on a system without an outage already counts its failed and slow requests.
-    return [harm for harm in harms if not (harm.is_minor and has_outage_sentence)]
+    harms = headline_harms(side, named)
+    return [harm for harm in harms if not (has_template and harm.is_routine)]
 
 
 def _describe_checks_passed(side: SideFindings) -> Iterator[str]:

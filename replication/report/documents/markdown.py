@@ -16,12 +16,14 @@ from replication.report.documents.model import (
     Command,
     Details,
     Document,
+    Drawing,
     Heading,
     Paragraph,
     Span,
     Table,
     Text,
     lines_of,
+    plain_text,
     spans_of,
 )
 from replication.wording.phrases import pluralize
@@ -61,6 +63,11 @@ def _parts(block: Block) -> Iterator[str]:
             yield from _table_parts(block)
         case Chart() if table := block.as_table():
             yield from _parts(table)
+        case Drawing():
+            text = "\n".join(escape_unprintable(plain_text(line)) for line in block.lines)
+            fence = _fence(text, "```")
+            yield f"{fence}\n{text}\n{fence}"
+            yield from map(_line_of_block, block.captions)
         case Details() if block.blocks:
             yield blocks_to_markdown([Heading(block.title), *block.blocks]).rstrip()
 

@@ -122,6 +122,14 @@ class Chart:
 
 
 @dataclass(frozen=True, slots=True)
+class Drawing:
+    """Lines in a fixed-width font, which are never wrapped, and the captions below them."""
+
+    lines: Sequence[Line]
+    captions: Sequence[Text] = ()
+
+
+@dataclass(frozen=True, slots=True)
 class Details:
     """A section that the HTML page shows only on request; left out if it has no blocks."""
 
@@ -130,7 +138,7 @@ class Details:
     anchor: str = ""
 
 
-Block: TypeAlias = Heading | Paragraph | Bullets | Command | Table | Chart | Details
+Block: TypeAlias = Heading | Paragraph | Bullets | Command | Table | Chart | Drawing | Details
 
 
 @dataclass(frozen=True, slots=True)

@@ -24,6 +24,7 @@ from replication.report.documents.model import (
     Chart,
     Command,
     Details,
+    Drawing,
     Heading,
     Line,
     Paragraph,
@@ -37,13 +38,15 @@ from replication.report.documents.model import (
 from replication.wording.amounts import DASH
 
 WIDTH_MAX = 100  # longer lines are hard to follow across
-_GAP = 2
+COLUMN_GAP = 2
+BARS = "▁▂▃▄▅▆▇█"
 _NUMBER_WIDTH_MIN = 16
 _STYLES = {"strong": "bold", "note": "dim", "held": "green", "failed": "red", "unclear": "yellow"}
 # Rich breaks lines at a no-break space too. This character is unprintable, so no text has it.
 _JOINER = "\ue000"
 _ASCII = str.maketrans(
     {"✔": "+", "✘": "x", "○": "o", "µ": "u", "…": "...", DASH: "-", TIMES_SIGN: "x"}
+    | dict(zip(BARS, "_.:-=+*#", strict=True))
 )
 
 
@@ -131,6 +134,13 @@ def _print_block(console: Console, block: Block) -> None:
             _print_wrapped(console, [*title, Span(plain_text(block.note), "note")])
         case Chart() if table := block.as_table():
             _print_block(console, table)
+        case Drawing():
+            console.print()
+            for line in block.lines:
+                console.print(_styled(line), soft_wrap=True)
+            for caption in block.captions:
+                _print_wrapped(console, caption, "", "  ")
+            console.print()
         case Details() if block.blocks:
             for part in (Heading(block.title), *block.blocks):
                 _print_block(console, part)
@@ -146,11 +156,11 @@ def _print_wrapped(console: Console, text: Text, first_indent: str = "", indent:
 def _print_table(console: Console, table: Table) -> None:
     width = min(console.width, WIDTH_MAX)
     heads, *rows = ([*map(_cell, row)] for row in (table.columns, *table.rows))
-    printed = rich.table.Table(box=None, pad_edge=False, padding=(0, _GAP, 0, 0))
+    printed = rich.table.Table(box=None, pad_edge=False, padding=(0, COLUMN_GAP, 0, 0))
     printed.add_column(heads[0], overflow="fold")
     # Headings and ranges wrap before the labels of the rows do.
     label_width = max(console.measure(row[0]).maximum for row in rows)
-    room = (width - label_width) // max(len(heads) - 1, 1) - _GAP
+    room = (width - label_width) // max(len(heads) - 1, 1) - COLUMN_GAP
     for index, head in enumerate(heads[1:], 1):
         if table.content == "numbers":
             longest_word = max(console.measure(row[index]).minimum for row in (heads, *rows))

@@ -10,7 +10,8 @@ Whole reports:
 Their sections:
 
     summary           what every report begins with: headlines, main metrics and notes
-    terminal_summary  the part of that summary that fits a terminal or a notebook cell
+    terminal_summary  the summary in a terminal or a notebook cell, with terminal_timeline and
+                      terminal_table
     failover_report, conflict_report   the blocks of these two reports, which suites use too
     checks            each check's verdict, coverage and evidence
     details           conflicts, convergence and failovers in the report of one run

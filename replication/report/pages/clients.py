@@ -3,9 +3,12 @@
 from collections.abc import Iterator, Sequence
 
 from replication.analysis.findings import RunFindings, SideFindings
+from replication.analysis.headline.harms import request_harms_outside_headline
 from replication.analysis.metrics.control import headline_metrics
+from replication.analysis.metrics.lookup import combine_seeds
 from replication.plan import client_policy
 from replication.plan.metrics import MetricGroup
+from replication.report.pages.variants import columns_of, full_name
 from replication.wording.notes import Note, Priority, distinct_notes
 
 CAUSE = "cause"  # the kind of note on why requests were slow or failed
@@ -22,6 +25,21 @@ def client_notes(runs: Sequence[RunFindings]) -> list[Note]:
     """Return report notes on how the systems' clients differed and on why requests were slow."""
     sides = [side for run in runs for side in run.sides.values()]
     return [*_transfer_clients(sides), *_policy_differences(sides), *_latency_causes(runs)]
+
+
+def request_notes(runs: Sequence[RunFindings]) -> Iterator[Note]:
+    """Yield the failed and slow requests that the headlines omit, with their causes.
+
+    With several variants, they are details if they are minor or the scenario names its metrics.
+    """
+    columns = [column for column in columns_of(runs) if not column.is_control]
+    has_variants = len({column.variant for column in columns}) > 1
+    for column in columns:
+        for harm in request_harms_outside_headline(combine_seeds(column.sides)):
+            is_detail = has_variants and (harm.is_minor or runs[0].measures)
+            priority = Priority.DETAIL if is_detail else Priority.EXPLANATION
+            text = f"{full_name(column.series)} {harm.phrase}."
+            yield Note("affected-requests", text, priority, column.series.family)
 
 
 def _transfer_clients(sides: Sequence[SideFindings]) -> list[Note]:

@@ -15,7 +15,7 @@ from replication.report.pages.caveats import (
     machine_notes,
     method_notes,
 )
-from replication.report.pages.clients import client_notes
+from replication.report.pages.clients import client_notes, request_notes
 from replication.report.pages.closed_loop import closed_loop_notes
 from replication.report.pages.explanations import explain_figures
 from replication.report.pages.hosts import describe_hosts
@@ -73,6 +73,7 @@ def collect_notes(runs: Sequence[RunFindings]) -> list[Note]:
         *limit_notes(runs),
         *scope_warnings(runs),
         *figure_notes(runs),
+        *request_notes(runs),
         *client_notes(runs),
         *_environment_notes(runs, sides),
     ]

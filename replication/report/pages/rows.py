@@ -157,7 +157,11 @@ def headline_groups(columns: Columns, requested: Sequence[str]) -> list[list[Row
         row = _metric_row(metric, columns, requested)
         if row and row.headline and (metric.name in requested or metric.name not in windowed):
             shown.setdefault(metric.name, []).append(row)
-    return list(shown.values())[: max(ROWS_MAX, len(requested))]
+    return [
+        group
+        for index, (name, group) in enumerate(shown.items())
+        if index < ROWS_MAX or name in requested
+    ]
 
 
 def tables_by_subject(columns: Columns, requested: Sequence[str]) -> Iterator[Table]:

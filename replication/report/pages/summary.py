@@ -1,12 +1,14 @@
 """The summary of one or more runs: headlines, main metrics, notes and expectations.
 
-The Markdown for sharing and the HTML reports begin with these blocks. ``terminal_summary`` selects
-those that fit a terminal.
+The Markdown for sharing and the HTML reports begin with these blocks. ``terminal_summary`` lays
+them out for a terminal.
 """
 
 from collections.abc import Iterator, Sequence
 
 from replication.analysis.findings import RunFindings
+from replication.analysis.metrics.control import headline_metrics
+from replication.analysis.metrics.lookup import with_companions
 from replication.checker.findings import Verdict
 from replication.plan.stretch import stretch_notice
 from replication.report.documents.formats import join_units, sanitize_prose
@@ -78,7 +80,19 @@ def headline_blocks(runs: Sequence[RunFindings], answers_max: int = ANSWERS_MAX)
 
 def first_metrics(run: RunFindings, columns: Sequence[Series]) -> list[str]:
     """Return the names of the metrics that the table begins with."""
-    return rows.leading_metrics(columns, run.measures, has_template=bool(run.answer_form))
+    return rows.leading_metrics(columns, _asked_metrics(run), has_template=bool(run.answer_form))
+
+
+def named_metrics(run: RunFindings, columns: Sequence[Series]) -> list[str]:
+    """Return the metrics that the scenario names, with those that they would mislead without."""
+    sides = [each.side for column in columns for each in column.runs]
+    return with_companions(_asked_metrics(run), sides)
+
+
+def _asked_metrics(run: RunFindings) -> list[str]:
+    """Return the scenario's measures, and then the other results of its answer template."""
+    in_template = [metric.name for metric in headline_metrics(run.answer_form)]
+    return list(dict.fromkeys([*run.measures, *in_template]))
 
 
 def main_metrics(runs: Sequence[RunFindings]) -> tuple[list[Series], list[list[rows.Row]]]:

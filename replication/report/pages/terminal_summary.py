@@ -1,120 +1,89 @@
-"""Selects the part of the summary of one scenario that fits a terminal or a notebook cell.
+"""The summary of one scenario in a terminal or a notebook cell.
 
-The headline, the verdict with its reasons, the first metrics and the first warning of each kind
-are always shown. Further metrics and notes are added, the most important first, while they fit.
-With several seeds, the differences in these metrics come on top.
+It has the headline, a timeline if there was a fault, the table and the verdict. Every metric that
+the scenario names is in the table. Only prose is limited, and the report has the rest of it.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
-from functools import cache
-from itertools import zip_longest
-from typing import Any
-
-from rich.cells import cell_len
+from collections import Counter
+from collections.abc import Iterator, Sequence
 
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.checker.findings import Verdict
 from replication.plan.validation.model_coverage import MODEL_COVERAGE
 from replication.report.documents.formats import SYMBOLS, sanitize_prose
-from replication.report.documents.model import (
-    Block,
-    Bullets,
-    Cell,
-    Paragraph,
-    Span,
-    Table,
-    plain_text,
-)
-from replication.report.documents.terminal import blocks_to_text
-from replication.report.pages import rows, summary, verdicts
+from replication.report.documents.model import Block, Bullets, Paragraph, Span
+from replication.report.pages import summary, verdicts
 from replication.report.pages.caveats import LOAD
 from replication.report.pages.clients import CAUSE
 from replication.report.pages.differences import difference_blocks
 from replication.report.pages.notes import note_paragraphs
-from replication.report.pages.variants import split_controls
+from replication.report.pages.terminal_table import metric_tables
+from replication.report.pages.terminal_timeline import timeline_blocks
+from replication.report.pages.variants import (
+    ANSWERS_MAX,
+    group_by_variant,
+    split_controls,
+    variant_headlines,
+)
 from replication.wording.notes import Note, Priority
 from replication.wording.phrases import join_names, pluralize
 
-LINES_MAX = 22  # at 100 columns; a narrower terminal wraps the same content
-_EXTRA_LINES = 5  # for metrics and notes, if the essential lines alone exceed the limit
+# The most text for the headlines of all variants, and again for the explanations.
+PROSE_CHARACTERS_MAX = 400
+_WARNINGS_MAX = 2  # of one kind, for one side
 _MODELS_MAX = 2  # that get a warning of their own
-_MEASURES_MIN = 3
-_HARM_ROWS_MIN = 4
-_LABEL_WIDTH_MIN = 20
-_COLUMN_WIDTH = 15
 
 
-@dataclass(frozen=True, slots=True)
-class _Selection:
-    """The optional parts that a summary includes."""
-
-    metrics: int = 1
-    each_headline: bool = False  # one headline for each variant, instead of one for all
-    settings: int = 0  # the most configurations that are listed for one system
-    halved: bool = False  # a table of variants has its two halves side by side
-    notes: frozenset[Note] = frozenset()
-
-
-def short_summary(
-    runs: Sequence[RunFindings], notes: Sequence[Note], ending: Sequence[Block], width: int
-) -> list[Block]:
-    """Return the summary for ``width`` columns, followed by ``ending``. It omits the details.
-
-    One run on a busy machine gets only the results that do not depend on timing.
-    """
+def short_summary(runs: Sequence[RunFindings], notes: Sequence[Note], width: int) -> list[Block]:
+    """Return the summary for a terminal of ``width`` columns."""
     notes = _summary_notes(runs, notes)
-    if len(runs) == 1 and summary.has_unreliable_timing(runs):
-        reasons = _verdict_blocks(runs) if runs[0].verdict is Verdict.VIOLATED else ()
-        warnings = note_paragraphs(notes, Priority.WARNING)
-        return [*summary.headline_blocks(runs), *warnings, *reasons, *ending]
-    headlines = [*summary.headline_blocks(runs, answers_max=1)], [*summary.headline_blocks(runs)]
+    shown = [*_select_warnings(notes), *_select_explanations(notes)]
     columns, groups = summary.main_metrics(runs)
-    essential_metrics = _count_essential_metrics(runs[0], groups)
-
-    def blocks(chosen: _Selection, differences: Iterable[Block] = ()) -> list[Block]:
-        metrics = [row for group in groups[: chosen.metrics] for row in group]
-        needed = sum(map(len, groups[:essential_metrics]))
-        *tables, table = _tables(columns, metrics, needed, width, halved=chosen.halved)
-        shown = [note for note in notes if note in chosen.notes]
-        return [
-            *headlines[chosen.each_headline],
-            *note_paragraphs(shown, Priority.WARNING),
-            *tables,
-            replace(table, note=_describe_settings(columns, chosen.settings)),
-            *differences,
-            *note_paragraphs(shown, Priority.EXPLANATION),
-            *_verdict_blocks(runs, len(notes) - len(shown)),
-            *ending,
-        ]
-
-    @cache
-    def line_count(chosen: _Selection) -> int:
-        return blocks_to_text(blocks(chosen)).count("\n")
-
-    chosen = _Selection(essential_metrics, notes=_essential_notes(notes))
-    halved = replace(chosen, halved=essential_metrics == 1)
-    if line_count(chosen) > LINES_MAX >= line_count(halved):
-        chosen = halved
-    essential = line_count(chosen)
-    limit = LINES_MAX if essential <= LINES_MAX else essential + _EXTRA_LINES
-    additions: list[Note | dict[str, Any]] = [
-        *(note for note in notes if note.is_warning),
-        {"metrics": 2},
-        *(note for note in notes if note.kind != CAUSE),
-        {"each_headline": True},
-        *({"metrics": count} for count in (3, 4)),
-        {"settings": 1},
-        *(note for note in notes if note.kind == CAUSE),
-        {"settings": len(columns)},
-        *({"metrics": count} for count in range(5, len(groups) + 1)),
+    return [
+        *_headline_blocks(runs),
+        *note_paragraphs(shown, Priority.WARNING),
+        *timeline_blocks(runs, width),
+        *metric_tables(runs[0], columns, groups, width),
+        *difference_blocks(runs, [group[0] for group in groups]),
+        *note_paragraphs(shown, Priority.EXPLANATION),
+        *_verdict_blocks(runs, len(notes) - len(shown)),
     ]
-    for addition in additions:
-        changes = addition if isinstance(addition, dict) else {"notes": chosen.notes | {addition}}
-        longer = replace(chosen, **changes)
-        if longer.metrics >= chosen.metrics and line_count(longer) <= limit:
-            chosen = longer
-    return blocks(chosen, difference_blocks(runs, [g[0] for g in groups[: chosen.metrics]]))
+
+
+def _headline_blocks(runs: Sequence[RunFindings]) -> Iterator[Block]:
+    """Yield a headline for each variant or, if those are long, the question and the worst cases."""
+    variants = len(group_by_variant(split_controls(runs)[0]))
+    is_short = variants == 1
+    if 1 < variants <= ANSWERS_MAX:
+        is_short = sum(len(text) for _, text in variant_headlines(runs)) <= PROSE_CHARACTERS_MAX
+    if is_short:
+        yield from summary.headline_blocks(runs)
+    else:
+        yield Paragraph(Span(sanitize_prose(runs[0].question or runs[0].title), "strong"))
+        yield from summary.headline_blocks(runs, answers_max=1)
+
+
+def _select_warnings(notes: Sequence[Note]) -> Iterator[Note]:
+    """Yield the first warnings of each kind for each side."""
+    counts: Counter[tuple[str, str]] = Counter()
+    for note in notes:
+        if note.is_warning:
+            counts[note.kind, note.side] += 1
+            if counts[note.kind, note.side] <= _WARNINGS_MAX:
+                yield note
+
+
+def _select_explanations(notes: Sequence[Note]) -> Iterator[Note]:
+    """Yield the explanations that fit the limit on prose; the causes of slow requests come last."""
+    remaining = PROSE_CHARACTERS_MAX
+    for note in sorted(notes, key=lambda note: note.kind == CAUSE):
+        if note.is_warning:
+            continue
+        if note.kind == MODEL_COVERAGE:
+            yield note
+        elif len(note.text) <= remaining:
+            remaining -= len(note.text)
+            yield note
 
 
 def _summary_notes(runs: Sequence[RunFindings], notes: Sequence[Note]) -> list[Note]:
@@ -131,15 +100,6 @@ def _summary_notes(runs: Sequence[RunFindings], notes: Sequence[Note]) -> list[N
     return kept
 
 
-def _essential_notes(notes: Sequence[Note]) -> frozenset[Note]:
-    """Return the first warning of each kind for each side, and that of every model."""
-    first: dict[tuple[str, str], Note] = {}
-    for note in notes:
-        if note.is_warning:
-            first.setdefault((note.kind, note.side), note)
-    return frozenset([*first.values(), *(note for note in notes if note.kind == MODEL_COVERAGE)])
-
-
 def _describe_uncovered_models(sides: Sequence[SideFindings]) -> Note:
     names = dict.fromkeys(
         side.backend for side in sides if side.conditions and not side.is_external
@@ -149,19 +109,6 @@ def _describe_uncovered_models(sides: Sequence[SideFindings]) -> Note:
         f"This scenario goes beyond what {join_names([*names], None)} "
         f"{'was' if len(names) == 1 else 'were'} compared with the product for; see the report.",
     )
-
-
-def _count_essential_metrics(run: RunFindings, groups: Sequence[Sequence[rows.Row]]) -> int:
-    """Return how many metrics are shown in any case.
-
-    A template's headline answers the question. Otherwise the table must reach the first metrics
-    that the scenario asks for.
-    """
-    if run.answer_form:
-        return 1
-    asked = run.measures[:_MEASURES_MIN]
-    counts = (count for count, group in enumerate(groups, 1) if group[0].name in asked)
-    return max(counts, default=_HARM_ROWS_MIN)
 
 
 def _verdict_blocks(runs: Sequence[RunFindings], omitted_notes: int = 0) -> Iterator[Block]:
@@ -189,62 +136,3 @@ def _verdict_blocks(runs: Sequence[RunFindings], omitted_notes: int = 0) -> Iter
 def _is_inconclusive(side: SideFindings) -> bool:
     is_undecided = side.verdict is Verdict.UNKNOWN and not side.has_no_guarantees
     return bool(is_undecided or side.problems or side.inconclusive_reason)
-
-
-def _tables(
-    columns: rows.Columns, metrics: Sequence[rows.Row], needed: int, width: int, *, halved: bool
-) -> list[Table]:
-    """Return a row for each metric or, if the columns do not fit ``width``, for each variant.
-
-    Metrics that then don't fit are left out, but the first ``needed`` go on in further tables.
-    """
-    if len(columns) <= max((width - _LABEL_WIDTH_MIN) // _COLUMN_WIDTH, 2):
-        return [rows.metrics_table(columns, metrics, with_settings=False)]
-    by_label: dict[str, list[int]] = {}
-    for index, column in enumerate(columns):
-        by_label.setdefault(column.label, []).append(index)
-    # Variants that all have the same systems get one row each, with cells such as "2 ms / 3 ms".
-    corner, *others = {" / ".join(columns[i].system for i in row) for row in by_label.values()}
-    variants = [*by_label.items()]
-    if others or len(variants) == 1:
-        corner, variants = "", [(column.name, [index]) for index, column in enumerate(columns)]
-        is_too_wide = max(cell_len(name) for name, _ in variants) > width // 3
-        if is_too_wide and len(by_label) == len(columns):
-            variants = [(label or columns[row[0]].system, row) for label, row in by_label.items()]
-    cells = [
-        [" / ".join(_median(metric.cells[index]) for index in row) for metric in metrics]
-        for _, row in variants
-    ]
-    label_width = max(cell_len(name) for name, _ in variants)
-    cell_width = max([_COLUMN_WIDTH, *(cell_len(cell) for row in cells for cell in row)]) + 3
-    count = max((width - label_width) // cell_width, 1)
-    tables = []
-    for first in range(0, max(needed, 1), count):
-        part = slice(first, first + count)
-        lines: list[list[Cell]] = [
-            [name, *row[part]] for (name, _), row in zip(variants, cells, strict=True)
-        ]
-        labels = [metric.label for metric in metrics[part]]
-        tables.append(Table([corner, *labels], lines, content="numbers"))
-    return [_halve(tables[0])] if halved else tables
-
-
-def _halve(table: Table) -> Table:
-    """Return the first metric of a table of variants, with its second half next to the first."""
-    pairs = [row[:2] for row in table.rows]
-    middle = (len(pairs) + 1) // 2
-    halves = zip_longest(pairs[:middle], pairs[middle:], fillvalue=("", ""))
-    return Table([*table.columns[:2]] * 2, [[*left, *right] for left, right in halves])
-
-
-def _median(cell: Sequence[Span]) -> str:
-    return plain_text([span for span in cell if span.style != "note"])
-
-
-def _describe_settings(columns: rows.Columns, count_max: int) -> str:
-    """Return a sentence for each system whose variants have at most ``count_max`` settings."""
-    settings: dict[str, dict[str, None]] = {}
-    for column in columns:
-        settings.setdefault(column.system, {})[column.runs[0].side.configuration] = None
-    listed = ((name, "; ".join(each)) for name, each in settings.items() if len(each) <= count_max)
-    return " ".join(f"{system}: {text}." for system, text in listed if text)

@@ -1,6 +1,6 @@
 """The failover report and the conflict report of one run."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.plan.stretch import stretch_notice
@@ -8,7 +8,7 @@ from replication.report.documents.model import Block, Command, Document, Paragra
 from replication.report.pages.conflict_report import conflict_blocks, key_history_blocks
 from replication.report.pages.failover_report import failover_blocks, timeout_note
 from replication.report.pages.notes import collect_notes, note_paragraphs
-from replication.report.pages.variants import series_of
+from replication.report.pages.variants import series_of, split_controls
 from replication.wording.notes import Priority
 
 
@@ -27,6 +27,19 @@ def reports_of_run(run: RunFindings, run_page: str) -> Iterator[tuple[str, Docum
         keys = (block for series in all_series for block in key_history_blocks(series))
         blocks = [*_introduction(run), *conflict_blocks(all_series), *keys]
         yield "conflicts", Document(f"Conflict report: {run.title}", blocks)
+
+
+def topic_report_paths(runs: Sequence[RunFindings]) -> Iterator[Command]:
+    """Yield the paths of the failover and conflict reports, each of the first run that has one."""
+    stored = [run for run in split_controls(runs)[0] if run.folder]
+    for label, stem, has_material in (
+        ("Failover report", "failover", had_failover),
+        ("Conflict report", "conflicts", had_conflict),
+    ):
+        for run in stored:
+            if any(map(has_material, run.sides.values())):
+                yield Command(f"{run.folder}/{stem}.html", label)
+                break
 
 
 def had_failover(side: SideFindings) -> bool:

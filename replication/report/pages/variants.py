@@ -1,13 +1,19 @@
 """Groups the runs of a scenario into columns, one for each system in each variant."""
 
+import re
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence, Set
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import quote
 
 from replication.analysis.findings import RunFindings, SideFindings
-from replication.analysis.headline.harms import Harm, find_harms, harms_hidden_by_medians
+from replication.analysis.headline.harms import (
+    Harm,
+    Severity,
+    harms_hidden_by_medians,
+    headline_harms,
+)
 from replication.analysis.headline.template import build_headline
 from replication.analysis.metrics.control import (
     control_run_name,
@@ -23,6 +29,7 @@ from replication.wording.phrases import join_names, upper_first
 
 ANSWERS_MAX = 5  # more variants than this get one combined headline
 _NAMES_MAX = 4  # of the further variants that had a harm
+_FAULT_WINDOW = re.compile(r"^fault\d*-")  # the prefix of a metric during a fault
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,52 +143,61 @@ def _headlines(run: RunFindings, columns: Sequence[Column]) -> list[str]:
 
 
 def _describe_together(run: RunFindings, columns: Sequence[Column]) -> str:
-    """Return one headline for all variants: the ranges of its metrics, and the worst harms."""
-    names = [_full_name(column.series) for column in columns]
-    metrics = headline_metrics(run.answer_form, run.measures[:1])
-    worst = _harms_by_kind(run, columns, names, {metric.name for metric in metrics})
-    ranges = _describe_ranges(metrics, columns, names)
-    harms = _describe_worst_harms(run, worst, names)
-    harms_come_first = bool(worst) and not run.answer_form
-    return _sanitize_headline(
-        " ".join([*harms, *ranges] if harms_come_first else [*ranges, *harms])
-    )
+    """Return one headline for all variants: the worst harms, and the range of a sole metric.
+
+    Of several metrics, the first has its range given only if there is no harm to state.
+    """
+    names = [full_name(column.series) for column in columns]
+    sentences = [*_describe_worst_harms(_harms_by_kind(run, columns, names), names)]
+    metrics = headline_metrics(run.answer_form, run.measures)
+    if len(metrics) == 1 or not sentences:
+        sentences += _describe_ranges(metrics[:1], columns, names)
+    return _sanitize_headline(" ".join(sentences))
 
 
-def _full_name(series: Series) -> str:
+def full_name(series: Series) -> str:
     """Return a name such as "Dynamo (one)". In a sentence, a label alone reads as a plain word."""
     return f"{series.system} ({series.label})" if series.label else series.system
 
 
 def _harms_by_kind(
-    run: RunFindings, columns: Sequence[Column], names: Sequence[str], named: Set[str]
+    run: RunFindings, columns: Sequence[Column], names: Sequence[str]
 ) -> list[list[tuple[Harm, str]]]:
-    """Return the cases of each kind of harm, with the names of their columns; the largest first."""
+    """Return the cases of each kind of harm, with the names of their columns; the largest first.
+
+    A harm that the scenario's metrics show is left to the table, unless it is a violated guarantee
+    or lost data.
+    """
+    asked = [*run.measures, *(metric.name for metric in headline_metrics(run.answer_form))]
+    in_table = {_FAULT_WINDOW.sub("", name) for name in asked}
     by_kind: dict[str, list[tuple[Harm, str]]] = {}
     for column, name in zip(columns, names, strict=True):
         side = combine_seeds(column.sides)
-        for harm in (*find_harms(side, named), *harms_hidden_by_medians(side)):
-            if not harm.is_minor and not (harm.is_routine and run.answer_form):
+        for harm in (*headline_harms(side), *harms_hidden_by_medians(side)):
+            is_shown = any(_FAULT_WINDOW.sub("", metric) in in_table for metric in harm.metrics)
+            is_omitted = is_shown or (harm.is_routine and run.answer_form)
+            if harm.severity <= Severity.DATA_LOSS or not is_omitted:
                 by_kind.setdefault(harm.kind, []).append((harm, name))
     return sorted(by_kind.values(), key=lambda cases: cases[0][0].severity)
 
 
 def _describe_worst_harms(
-    run: RunFindings, by_kind: Sequence[Sequence[tuple[Harm, str]]], names: Sequence[str]
+    by_kind: Sequence[Sequence[tuple[Harm, str]]], names: Sequence[str]
 ) -> Iterator[str]:
-    """Yield the worst case of each kind of harm, and a sentence on who else had that harm."""
+    """Yield the worst case of each kind of harm, and who else lost data or violated a guarantee."""
     for cases in by_kind:
         harm, name = max(cases, key=lambda case: case[0].size)
-        yield f"{name} {harm.phrase}."
         others = [other for _, other in cases if other != name]
-        if len(others) == 1:
-            yield f"{others[0]} was also affected."
-        elif others:
-            who = "All others" if len(cases) == len(names) else join_names(others, _NAMES_MAX)
-            yield f"{who} were also affected."
-    harmed = {name for cases in by_kind for _, name in cases}
-    if harmed and not run.answer_form and (spared := [n for n in names if n not in harmed]):
-        yield f"{join_names(spared, _NAMES_MAX)} had none of these harms."
+        if not others:
+            yield f"{name} {harm.phrase}."
+        elif harm.severity > Severity.DATA_LOSS:
+            yield f"At worst, {name} {harm.phrase}."
+        else:
+            who = join_names(others, _NAMES_MAX)
+            if len(others) > 1 and len(cases) == len(names):
+                who = "All others"
+            verb = "lost data" if harm.severity is Severity.DATA_LOSS else "had this problem"
+            yield f"{name} {harm.phrase}. {who} also {verb}."
 
 
 def _describe_ranges(

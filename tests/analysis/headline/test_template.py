@@ -1,7 +1,10 @@
 """The headline: a scenario's answer template, filled in from the findings."""
 
+import re
+import tomllib
 from collections.abc import Callable
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -167,6 +170,48 @@ def test_a_side_that_failed_to_run_comes_first_and_has_no_metrics() -> None:
     headline = build_headline(OUTAGE, sides(fail))
     assert headline.startswith("Raft failed to run: n1 failed. Writes were unavailable for ")
     assert "with Raft" not in headline
+
+
+@pytest.mark.parametrize("template", ["", OUTAGE, "[{system} lost {lost-writes:write}]."])
+def test_a_side_that_failed_to_run_still_has_its_data_loss_and_violations(template: str) -> None:
+    result = sides(add_lost_writes)
+    result["leader"].problems = ["n2 stopped responding"]
+    result["leader"].findings["durability"].verdict = Verdict.VIOLATED
+    assert build_headline(template, result).startswith(
+        "Raft failed to run: n2 stopped responding. It violated its guarantees (durability) and "
+        "lost 58 of 551 acknowledged writes. "
+    )
+
+
+@pytest.mark.parametrize("ending", ["].", ".]", ".]."])
+def test_the_full_stop_may_be_inside_or_outside_the_brackets(ending: str) -> None:
+    template = f"[{{system}} stopped for {{write-outage}}{ending} [It was {{system}}{ending}"
+    assert build_headline(template, sides()).startswith(
+        "Raft stopped for 347 ms, Dynamo-style 9.00 ms. It was Raft, It was Dynamo-style. "
+    )
+
+
+def test_the_template_of_the_manual_gives_the_headline_of_the_manual() -> None:
+    page = (Path(__file__).parents[3] / "docs/reference/metrics.md").read_text(encoding="utf-8")
+    example = re.search(r'```toml\n(answer = .*?)```\s+This gives "(.*?)"', page, re.DOTALL)
+    assert example
+    result = sides()
+    result["leaderless"] = replace(result["leaderless"], title="Dynamo")
+    result["leaderless"].staleness.stale = 0
+    headline = build_headline(tomllib.loads(example[1])["answer"], result)
+    assert headline == example[2]
+
+
+def test_a_side_without_an_outage_says_so_if_the_fault_slowed_many_requests() -> None:
+    side = sides()["leader"]
+    side.availability["writes"].longest_outage_ns = 0
+    requests = RequestMetrics(due=100, ok=100, ok_share=1)
+    window = WindowMetrics("during", 0, "during", ALL_CLIENTS, 10**9, requests, requests)
+    side.windows = [window]
+    window.requests, window.failed_or_slow_share = 200, 0.01
+    assert build_headline(OUTAGE, {"leader": side}) == "Raft had no outage."
+    window.failed_or_slow_share = 0.3
+    assert "no outage, but during the fault, 30.0 %" in build_headline(OUTAGE, {"leader": side})
 
 
 def test_a_side_that_acknowledged_nothing_is_reported() -> None:

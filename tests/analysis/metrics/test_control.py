@@ -62,7 +62,7 @@ def test_the_control_run_is_shown_next_to_the_result(simulate, tmp_path):
     result = simulate("leader-crash", "--control", "--format", "md")
     assert result.exit_code == 0, result.output
     assert 'The fault had no effect on "longest write outage" with Dynamo.' in result.stdout
-    assert f"{CONTROL_RUN_PREFIX} Raft had no outage; none of its writes failed." in result.stdout
+    assert f"{CONTROL_RUN_PREFIX} Raft had no outage." in result.stdout
     assert re.search(r"write outage.* \| \d+ ms( \| no outage){3} \|", result.stdout)
     stored = CliRunner().invoke(main, ["report", "--out", str(tmp_path), "--format", "md"])
     assert stored.stdout == result.stdout

@@ -6,6 +6,7 @@ import pytest
 
 from replication import api
 from replication.analysis.analyse import analyse, judge
+from replication.analysis.headline.harms import request_harms_outside_headline
 from replication.analysis.headline.template import build_headline
 from replication.analysis.metrics.lookup import metric_value
 from replication.analysis.metrics.service import normal_latency_ns
@@ -96,12 +97,14 @@ def test_a_closed_loop_has_an_outage_while_all_its_clients_are_blocked():
     assert write_availability(script).longest_outage_ns == 401 * MS
 
 
-def test_a_side_without_an_outage_has_its_failures_counted_instead():
+def test_a_side_without_an_outage_says_so_instead_of_giving_zero():
     script = Script(register=False, load_ms=1_000)
     for due in range(0, 1_000, 10):
         script.write("c1", f"k{due}", due, due + 1, **({} if due % 500 else {"outcome": UNKNOWN}))
     sides = {"leaderless": analyse(script.history)}
-    expected = "Dynamo had no outage; it failed 2 of 100 writes (timed out)."
+    expected = "Dynamo had no outage."
+    [failures] = request_harms_outside_headline(sides["leaderless"])
+    assert failures.phrase == "failed 2 of 100 writes (timed out)"
     assert build_headline(OUTAGE, sides) == expected
     assert (
         build_headline("No write was served [for {write-outage} with {system}].", sides) == expected

@@ -51,15 +51,15 @@ def test_a_write_that_was_forwarded_to_a_crashed_node_did_not_lack_a_quorum(tmp_
     [run] = simulate_text(tmp_path, COORDINATOR_CRASHES)
     cause = run.sides["leaderless"].availability["writes"].failure_cause
     assert cause == "forwarding timed out: no answer from n2"
-    assert f"({cause})" in run.answer
+    assert f"({cause})" in summary_text(run)
 
 
 def test_a_harm_that_both_sides_have_is_in_the_headline_and_in_the_first_rows(tmp_path):
     [run] = simulate_text(tmp_path, MAJORITY_CRASHES)
     for side in run.sides.values():
         assert f"{side.title} was unavailable for writes for at least" in run.answer
-    assert "(no reachable leader, with 1 of 3 nodes running)" in run.answer
-    assert "(no quorum: " in run.answer
+    assert "(no reachable leader, with 1 of 3 nodes running)" in summary_text(run)
+    assert "(no quorum: " in summary_text(run)
     _, groups = summary.main_metrics([run])
     assert [group[0].name for group in groups[:2]] == ["write-outage", "read-outage"]
 
@@ -241,11 +241,13 @@ def test_a_figure_that_could_mislead_comes_with_its_explanation(tmp_path, text, 
 
 
 @pytest.mark.long
-def test_the_variants_without_harm_are_named(tmp_path):
+def test_many_variants_have_the_worst_case_in_the_headline_and_each_in_the_table(tmp_path):
     harmed = [f'"r=2", "rate={rate}/s"' for rate in range(50, 57)]
     text = ONE_OF_TWO_CRASHES.replace("workload = {", "workload = { mix = { get = 1 },")
     runs = simulate_text(tmp_path, text + variants(*harmed, '"r=1"'))
-    assert "Dynamo (v7) had none of these harms." in summary_text(*runs)
+    shown = summary_text(*runs)
+    assert re.search(r"At worst, Dynamo \(v[0-6]\) was unavailable for reads for \d", shown)
+    assert "Dynamo, v7 no outage 100 %" in shown
 
 
 @pytest.mark.long
@@ -275,7 +277,7 @@ fault = [{ kind = "kill", at = "1s", target = "n2" }]
     [run] = simulate_text(tmp_path, text)
     slowest = metric_value(run.sides["leaderless"], "read-max")
     assert metric_value(run.sides["leaderless"], "fault-read-p99") < 50 < slowest
-    assert f"the slowest read took {slowest:.0f} ms" in run.answer
+    assert f"the slowest read took {slowest:.0f} ms" in summary_text(run)
 
 
 def test_the_writes_of_pinned_clients_fail_with_their_real_cause(tmp_path):

@@ -55,17 +55,20 @@ def test_every_format_names_the_expectations() -> None:
         assert "✔ Raft, Dynamo-style: durability is valid" in text
 
 
-def test_a_busy_machine_gets_one_line_and_the_simulate_command() -> None:
+def test_a_busy_machine_gets_a_warning_the_table_and_the_simulate_command() -> None:
     warning = "This machine was too busy: latencies and success rates are unreliable."
     run = run_with(Verdict.UNKNOWN)
     run.answer, run.again = warning, "replication compare leader-crash --seed 7"
     for side in run.sides.values():
         side.machine = MachineReport(0.85, 0.385)
     command = "replication simulate leader-crash --seed 7"
-    assert printed(run) == [
-        warning,
+    lines = printed(run)
+    assert lines[0] == warning
+    assert any(line.startswith("Longest write outage") and "347 ms" in line for line in lines)
+    assert lines[-4:] == [
         f"Try: {command}",
         f"Report: {run.folder}/report.html",
+        f"Conflict report: {run.folder}/conflicts.html",
         f"Reproduce: {run.again}",
     ]
     assert command in reports.html(run)

@@ -1,5 +1,7 @@
-"""The summary of one scenario fits a terminal, and hides nothing that decides the verdict."""
+"""The summary of one scenario shows all its metrics, and whatever decides the verdict."""
 
+import re
+from copy import deepcopy
 from dataclasses import replace
 from io import StringIO
 
@@ -8,49 +10,104 @@ from rich.console import Console
 
 from replication.analysis.findings import ExpectationResult, RunFindings, Verdict
 from replication.plan.faults import describe_disk_fault
+from replication.plan.metrics import metric_label
 from replication.plan.model import DiskEffect, DiskFault
 from replication.plan.stretch import stretch_notice
 from replication.report import outputs
-from replication.report.documents.model import Table
-from replication.report.pages.terminal_summary import LINES_MAX
+from replication.report.documents.model import Command, Table, lines_of, plain_text
+from replication.report.documents.terminal import blocks_to_text
+from replication.report.pages.topic_reports import reports_of_run
+from replication.wording.amounts import DASH
 from tests.support import findings_sample as sample
 from tests.support import reports
+
+QUORUM_METRICS = [
+    *("fault1-write-p50", "fault1-read-p50", "fault1-stale-reads"),
+    *("fault2-writes-acknowledged", "fault2-reads-acknowledged"),
+]
 
 
 def variants(count: int, sides: tuple[str, ...] = ("leader", "leaderless")) -> list[RunFindings]:
     run = replace(sample.leader_crash(), measures=["write-outage"], expectations=[])
     run.sides = {side: replace(run.sides[side], latency_points=[]) for side in sides}
     run.verdict, run.answer = Verdict.VALID, "A long answer. " * 10
-    return [replace(run, name=f"demo:v{index:02}") for index in range(count)]
+    return [replace(deepcopy(run), name=f"demo:v{index:02}") for index in range(count)]
 
 
 def words(text: str) -> str:
     return " ".join(text.split())
 
 
-@pytest.mark.long
-@pytest.mark.parametrize(
-    ("count", "sides"),
-    [(2, ("leader", "leaderless")), (8, ("leader", "leaderless")), (15, ("leader",))],
-)
-def test_every_variant_is_shown_within_the_limit(count: int, sides: tuple[str, ...]) -> None:
-    text = reports.terminal(*variants(count, sides))
-    assert len(text.splitlines()) <= LINES_MAX
-    assert all(f"v{index:02}" in text for index in range(count))
+def tables(runs: list[RunFindings], width: int = 80) -> list[Table]:
+    return [b for b in outputs.summary_blocks(runs, width=width) if isinstance(b, Table)]
+
+
+@pytest.mark.parametrize("width", [60, 80])
+@pytest.mark.parametrize("count", [1, 2, 7])
+@pytest.mark.parametrize("template", ["", "[{system} sent {messages}]."])
+def test_every_metric_that_the_scenario_names_is_in_the_table(width, count, template) -> None:
+    names = [*QUORUM_METRICS, "cpu", "write-outage", "lost-writes", "read-p99"]
+    runs = [replace(run, measures=names, answer_form=template) for run in variants(count)]
+    cells = [c for t in tables(runs, width) for c in (*t.columns, *(row[0] for row in t.rows))]
+    labels = [" ".join(map(plain_text, lines_of(cell))).lower() for cell in cells]
+    for name in [*names, "messages"] if template else names:
+        assert any(label.startswith(metric_label(name).lower()) for label in labels), name
+
+
+def test_five_metrics_of_seven_quorums_are_one_table_of_80_columns() -> None:
+    runs = variants(7, ("leaderless",))
+    for number, run in enumerate(runs):
+        run.name, run.measures = f"quorums:n3-w{number}-r1", QUORUM_METRICS
+        run.sides["leaderless"].title = "Dynamo"
+    runs[0].sides["leader"] = variants(1)[0].sides["leader"]
+    [table] = tables(runs)
+    assert (len(table.rows), len(table.columns)) == (8, 6)
+    lines = reports.terminal(*runs, width=80).splitlines()
+    assert max(map(len, lines)) <= 80
+    assert sum(line.startswith("Dynamo, n3-w") and line.count(DASH) == 5 for line in lines) == 7
+    assert lines[0] == runs[0].question
+
+
+@pytest.mark.parametrize("count", [1, 5])
+def test_a_lower_bound_does_not_shift_its_row(count: int) -> None:
+    runs = variants(count)
+    runs[-1].sides["leader"].availability["writes"].lower_bounds = ["longest_outage_ns"]
+    table = replace(tables(runs)[0], note="")
+    rows = blocks_to_text([table], 80).strip("\n").splitlines()[-len(table.rows) :]
+    assert any("at least 347 ms" in row for row in rows)
+    ends = {tuple(cell.end() for cell in re.finditer(r"(?<=  )\S+( \S+)*", row)) for row in rows}
+    assert len(ends) == 1
+
+
+def test_data_loss_is_in_the_headline_of_many_variants_even_if_the_table_has_it() -> None:
+    runs = [replace(run, measures=["lost-writes", "cpu"]) for run in variants(7, ("leader",))]
+    for run, lost in (runs[2], 58), (runs[5], 3):
+        side = run.sides["leader"]
+        side.findings["durability"].counts = {"acknowledged": 551}
+        side.conflicts.lost_count = lost
+    expected = "Raft (v02) lost 58 of 551 acknowledged writes. Raft (v05) also lost data."
+    assert expected in words(reports.terminal(*runs))
 
 
 @pytest.mark.long
-def test_the_notice_of_stretched_variants_is_the_first_line_and_fits() -> None:
+def test_the_notice_of_stretched_variants_precedes_their_results() -> None:
     runs = [replace(run, stretch=n) for n, run in enumerate(variants(16, ("leader",)), 1)]
     lines = reports.terminal(*runs).splitlines()
-    assert len(lines) <= LINES_MAX
-    assert lines[0].startswith(stretch_notice(run.stretch for run in runs))
+    assert lines[1].startswith(stretch_notice(run.stretch for run in runs))
 
 
-def test_variants_of_the_same_systems_share_a_row() -> None:
-    [table] = [block for block in outputs.summary_blocks(variants(3)) if isinstance(block, Table)]
-    assert table.columns[0] == "Raft / Dynamo-style"
-    assert [row[:2] for row in table.rows] == [[f"v0{n}", "347 ms / 9.00 ms"] for n in range(3)]
+@pytest.mark.parametrize("count", [1, 2])
+def test_the_paths_include_the_reports_that_were_written(tmp_path, count: int) -> None:
+    runs = [replace(run, folder=str(tmp_path / str(n))) for n, run in enumerate(variants(count))]
+    runs[0].sides["leader"].failovers[0].old_leader = "n3"
+    blocks = outputs.summary_blocks(runs, tmp_path / "report.html")
+    paths = {b.text for b in blocks if isinstance(b, Command) and b.label.endswith(" report")}
+    stems = [stem for stem, _ in reports_of_run(runs[0], "report.html")]
+    assert stems == ["failover", "conflicts"]
+    assert paths == {f"{runs[0].folder}/{stem}.html" for stem in stems}
+    for side in runs[0].sides.values():
+        side.failovers = []
+    assert "failover.html" not in reports.terminal(runs[0])
 
 
 @pytest.mark.long
@@ -71,11 +128,11 @@ def test_a_self_reported_power_loss_is_flagged_next_to_the_result(count: int, di
 def test_long_notes_give_way_to_short_ones_and_are_counted() -> None:
     [run] = variants(1)
     run.sides["leader"].conditions = "The model has no witness."
-    run.sides["leaderless"].causes = [f"cause {number} " * 40 for number in range(6)]
+    run.sides["leaderless"].causes = [f"cause {number} " * 20 for number in range(6)]
     text = reports.terminal(run)
-    assert len(text.splitlines()) <= LINES_MAX
     assert run.sides["leader"].conditions in text
     shown = sum(f"cause {number}" in words(text) for number in range(6))
+    assert 0 < shown < 6
     assert f"{6 - shown} more notes" in words(text)
 
 
@@ -90,16 +147,16 @@ def test_quiet_prints_no_notes_but_keeps_the_warnings() -> None:
     assert "the node was already down" in words(stream.getvalue())
 
 
-def test_every_reason_for_a_failure_is_shown_even_beyond_the_limit() -> None:
+def test_every_reason_for_a_failure_is_shown() -> None:
     [run] = variants(1)
     run.expectations = [
         ExpectationResult("", "leader", f"bound {number} holds", Verdict.VIOLATED, "no")
-        for number in range(LINES_MAX)
+        for number in range(30)
     ]
     side = run.sides["leaderless"]
     check = next(finding for finding in side.findings.values() if finding.promised)
     run.verdict = side.verdict = check.verdict = Verdict.VIOLATED
     failures = [line for line in reports.terminal(run).splitlines() if "✘" in line]
-    assert len(failures) == LINES_MAX + 1
+    assert len(failures) == 31
     assert side.title in failures[-1]
     assert check.title.lower() in failures[-1]

@@ -107,13 +107,15 @@ def test_variants_are_columns_if_they_fit() -> None:
 def test_variants_that_do_not_fit_side_by_side_are_rows_under_their_answers() -> None:
     lines = printed_lines(60, 3)
     assert lines[:3] == ["v0: It is 0.", "v1: It is 1.", "v2: It is 2."]
-    assert re.findall(r"v\d", "\n".join(lines[3:])) == ["v0", "v1", "v2"]
+    rows = [line for line in lines if re.search(r"v\d +(347|9.00) ms", line)]
+    assert re.findall(r"v\d", "\n".join(rows)) == ["v0", "v0", "v1", "v1", "v2", "v2"]
 
 
 @pytest.mark.long
 def test_too_many_variants_have_one_answer() -> None:
     text = " ".join(" ".join(printed_lines(60, 6)).split())
-    assert text.startswith("Raft (v0) was unavailable for reads for 347 ms. All others were also")
+    assert text.startswith(sample().question)
+    assert "At worst, Raft (v0) was unavailable for reads for 347 ms." in text
     assert text.count("Longest write outage ranged from 9.00 ms with Dynamo-style (v") == 1
 
 

@@ -61,10 +61,12 @@ def plan_grid(chart: ChartTable, results: Results) -> Grid:
 
 def grid_columns(chart: ChartTable, results: Results) -> list[Column]:
     """Return the columns of a grid, with the systems' names in their titles."""
-    return [
-        Column(_column_title(c.title, results), c.metric or chart.metric, c.draw, c.group)
-        for c in chart.column
-    ]
+    columns = []
+    for column in chart.column:
+        title, note = _column_title(column.title, results), plain_label(column.note, results)
+        metric = column.metric or chart.metric
+        columns.append(Column(title, metric, column.draw, column.group, note))
+    return columns
 
 
 def _column_title(title: str, results: Results) -> str:
@@ -125,7 +127,9 @@ def _row(row: RowTable, chart: ChartTable, results: Results) -> Row:
     elif "{leader" in row.label and (is_generic or len(settings) > 1):
         label, note = present[0].system, " or ".join(sorted(settings))
     group = row.group if _groups_apply(results) else ""
-    return Row(label, all_series, note, group, row.metric, row.draw, row.random_node)
+    return Row(
+        label, all_series, note, group, row.metric, row.draw, row.random_node, row.other_setup
+    )
 
 
 def row_note(row: RowTable, results: Results) -> str:
@@ -156,7 +160,7 @@ def metrics_shown(chart: ChartTable, results: Results) -> Iterator[tuple[Series,
             for row in chart.rows(results.suite):
                 cells = zip(chart.column, row.case_ids(len(chart.column)), strict=True)
                 for column, case_id in cells:
-                    if case_id and column.draw != "guarantee":
+                    if case_id and (row.draw or column.draw) != "guarantee":
                         metric = row.metric or column.metric or chart.metric
                         prefix = RANDOM_NODE if row.random_node else ""
                         yield results.series[case_id], prefix + metric

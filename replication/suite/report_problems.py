@@ -105,7 +105,7 @@ def check_report(suite: Suite, problems: Problems) -> None:
                 check_metric(there, "metric", name)
         for position, row in enumerate(chart.row):
             there = here.at("row", position)
-            if row.draw == "check":
+            if row.draw in ("check", "guarantee"):
                 _check_name_of_check(there, row.metric)
             elif row.metric or row.covers_column:
                 check_metric(there, "metric", row.metric)

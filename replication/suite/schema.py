@@ -132,6 +132,7 @@ class ColumnTable(Section):
     metric: str = ""  # by default the chart's; for a guarantee, the name of a check
     draw: Literal["bar", "requests", "number", "guarantee"] = "bar"
     group: str = ""  # a heading that adjacent columns share
+    note: str = ""  # a line below the title
 
 
 class RowTable(Section):
@@ -141,10 +142,11 @@ class RowTable(Section):
     note: str = ""
     group: str = ""  # a heading that adjacent rows share
     of: list[str] = Field(default_factory=list)  # one variant, or one or "" for each column
-    metric: str = ""  # replaces that of each column; for "check", the name of a check
+    metric: str = ""  # replaces that of each column; or else the name of a check
     # It replaces the drawing of each column. "total" and "check" cover all variants of the column.
-    draw: Literal["bar", "requests", "number", "total", "check"] | None = None
+    draw: Literal["bar", "requests", "number", "guarantee", "total", "check"] | None = None
     random_node: bool = False  # it shows the metrics ``random-node.METRIC``
+    other_setup: bool = False  # its runs differ from their columns, so no row covers them
 
     @property
     def covers_column(self) -> bool:
@@ -199,7 +201,9 @@ class ChartTable(Section):
     @property
     def labels(self) -> list[str]:
         """The titles of a grid and of its columns and rows, which may name the systems."""
-        labels = [self.title, *(column.title for column in self.column)]
+        labels = [self.title]
+        for column in self.column:
+            labels += [column.title, column.note]
         for written in self.row:
             row = written.with_setup_of(next(filter(None, written.of), ""))
             labels += [row.label, row.note] if row.quotes_setup else [row.label]

@@ -35,6 +35,7 @@ PENDING, NO_VALUE = "...", "n/a"
 _GAP = 2
 _NARROW_VALUE, _WIDE_VALUE = len("100 %"), len(NO_OUTAGE)
 _DURATION_VALUE = len("410 ms")
+_COUNT_WITH_DENOMINATOR = len("100 of 1,000")
 _CAPACITY_VALUE = len("at least 10,000/s")
 _LABEL_WIDTH_MIN = 16
 
@@ -125,11 +126,14 @@ def _widths(chart: ChartTable, results: Results, width: int) -> list[int]:
         is_outage = metric is not None and metric.is_outage
         if column.draw == "requests" and units == {Unit.DURATION} and not is_outage:
             value = _DURATION_VALUE
+        if any(_has_denominator(row.metric) for row in rows):
+            value = _COUNT_WITH_DENOMINATOR
         if any((row.metric or column.metric) == CAPACITY for row in rows):
             value = _CAPACITY_VALUE
         if any(row.draw == "check" for row in rows):
             value = max(value, CAUSE_WIDTH)
-        widths.append(_GAP + max([value, *map(cell_len, column.title.split())]))
+        headings = [*column.title.split(), column.note]
+        widths.append(_GAP + max([value, *map(cell_len, headings)]))
     labels = (
         _label(plain_label(row.label, results), row_note(row, results))
         if row.label
@@ -143,6 +147,11 @@ def _widths(chart: ChartTable, results: Results, width: int) -> list[int]:
         if wrapped:
             widths[min(wrapped, key=lambda i: widths[i] / title_widths[i])] += 1
     return [label_width, *widths]
+
+
+def _has_denominator(metric: str) -> bool:
+    known = find_metric(metric)
+    return known is not None and known.unit is Unit.COUNT and known.denominator is not None
 
 
 def _heading_lines(columns: Sequence[Column], widths: Sequence[int]) -> Iterator[Line]:
@@ -162,6 +171,8 @@ def _heading_lines(columns: Sequence[Column], widths: Sequence[int]) -> Iterator
             for texts, width in cells:
                 parts.append(align_right(texts[-depth] if depth <= len(texts) else "", width))
             yield [Span(" " * label_width + "".join(parts).rstrip(), "strong")]
+    if any(column.note for column in columns):
+        yield from _row_lines(Row("", ()), [Span(c.note, "note") for c in columns], widths)
 
 
 def _row_lines(row: Row, values: Sequence[Span], widths: Sequence[int]) -> Iterator[Line]:
@@ -170,9 +181,13 @@ def _row_lines(row: Row, values: Sequence[Span], widths: Sequence[int]) -> Itera
     if cell_len(labels[0]) > label_width:
         labels = _wrap(row.label, label_width)
         labels += (f"  {text}" for text in _wrap(row.note, sum(widths) - 2))
-    cells = zip(values, column_widths, strict=True)
-    padded = (replace(value, text=_align_value(value.text, width)) for value, width in cells)
-    line = [Span(align_left(labels[0], label_width)), *padded]
+    line = [Span(align_left(labels[0], label_width))]
+    # The cells after a value that is too wide for its column give up their padding.
+    excess = 0
+    for value, width in zip(values, column_widths, strict=True):
+        text = _align_value(value.text, width - excess)
+        excess += cell_len(text) - width
+        line.append(replace(value, text=text))
     while line and line[-1].text.isspace():
         line.pop()
     yield line
@@ -180,9 +195,11 @@ def _row_lines(row: Row, values: Sequence[Span], widths: Sequence[int]) -> Itera
 
 
 def _align_value(text: str, width: int) -> str:
-    """Pad a value to its column, and abbreviate a lower bound that would not fit."""
+    """Pad a value to its column, and abbreviate a lower bound that would not fit: "≥14.3ms"."""
     if cell_len(text) >= width:
         text = text.replace(f"{AT_LEAST} ", "≥")
+    if cell_len(text) >= width and text.startswith("≥"):
+        text = text.replace(" ", "", 1)
     return align_right(f" {text}", width)
 
 

@@ -1,11 +1,13 @@
 """The terminal always has the numbers, and gets each row as soon as it is final."""
 
 import io
+from itertools import cycle
 
 import pytest
 from rich.cells import cell_len
 from rich.console import Console
 
+from replication.analysis.metrics.lookup import metric_value
 from replication.checker.findings import Verdict
 from replication.cli.suite_progress import SuiteDisplay
 from replication.protocol import Family
@@ -13,7 +15,7 @@ from replication.report.documents.model import Span, plain_text
 from replication.report.documents.tables import metric_label
 from replication.runner.execute import Progress, Stage
 from replication.suite.cases import Request
-from replication.suite.charts import plan_grid
+from replication.suite.charts import draw_chart, metrics_shown, plan_grid
 from replication.suite.execute import SuiteProgress
 from replication.suite.results import Results, StoredCase, read_results
 from replication.suite.schema import ChartTable, SectionTable
@@ -172,11 +174,71 @@ def test_columns_are_aligned_by_terminal_cells(label, width, results):
     assert max(cell_len(plain_text(line)) for line in grid.lines) <= width
 
 
-def test_a_lower_bound_does_not_shift_its_row(results, monkeypatch):
+def printed_with(texts, chart, results, monkeypatch):
+    """Return the lines of a table at 80 columns, whose cells have these texts in turn."""
+    cells = cycle(texts)
+    monkeypatch.setattr("replication.suite.text_grid._short", lambda _: Span(next(cells)))
+    return [*map(plain_text, text_grid(chart, results, 80).compact)]
+
+
+@pytest.mark.parametrize(
+    ("duration", "short"), [("115 ms", "≥115 ms"), ("14.3 ms", "≥14.3ms"), ("1.25 s", "≥1.25 s")]
+)
+def test_a_lower_bound_does_not_shift_its_row(duration, short, results, monkeypatch):
     metric = "fault-client-downtime"
     columns = [{"title": title, "metric": metric, "draw": "requests"} for title in "AB"]
     chart = ChartTable(kind="grid", title="T", column=columns, row=[{"label": "R", "of": BOTH}])
-    monkeypatch.setattr("replication.suite.text_grid._short", lambda _: Span("at least 115 ms"))
-    heading, row = map(plain_text, text_grid(chart, results, 80).compact)
+    heading, row = printed_with([f"at least {duration}"], chart, results, monkeypatch)
     assert cell_len(heading) == cell_len(row)
-    assert row.count("115 ms") == 2
+    assert row.count(f" {short}") == 2
+
+
+def test_a_value_that_is_wider_than_its_column_does_not_shift_the_next(results, monkeypatch):
+    columns = [{"title": title, "metric": "write-p50"} for title in ("A", "A wide heading")]
+    chart = ChartTable(kind="grid", title="T", column=columns, row=[{"label": "R", "of": BOTH}])
+    heading, row = printed_with(["2 ms (9 % refused)", "3 ms"], chart, results, monkeypatch)
+    assert cell_len(heading) == cell_len(row)
+
+
+def test_a_count_in_a_row_of_its_own_has_its_denominator(results):
+    del results.series["crash.leader"].simulated[1:]
+    [run] = results.series["crash.leader"].runs
+    row = {"label": "Failed", "metric": "unserved-writes", "of": ["crash.leader"]}
+    chart = ChartTable(kind="grid", column=[{"title": "A"}], row=[row])
+    failed = metric_value(run.side, "unserved-writes")
+    expected = f"{failed:.0f} of {metric_value(run.side, 'availability.writes.due'):.0f}"
+    [(_, [cell])] = plan_grid(chart, results).rows
+    heading, line = map(plain_text, text_grid(chart, results, 80).compact)
+    assert cell.value.text == expected
+    assert line.endswith(expected)
+    assert len(line) == len(heading)
+
+
+@pytest.mark.parametrize(("other_setup", "verdict"), [(False, "violated"), (True, "passed")])
+def test_a_check_leaves_out_the_runs_of_another_setup(other_setup, verdict, results):
+    results.series["crash.w2"].runs[0].side.findings["durability"].verdict = Verdict.VIOLATED
+    rows = [
+        {"metric": "write-p50", "of": ["crash.leader"]},
+        {"metric": "write-p50", "of": ["crash.w2"], "other_setup": other_setup},
+        {"label": "Durable", "metric": "durability", "draw": "check"},
+    ]
+    *_, (_, [cell]) = plan_grid(ChartTable(kind="grid", column=[{}], row=rows), results).rows
+    assert cell.value.text == verdict
+
+
+def test_a_row_says_which_columns_guarantee_a_check(results):
+    row = {"label": "Guaranteed", "metric": "linearizability", "draw": "guarantee", "of": BOTH}
+    chart = ChartTable(kind="grid", column=[{}, {}], row=[row])
+    [(_, cells)] = plan_grid(chart, results).rows
+    assert [cell.value.text for cell in cells] == ["yes", "no"]
+    assert [*metrics_shown(chart, results)] == []
+
+
+def test_the_note_of_a_column_is_text_in_every_format(results):
+    note = "<b>{crash.leader.setup.conflicts}"
+    chart = ChartTable(kind="grid", column=[{"title": "A", "note": note}], row=FIGURE.row[2:3])
+    drawn = draw_chart(chart, results)
+    assert "&lt;b&gt;ordered writes" in drawn.html
+    assert "<b>" not in drawn.html
+    assert "A, <b>ordered writes" in drawn.as_table().columns
+    assert plain_text(text_grid(chart, results, 80).compact[1]).strip() == "<b>ordered writes"

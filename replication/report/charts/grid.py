@@ -60,6 +60,7 @@ class Column:
     metric: str
     draw: Drawing = "bar"
     group: str = ""  # a heading that adjacent columns share
+    note: str = ""  # a line below the title
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,6 +74,7 @@ class Row:
     metric: str = ""  # replaces that of each column
     draw: Drawing | None = None  # likewise; "total" and "check" cover all runs of the column
     random_node: bool = False  # its values are means over two series, so no run can be drawn
+    other_setup: bool = False  # its runs differ from their columns, so no row covers them
 
     @property
     def covers_column(self) -> bool:
@@ -179,8 +181,8 @@ def value_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Ite
     for position, column in enumerate(row.apply_to(columns)):
         series = row.series[position]
         if row.covers_column:
-            above = filter(None, (other.series[position] for other in rows))
-            runs = {run.href: run for each in above for run in each.runs}
+            covered = (other.series[position] for other in rows if not other.other_setup)
+            runs = {run.href: run for each in filter(None, covered) for run in each.runs}
             yield _covering_cell(column, [*runs.values()])
         elif series is None:
             yield GridCell(Span(""))
@@ -198,7 +200,8 @@ def value_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Ite
                     shares = figure.independent_values
                     interval = estimate(shares, lambda share, _: _whole_percent(share)).spread
             elif row.metric:
-                number = replace(number, text=figure.text, style="strong")
+                text = figure.text + figure.denominator(with_noun=False)
+                number = replace(number, text=text, style="strong")
             control = notable_control(series, column.metric)
             note = f"{_whole_percent(control.median.value)} without the fault" if control else ""
             if has_intervals and len(figure.samples) < SAMPLES_MIN and not figure.frequency:
@@ -289,7 +292,10 @@ def grid_chart(grid: Grid) -> Chart:
     has_requests = _draws_requests(grid.columns, [row for row, _ in grid.rows])
     html = Markup(template_environment().get_template("grid.html").render(grid=grid))
     html += request_legend() if has_requests and grid.rows else ""
-    heads = [f"{c.group}: {c.title}" if c.group else c.title for c in grid.columns]
+    heads = []
+    for column in grid.columns:
+        head = f"{column.group}: {column.title}" if column.group else column.title
+        heads.append(f"{head}, {column.note}" if column.note else head)
     rows: list[list[Cell]] = []
     for group, members in groupby(grid.rows, key=lambda row: row[0].group):
         rows += [[Span(group, "strong"), *[""] * len(heads)]] if group else []

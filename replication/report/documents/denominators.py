@@ -5,14 +5,17 @@ from replication.analysis.metrics.lookup import metric_value
 from replication.plan.metrics import WRITE, find_metric
 
 
-def describe_denominator(metric: str, side: SideFindings) -> str:
-    """Return words such as " of 443 reads"; "" if the metric or the run has no denominator."""
+def describe_denominator(metric: str, side: SideFindings, *, with_noun: bool = True) -> str:
+    """Return " of 443 reads" or " of 443"; "" if the metric or the run has no denominator."""
     known = find_metric(metric)
     if known is None or known.denominator is None:
         return ""
     total = sum(metric_value(side, path) or 0 for path in known.denominator.paths)
     total -= sum(metric_value(side, path) or 0 for path in known.denominator.minus)
-    return " " + known.denominator.wording.format(f"{total:,.0f}") if total else ""
+    if not total:
+        return ""
+    preposition, _, noun = known.denominator.wording.partition("{}")
+    return f" {preposition}{total:,.0f}{noun if with_noun else ''}"
 
 
 def describe_unserved(outage_metric: str, side: SideFindings) -> str:

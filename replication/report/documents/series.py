@@ -168,13 +168,13 @@ class Figure:
         spread = self.estimate.spread
         return [self.number(), Span(f" ({spread})", "note")] if spread else [self.number()]
 
-    def denominator(self) -> str:
+    def denominator(self, *, with_noun: bool = True) -> str:
         """Return what the value is a part of, such as " of 443 reads"; "" if it is no part."""
         if base_metric(self.metric) != self.metric:
             return ""
         samples = [self.shown] if self.frequency else self._middle
         sides = combine_seeds([sample.run.side for sample in samples])
-        return describe_denominator(self.metric, sides)
+        return describe_denominator(self.metric, sides, with_noun=with_noun)
 
     def ends(self) -> tuple[Span, Span]:
         """Return the lowest and the highest value, as links to their runs."""

@@ -11,11 +11,10 @@ import pytest
 from click.testing import CliRunner, Result
 
 from replication.cli import main
-from replication.suite.references import parse_text
 from tests.support.harness.suites import shipped_suite
 from tests.support.labs import LABS, read_solution
 from tests.support.paths import ROOT
-from tests.support.published import read_stored
+from tests.support.published import PUBLISH_QUICK, read_stored
 
 README = (ROOT / "README.md").read_text(encoding="utf-8")
 FENCED = re.findall(r"^```(\w*)\n(.*?)^```$", README, re.DOTALL | re.MULTILINE)
@@ -95,18 +94,22 @@ def test_the_source_map_names_folders_that_exist() -> None:
 
 def pattern(text: str) -> str:
     """Return a regular expression for a suite's text, with any value for each reference."""
-    return "".join(re.escape(part) if kind == "text" else ".+?" for kind, part in parse_text(text))
+    return ".+?".join(map(re.escape, re.split(r"\{[^{}]*\}", " ".join(text.split()))))
 
 
-def test_the_published_results_have_the_current_wording_of_the_suites() -> None:
+def test_the_published_conclusions_have_the_current_wording_of_the_comparison() -> None:
     stored = read_stored()
     conclusions = {f"**{each.topic}**": each for each in shipped_suite("comparison").conclusion}
     for line in stored["answer"]:
         [(topic, conclusion)] = (item for item in conclusions.items() if line.startswith(item[0]))
         clauses = "".join(f"( {pattern(clause.text)})?" for clause in conclusion.clause)
         assert re.fullmatch(f" {pattern(conclusion.text)}{clauses}", line.removeprefix(topic)), line
-    quick, printed = shipped_suite("quick"), " ".join(" ".join(stored["quick"]).split())
+
+
+def test_the_published_table_has_the_current_rows_and_sentences_of_the_quick_suite() -> None:
+    quick, printed = shipped_suite("quick"), " ".join(" ".join(read_stored()["quick"]).split())
     expected = [row.label for row in quick.figure.row] + [quick.figure.caption]
     for conclusion in quick.conclusion:
         expected += [f"{conclusion.topic} {conclusion.text}", *(c.text for c in conclusion.clause)]
-    assert re.search(".*".join(map(pattern, expected)) + "$", printed)
+    is_current = re.search(".*".join(map(pattern, expected)) + "$", printed) is not None
+    assert is_current, f"publish the table again, on an idle machine: {PUBLISH_QUICK}"

@@ -103,13 +103,12 @@ def test_the_command_of_the_sheet_compares_the_solutions_and_blames_neither() ->
     command = [sys.executable, "-m", "replication", *shlex.split(arguments), "--workers=1"]
     done = subprocess.run(command, cwd="choose", capture_output=True, encoding="utf-8")
     assert done.returncode == 0, done.stdout + done.stderr
-    assert re.search(r"all writes stop for +\d+ ms +no outage", done.stdout)
-    assert re.search(r"isolated clients can write +0 % +0 %", done.stdout)
+    assert re.search(r"write outage +\d+ ms +no outage", done.stdout)
+    assert re.search(r"minority can write +0 % +0 %", done.stdout)
     # The commands under "See also" would run the quorum store on too few nodes.
     assert "See also" not in done.stdout
     assert "no effect" not in done.stderr
     [page] = Path("choose/runs").glob("2*/report.html")
     report = " ".join(page.read_text(encoding="utf-8").split())
-    assert "each with two nodes" in report
-    assert "each with one node" not in report
-    assert "best place" not in report
+    assert "us-east (2 nodes), us-west (2 nodes) and eu-west (1 node)" in report
+    assert "leader is in the first of these regions" not in report

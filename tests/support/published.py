@@ -4,9 +4,9 @@
 
 The README and ``docs/figures.md`` take their figures from ``docs/comparison.json``. This replaces
 that file's measurements, and the pictures, with the runs of one or more executions of
-`replication compare` with different seeds, some of which may have `--section`. The README's first
-table is that of an execution of `replication compare quick`, or else has the first runs of the
-comparison. After `replication simulate` it replaces the simulated verdicts; with ``--check`` it
+`replication compare` with different seeds, some of which may have `--section`. An execution of
+`replication compare quick`, alone or among those, replaces the README's first table and its
+sentences. After `replication simulate` it replaces the simulated verdicts; with ``--check`` it
 fails if those differ from the published ones, whatever they are.
 """
 
@@ -14,7 +14,6 @@ import argparse
 import json
 import re
 import textwrap
-from copy import copy
 from dataclasses import replace
 from io import StringIO
 from pathlib import Path
@@ -41,6 +40,8 @@ from tests.support.pictures import CURVE, FIGURE, curve_svg, figure_svg
 README, FIGURES, TUTORIAL = ROOT / "README.md", ROOT / "docs/figures.md", ROOT / "docs/start.md"
 STORED = ROOT / "docs/comparison.json"
 WIDTH = 80  # of the terminal
+QUICK_COMMAND = "replication compare quick"
+PUBLISH_QUICK = f"uv run {QUICK_COMMAND} && uv run python -m tests.support.published runs/latest"
 ROLES = "measured", "simulated", "controls"
 MINORITY = "windows.during_minority_side.writes.ok_share"
 # A label, a metric, and the variants of Raft and of Dynamo.
@@ -122,18 +123,12 @@ def measurements(results):
     }
 
 
-def quick_lines(execution):
-    """Return the table and the sentences of `compare quick`, from each variant's first run."""
-    quick, results = shipped_suite("quick"), copy(execution)
-    results.suite = execution.suite.model_copy(update={"conclusion": quick.conclusion})
-    results.series = {
-        case_id: replace(series, measured=series.measured[:1])
-        for case_id, series in execution.series.items()
-    }
+def quick_lines(results):
+    """Return the table and the sentences of an execution of the quick suite."""
     sentences = StringIO()
     conclusions = [Paragraph(line, "conclusion") for line in conclusion_lines(results)]
     print_blocks(conclusions, Console(file=sentences, width=WIDTH, color_system=None))
-    grid = text_grid(quick.figure, results, WIDTH)
+    grid = text_grid(results.suite.figure, results, WIDTH)
     return [*map(plain_text, grid.lines), "", *sentences.getvalue().splitlines()]
 
 
@@ -230,8 +225,13 @@ def split_executions(executions):
     quick = [each for each in executions if each.suite.title == shipped_suite("quick").title]
     others = [each for each in executions if not any(each is other for other in quick)]
     others.sort(key=lambda each: each.suite.figure is None)
-    if not others or others[0].suite.figure is None:
+    if others and others[0].suite.figure is None:
         raise SystemExit("expected the folder of at least one whole comparison")
+    for each in quick:
+        if each.command != QUICK_COMMAND:
+            raise SystemExit(f"the README shows `{QUICK_COMMAND}`, not `{each.command}`")
+        if each.missing:
+            raise SystemExit(f"`{each.command}` did not finish; run it again")
     if len({each.request.real for each in executions}) > 1:
         raise SystemExit("publish measured and simulated results in separate calls")
     for each in executions:
@@ -240,29 +240,41 @@ def split_executions(executions):
     return others, quick
 
 
+def check_verdicts(executions):
+    if not executions or executions[0].request.real:
+        raise SystemExit("--check needs the results of `replication simulate`")
+    published = read_stored()["simulated_verdicts"]
+    if changed := sorted(verdicts(pool(executions)).items() ^ published.items()):
+        print(*map(" ".join, changed), sep="\n")
+        raise SystemExit("the verdicts differ; if that is right, publish without --check")
+
+
+def publish(executions, quick):
+    """Replace the stored results that these executions have, and keep the others."""
+    stored = read_stored()
+    if quick:
+        stored["quick"] = quick_lines(quick[0])
+    if executions and executions[0].request.real:
+        results = pool(executions)
+        stored["commands"] = [each.command for each in executions]
+        stored |= measurements(results)
+        for path, text in pictures(results).items():
+            path.write_text(text, encoding="utf-8")
+    elif executions:
+        stored["simulated_verdicts"] = verdicts(pool(executions))
+    write_stored(stored)
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
     parser.add_argument("folders", type=Path, nargs="+")
     parser.add_argument("--check", action="store_true")
     options = parser.parse_args()
     executions, quick = split_executions([read_results(folder) for folder in options.folders])
-    results, stored = pool(executions), read_stored()
     if options.check:
-        if results.request.real:
-            raise SystemExit("--check needs the results of `replication simulate`")
-        if changed := sorted(verdicts(results).items() ^ stored["simulated_verdicts"].items()):
-            print(*map(" ".join, changed), sep="\n")
-            raise SystemExit("the verdicts differ; if that is right, publish without --check")
-        return
-    if results.request.real:
-        stored["commands"] = [each.command for each in executions]
-        stored["quick"] = quick_lines(quick[0] if quick else results)
-        stored |= measurements(results)
-        for path, text in pictures(results).items():
-            path.write_text(text, encoding="utf-8")
+        check_verdicts(executions)
     else:
-        stored["simulated_verdicts"] = verdicts(results)
-    write_stored(stored)
+        publish(executions, quick)
 
 
 if __name__ == "__main__":

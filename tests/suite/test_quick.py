@@ -1,0 +1,80 @@
+"""The table of the quick suite is complete, names what ran, and can be published alone."""
+
+import pytest
+
+from replication.batch.capacity import UTILISATION_MAX, Resources
+from replication.suite import execute
+from replication.suite.cases import Request, plan_cases
+from replication.suite.charts import grid_columns, grid_rows
+from replication.suite.results import start_results
+from tests.support import published
+from tests.support.harness.sentences import chosen_results, printed_sentences
+from tests.support.harness.suites import shipped_suite
+
+pytestmark = pytest.mark.long
+REGIONS = 'cluster.regions=["Tokyo","Seoul","Singapore"]'
+
+
+def headings(results):
+    return [(c.title, c.note) for c in grid_columns(results.suite.figure, results)]
+
+
+def test_every_cell_has_a_run_with_the_settings_that_its_column_names():
+    results = chosen_results("quick")
+    assert headings(results) == [
+        ("Raft", "ordered writes"),
+        ("Dynamo W=R=2", "last-write-wins"),
+        ("Dynamo W=R=1", "last-write-wins"),
+    ]
+    for row in results.suite.figure.row:
+        if row.covers_column:
+            continue
+        for case_id, (title, note) in zip(row.of, headings(results), strict=True):
+            setup = results.cases[case_id].setup
+            assert title == f"{setup['system']} {setup['quorums']}".strip(), case_id
+            assert row.other_setup or setup["conflicts"] == note, case_id
+
+
+def test_the_headings_follow_the_settings_and_no_sentence_is_about_majorities():
+    results = chosen_results("quick", default=1, overrides=["w=1", "r=1", "versions=dvv"])
+    assert headings(results)[1] == ("Dynamo W=R=1", "siblings")
+    assert not any("majorit" in sentence for sentence in printed_sentences(results))
+
+
+def test_the_labels_and_notes_name_the_regions_that_ran():
+    results = chosen_results("quick", overrides=[REGIONS])
+    labels = [row.label for _, row in grid_rows(results.suite.figure, results)]
+    assert labels[:2] == ["3 regions: write from Tokyo", "3 regions: write from Singapore"]
+    text = " ".join([*labels, *printed_sentences(results)])
+    assert "Seoul" in text
+    assert not any(word in text for word in ("us-east", "eu-west", "data centre"))
+
+
+@pytest.mark.needs("linux")
+def test_two_slow_cores_measure_the_suite_in_eight_rounds(monkeypatch, tmp_path):
+    monkeypatch.setattr("replication.batch.capacity.core_speed", lambda: 1)
+    monkeypatch.setattr(execute, "machine_capacity", lambda: Resources(2 * UTILISATION_MAX, 4096))
+    suite, request = shipped_suite("quick"), Request("", True, {})
+    cases = plan_cases(suite, request)
+    execution = execute.Execution(start_results(suite, request, cases), cases, tmp_path)
+    assert [len(each.runs) for each in execution._expected_rounds] == [3, 3, 4, 4, 4, 4, 3, 3]
+
+
+def test_the_table_is_published_without_a_run_of_the_comparison(monkeypatch):
+    results, written = chosen_results("quick"), []
+    results.request = Request(published.QUICK_COMMAND, True, {})
+    monkeypatch.setattr(published, "write_stored", written.append)
+    published.publish(*published.split_executions([results]))
+    [stored] = written
+    assert stored == {**published.read_stored(), "quick": published.quick_lines(results)}
+    assert stored["quick"] != published.read_stored()["quick"]
+
+
+@pytest.mark.parametrize(
+    "command", ["replication simulate quick", "replication compare quick etcd"]
+)
+def test_only_the_readmes_command_is_published(command):
+    results = chosen_results("quick")
+    results.request = Request(command, "compare" in command, {})
+    with pytest.raises(SystemExit, match=f"not `{command}`"):
+        published.split_executions([results])

@@ -75,9 +75,13 @@ def _start(request: Request, options: CommandOptions) -> tuple[Path, Results, li
     if options.control and len(options.scenarios) < 2:
         click.echo("warning: --control has no effect: a suite defines its control runs", err=True)
     if request.overrides:
+        skipped: dict[str, list[str]] = {}
         for case in cases:
             if case.scenario is None and case.family in request.sides:
-                click.echo(f"warning: {case.id} is skipped: {case.unavailable}", err=True)
+                skipped.setdefault(case.unavailable, []).append(case.id)
+        for reason, ids in skipped.items():
+            verb = "is" if len(ids) == 1 else "are"
+            click.echo(f"warning: {', '.join(ids)} {verb} skipped: {reason}", err=True)
     for note in results.notes:
         if note.kind == UNUSED_SETTING:
             click.echo(f"warning: {note.text}", err=True)

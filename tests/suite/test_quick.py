@@ -1,14 +1,18 @@
 """The table of the quick suite is complete, names what ran, and can be published alone."""
 
+import sys
+
 import pytest
 
 from replication.batch.capacity import UTILISATION_MAX, Resources
+from replication.cli import suites
 from replication.suite import execute
 from replication.suite.cases import Request, plan_cases
 from replication.suite.charts import grid_columns, grid_rows
 from replication.suite.results import start_results
 from tests.support import published
 from tests.support.harness.sentences import chosen_results, printed_sentences
+from tests.support.harness.small_suite import invoke
 from tests.support.harness.suites import shipped_suite
 
 pytestmark = pytest.mark.long
@@ -78,3 +82,11 @@ def test_only_the_readmes_command_is_published(command):
     results.request = Request(command, "compare" in command, {})
     with pytest.raises(SystemExit, match=f"not `{command}`"):
         published.split_executions([results])
+
+
+def test_variants_that_are_skipped_for_one_reason_share_a_warning(monkeypatch, tmp_path):
+    monkeypatch.setattr(suites, "execute_suite", lambda *arguments, **options: sys.exit(0))
+    result = invoke("simulate", "quick", "epaxos", "--set", REGIONS, "--out", tmp_path)
+    [warning] = (line for line in result.stderr.splitlines() if "no settings N, W and R" in line)
+    assert "wan.one" in warning
+    assert "writers.one" in warning

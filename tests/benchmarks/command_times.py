@@ -1,10 +1,10 @@
 """The duration of the main commands, relative to an earlier commit. It needs an idle machine.
 
-    uv run python -m tests.benchmarks.command_times d679dd64 --rounds 3
-    uv run python -m tests.benchmarks.command_times d679dd64 --only "simulate leader-crash"
+    uv run python -m tests.benchmarks.command_times 8971c842 --rounds 3
+    uv run python -m tests.benchmarks.command_times 8971c842 --only "simulate leader-crash"
 
 Both versions use the installed dependencies, have their bytecode compiled, and take turns to run
-first. ``compare quick`` has no earlier version; the script prints when its first row appears.
+first. The script also prints when the first line of output appears.
 """
 
 import argparse
@@ -23,10 +23,10 @@ from tests.support.paths import ROOT
 COMPARED = (
     "simulate leader-crash",
     "compare leader-crash",
+    "compare quick",
     "compare conflicts",
     "compare failover",
 )
-QUICK = "compare quick"
 
 
 def export_commit(commit: str, folder: Path) -> None:
@@ -58,24 +58,24 @@ def time_command(command: str, sources: Path) -> tuple[float, float]:
 
 def compare_versions(command: str, earlier: Path, rounds: int) -> str:
     seconds: dict[Path, list[float]] = {earlier: [], ROOT: []}
+    first_lines_s = []
     for number in range(rounds):
         for sources in (ROOT, earlier) if number % 2 else (earlier, ROOT):
-            seconds[sources].append(time_command(command, sources)[1])
+            first_line_s, total_s = time_command(command, sources)
+            seconds[sources].append(total_s)
+            if sources == ROOT:
+                first_lines_s.append(first_line_s)
     ratios = [now / before for before, now in zip(*seconds.values(), strict=True)]
     times = f"{median(seconds[ROOT]):6.1f} s, before {median(seconds[earlier]):6.1f} s"
-    return f"{times}, ratio {median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})"
-
-
-def time_quick(rounds: int) -> str:
-    first_rows, totals = zip(*(time_command(QUICK, ROOT) for _ in range(rounds)), strict=True)
-    return f"{median(totals):6.1f} s, first row after {median(first_rows):.1f} s"
+    ratio = f"ratio {median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})"
+    return f"{times}, {ratio}, first line after {median(first_lines_s):.1f} s"
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
     parser.add_argument("commit")
     parser.add_argument("--rounds", type=int, default=1)
-    parser.add_argument("--only", action="append", choices=(QUICK, *COMPARED))
+    parser.add_argument("--only", action="append", choices=COMPARED)
     options = parser.parse_args()
     with TemporaryDirectory() as folder:
         earlier = Path(folder)
@@ -83,11 +83,8 @@ def main() -> None:
         for package in PROJECT_PACKAGES:
             for sources in (earlier, ROOT):
                 compileall.compile_dir(sources / package, quiet=2)
-        for command in options.only or (QUICK, *COMPARED):
-            if command == QUICK:
-                result = time_quick(options.rounds)
-            else:
-                result = compare_versions(command, earlier, options.rounds)
+        for command in options.only or COMPARED:
+            result = compare_versions(command, earlier, options.rounds)
             print(f"{command:22}{result}", flush=True)
 
 

@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable
 from heapq import heappop, heappush
 
-from replication.protocol import SECOND_NS
+from replication.protocol import SECOND_NS, Instant
 
 _TFD_TIMER_ABSTIME = 1
 LEAD_IN_NS = 20_000_000
@@ -21,6 +21,18 @@ TIME_SLICE_NS = 1_000_000
 # A wake-up costs more than a request. Beyond this rate, timers share one and are up to 1 ms late.
 WAKE_INTERVAL_NS = 1_000_000
 WAKES_IN_BURST = 8
+
+
+def read_clocks() -> Instant:
+    """Return the monotonic and the wall-clock time of the same moment.
+
+    The process may be preempted between the two calls, so the fastest of three readings is used.
+    """
+    readings = []
+    for _ in range(3):
+        instant = Instant(time.monotonic_ns(), time.time_ns())
+        readings.append((time.monotonic_ns() - instant.monotonic_ns, instant))
+    return min(readings, key=lambda reading: reading[0])[1]
 
 
 class _Timespec(ctypes.Structure):
@@ -40,8 +52,9 @@ class TimerfdClock:
     """
 
     def __init__(self) -> None:
-        self.zero_ns = time.monotonic_ns()  # all processes of a machine share that clock
-        self._zero_unix_ns = time.time_ns()
+        zero = read_clocks()
+        self.zero_ns = zero.monotonic_ns  # all processes of a machine share that clock
+        self._zero_unix_ns = zero.wall_ns
         self._heap: list[tuple[int, int, Callable[[], None]]] = []
         self._sequence = 0  # so that timers with the same deadline fire in the order they were set
         self._armed_ns = 0  # deadline of the kernel timer; 0 if disarmed

@@ -1,10 +1,13 @@
 """Clock faults: the wall clock may jump, but the monotonic clock never does."""
 
 import time
+from itertools import count
+from types import SimpleNamespace
 
 import pytest
 
 from replication.host import clock as host_clock
+from replication.host import timers
 from replication.host.clock import NodeClock, validate_clock_fault
 from replication.node.clock import ClockFault
 
@@ -83,3 +86,16 @@ def test_strobe_toggles_the_offset(machine: FakeSystemClock) -> None:
 def test_out_of_range_clock_fault_is_reported() -> None:
     assert validate_clock_fault(ClockFault(1, 5, 6)) == []
     assert len(validate_clock_fault(ClockFault(0, 200_001, -1))) == 2
+
+
+@pytest.mark.parametrize("preempted_call", range(9))
+def test_both_clocks_are_read_at_one_moment_despite_a_preemption(monkeypatch, preempted_call):
+    calls = count()
+
+    def read_ns():
+        call = next(calls)
+        return call + 1_000_000 * (call >= preempted_call)
+
+    monkeypatch.setattr(timers, "time", SimpleNamespace(monotonic_ns=read_ns, time_ns=read_ns))
+    instant = timers.read_clocks()
+    assert instant.wall_ns - instant.monotonic_ns == 1

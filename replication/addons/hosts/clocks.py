@@ -9,6 +9,7 @@ import time
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 
+from replication.host.timers import read_clocks
 from replication.protocol import Instant
 
 EXCHANGES_MIN = 3  # the first one may have to connect
@@ -22,10 +23,6 @@ class ClockOffset:
     monotonic_ns: int
     wall_ns: int
     uncertainty_ns: int
-
-
-def read_clocks() -> Instant:
-    return Instant(time.monotonic_ns(), time.time_ns())
 
 
 def offset_from_exchange(sent: Instant, remote: Instant, received_ns: int) -> ClockOffset:

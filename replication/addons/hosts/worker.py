@@ -17,7 +17,6 @@ from statistics import median_low
 from tempfile import mkdtemp
 from typing import Any
 
-from replication.addons.hosts.clocks import read_clocks
 from replication.cluster.cpu_contention import CpuContentionMonitor
 from replication.cluster.machine import LocalMachine, NodeAddresses, ProcessStatus
 from replication.cluster.ports import ClientAccess, new_socket
@@ -25,6 +24,7 @@ from replication.cluster.process import LOG_FILE
 from replication.cluster.processes import measure_fdatasync
 from replication.history import MachineReport
 from replication.host.config import EVENTS_FILE, PROGRESS_FILE, NodeConfig, split_address
+from replication.host.timers import read_clocks
 from replication.portability import require_open_files, usable_cores
 from replication.protocol import NodeId
 from replication.system import NodeFailed

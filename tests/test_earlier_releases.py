@@ -29,7 +29,7 @@ from replication.backends.registry import load_backend
 from replication.cli import main
 from replication.errors import ConfigError, CorruptStore
 from replication.history.files import read_history
-from replication.host.store import MAGIC, recover_log
+from replication.host.store_format import MAGIC, recover_log
 from replication.lab.answers import check_answer, correct_answer
 from replication.lab.catalogue import Task, read_task
 from replication.lab.courses import find_lab

@@ -80,11 +80,11 @@ def _tune_garbage_collector() -> None:
 
     A node's data is freed by reference counting; only library garbage has cycles, and it is
     short-lived. Full collections cost a fifth of a loaded node's CPU and pause it for up to 0.1 s
-    per 100,000 objects, which looks like a slow network to the cluster, so they are rare. The first
-    threshold is low, because a young object can refer to many values, as a snapshot's chunk does.
+    per 100,000 objects, which looks like a slow network to the cluster, so they are rare. The other
+    thresholds are low, because a young object can refer to many values, as a snapshot's chunk does.
     """
     gc.freeze()
-    gc.set_threshold(1_000, 60, 250)
+    gc.set_threshold(1_000, 15, 1_000)
 
 
 def _log_exit_reason(error: BaseException) -> int:

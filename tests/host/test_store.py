@@ -2,8 +2,10 @@
 
 import asyncio
 import os
+import sys
 import tracemalloc
 from collections.abc import Iterator
+from contextlib import ExitStack
 from itertools import pairwise
 from pathlib import Path
 from queue import SimpleQueue
@@ -15,11 +17,12 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from replication.errors import ConfigError, CorruptStore
-from replication.host import sorted_map
+from replication.host import sorted_map, store_compaction, store_format
 from replication.host import store as store_module
 from replication.host.effects import DiskThread
 from replication.host.sorted_map import SortedMap
-from replication.host.store import HEADER_BYTES, Store
+from replication.host.store import Store
+from replication.host.store_format import HEADER_BYTES
 from replication.protocol import Erase, Put, Write
 
 Contents = dict[str, list[tuple[bytes, bytes]]]
@@ -435,7 +438,8 @@ def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let a few small pairs fill several buckets and steps, and keep some only on disk."""
     monkeypatch.setattr(sorted_map, "BUCKET_KEYS_MAX", 3)
     monkeypatch.setattr(store_module, "EXTENT_BYTES_MIN", 20)
-    monkeypatch.setattr(store_module, "COMPACTION_STEP_BYTES", 600)
+    monkeypatch.setattr(store_format, "EXTENT_BYTES_MIN", 20)
+    monkeypatch.setattr(store_compaction, "COMPACTION_STEP_BYTES", 600)
 
 
 def random_batch(rng: Random) -> list[Write]:
@@ -498,6 +502,31 @@ def test_no_sync_of_a_compaction_grows_with_the_data(
         assert closers.get(timeout=60) != get_ident()
     store.abandon()
     assert max(after - before for before, after in pairwise(sizes)) < 5_000_000
+
+
+@pytest.mark.parametrize("backup", ["none", "hard link", "being copied"])
+def test_a_replaced_log_is_freed_in_steps_unless_a_backup_needs_it(path, monkeypatch, backup):
+    monkeypatch.setattr(store_compaction, "FREED_BYTES_PER_STEP", 1000)
+    path.write_bytes(b"x" * 4500)
+    descriptor, truncate, sizes = os.open(path, os.O_RDWR), os.ftruncate, []
+    monkeypatch.setattr(os, "ftruncate", lambda fd, size: (truncate(fd, size), sizes.append(size)))
+    with ExitStack() as stack:
+        if backup == "hard link":
+            os.link(path, path.with_name("backup"))
+        elif backup == "being copied":
+            stack.enter_context(path.open("rb"))
+        path.unlink()
+        store_compaction.free_file(descriptor)
+    is_stepwise = backup == "none" and sys.platform == "linux"
+    assert sizes == ([3500, 2500, 1500, 500] if is_stepwise else [])
+
+
+def test_a_frame_is_completed_after_a_short_write(path, monkeypatch):
+    store = Store(path)
+    monkeypatch.setattr(os, "pwritev", lambda fd, parts, at: os.pwrite(fd, parts[0][:5], at))
+    commit(store, Put("kv", b"key", b"value"))
+    store.abandon()
+    assert contents_after_reopen(path)["kv"] == [(b"key", b"value")]
 
 
 def test_replicas_of_the_same_data_compact_at_different_times(

@@ -4,7 +4,7 @@ from io import BytesIO
 from random import Random
 
 from replication.errors import CorruptStore
-from replication.host import store
+from replication.host import store_format
 from tests.support.parser_fuzzing import mutate_bytes, run_cases
 
 Contents = dict[str, dict[bytes, bytes]]
@@ -18,16 +18,18 @@ def random_commits(rng: Random) -> tuple[list[bytes], list[Contents]]:
         for _ in range(rng.randint(1, 4)):
             name, key = rng.choice("ab"), rng.randbytes(rng.randrange(2))
             if name not in spaces:
-                payload += store.encode_space_record(len(spaces), name)
+                payload += store_format.encode_space_record(len(spaces), name)
                 spaces[name] = {}
             number = [*spaces].index(name)
             if rng.random() < 0.75:
-                value = rng.choice((b"", rng.randbytes(9), store.MARKER, bytes(30), *payloads))
-                payload += store.encode_put_header(number, key, value) + key + value
+                value = rng.choice(
+                    (b"", rng.randbytes(9), store_format.MARKER, bytes(30), *payloads)
+                )
+                payload += store_format.encode_put_header(number, key, value) + key + value
                 spaces[name][key] = value
             else:
                 end = rng.choice((None, key + b"\0", rng.randbytes(1)))
-                payload += store.encode_erase_record(number, key, end)
+                payload += store_format.encode_erase_record(number, key, end)
                 for stored in [*spaces[name]]:
                     if key <= stored and (end is None or stored < end):
                         del spaces[name][stored]
@@ -37,14 +39,14 @@ def random_commits(rng: Random) -> tuple[list[bytes], list[Contents]]:
 
 
 def encode_log(salt: bytes, payloads: list[bytes]) -> bytes:
-    data = store.encode_file_header(salt)
+    data = store_format.encode_file_header(salt)
     for payload in payloads:
-        data += store.encode_frame(salt, len(data), payload)
+        data += store_format.encode_frame_header(salt, len(data), payload) + payload
     return data
 
 
 def recover(data: bytes) -> Contents:
-    recovered = store.recover_log(BytesIO(data))
+    recovered = store_format.recover_log(BytesIO(data))
     assert recovered.end_offset + recovered.torn_bytes == len(data)
     return {name: dict(space.scan()) for name, space in recovered.spaces.items()}
 

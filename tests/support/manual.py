@@ -46,7 +46,7 @@ from replication.checker.formats.columns import ROLES
 from replication.cli import main
 from replication.cli.commands import GROUPS
 from replication.fuzz import campaign
-from replication.host import store
+from replication.host import store_format
 from replication.plan.fault_kinds import FaultKind
 from replication.plan.metrics import METRICS, Metric, PreferredDirection, Unit, find_metric
 from replication.protocol import Backend, Family
@@ -406,7 +406,7 @@ def format_rows() -> Iterator[str]:
         "`results.db` (`PRAGMA user_version`)": results_db.SCHEMA_VERSION,
         "`campaigns/*.jsonl`": campaign.FORMAT,
         "`spec.json` of a cluster that is up": cluster_state.SPEC_FORMAT,
-        "`store.log` of a node": store.MAGIC[-1],
+        "`store.log` of a node": store_format.MAGIC[-1],
         "`lab.lock`": catalogue.FORMAT,
         "`course.toml`": courses.COURSE_FORMAT,
         "`record.json` of [`replication record`](../record.md)": record_runs.FORMAT,

@@ -1,0 +1,146 @@
+"""Rewrites a store's log with only its live data, in steps that delay no commit for long."""
+
+import fcntl
+import os
+import sys
+import time
+from collections import deque
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from pathlib import Path
+
+from replication.host.sorted_map import Extent, SortedMap
+from replication.host.store_format import (
+    FRAME_HEADER_BYTES,
+    HEADER_BYTES,
+    Payload,
+    encode_file_header,
+    encode_put_header,
+    encode_space_record,
+    join_parts,
+    read_value,
+    write_frame,
+)
+
+# Written between two syncs of the log: about a millisecond of work.
+COMPACTION_STEP_BYTES = 256 * 1024
+# Encoding a record takes as long as copying this many bytes.
+_RECORD_COST_BYTES = 256
+# Commits wait while the new log is synced, so no sync may have more than this to write.
+COMPACTION_UNSYNCED_BYTES_MAX = 2 * 1024 * 1024
+FREED_BYTES_PER_STEP = 1024 * 1024
+FREEING_PAUSE_FACTOR = 3  # the pause after a step, divided by the duration of the step
+
+
+class Compaction:
+    """A compaction in progress: a new log next to the old one, filled step by step.
+
+    It copies the live pairs while they change, and then all commits since it began. Replaying those
+    is idempotent, and completes every batch of which the copy has a part. It is created on the
+    thread that owns the store; everything else runs on the thread that syncs.
+    """
+
+    def __init__(
+        self, path: Path, old_fd: int, numbers: Mapping[str, int], spaces: Mapping[str, SortedMap]
+    ) -> None:
+        self.path = path
+        self.last_batch: int | None = None  # that the finished copy of the live pairs may include
+        self.salt = os.urandom(8)
+        self.end = HEADER_BYTES
+        self.synced_bytes = 0
+        self.moved_extents: list[tuple[Extent, int]] = []  # with their offsets in the new log
+        self._tail: deque[Payload] = deque()  # the commits made since it began
+        self._committed_bytes = 0
+        self._matched_bytes = 0  # of those, the bytes that earlier steps have made up for
+        live = [(name, numbers[name], space) for name, space in spaces.items()]
+        self._payloads = _chunk_live_pairs(old_fd, live)
+        self.fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o644)
+        os.pwrite(self.fd, encode_file_header(self.salt), 0)
+
+    def add_commit(self, payload: Payload) -> None:
+        self._tail.append(payload)
+        self._committed_bytes += len(payload.data)
+
+    def copy_step(self) -> bool:
+        """Copy some live pairs, or after them some commits; return whether the log has caught up.
+
+        A step grows by twice the bytes committed since the last one, so no load outruns it.
+        """
+        unmatched_bytes = self._committed_bytes - self._matched_bytes
+        self._matched_bytes += unmatched_bytes
+        extra_end = self.end + 2 * unmatched_bytes
+        for payload in self._payloads:
+            self._write(payload)
+            if self.end >= extra_end:
+                return False
+        while self._tail and self.end < extra_end + COMPACTION_STEP_BYTES:
+            self._write(self._tail.popleft())
+        return not self._tail
+
+    def copy_remaining_commits(self) -> None:
+        while self._tail:
+            self._write(self._tail.popleft())
+
+    def _write(self, payload: Payload) -> None:
+        for extent, offset in payload.extents:
+            self.moved_extents.append((extent, self.end + FRAME_HEADER_BYTES + offset))
+        self.end += write_frame(self.fd, self.salt, self.end, payload.data)
+
+    def sync(self) -> None:
+        if self.synced_bytes < self.end:
+            os.fsync(self.fd)
+            self.synced_bytes = self.end
+
+    def abandon(self) -> None:
+        os.close(self.fd)
+        self.path.unlink(missing_ok=True)
+
+
+def _chunk_live_pairs(old_fd: int, live: list[tuple[str, int, SortedMap]]) -> Iterator[Payload]:
+    """Encode the live pairs as log payloads of at most about ``COMPACTION_STEP_BYTES``."""
+    parts: list[bytes] = []
+    extents: list[tuple[Extent, int]] = []
+    size = 0
+    for name, number, pairs in live:
+        parts.append(encode_space_record(number, name))
+        for key, value in pairs.scan():
+            data = read_value(old_fd, value)
+            parts += (encode_put_header(number, key, data), key, data)
+            if isinstance(value, Extent):
+                extents.append((value, len(parts) - 1))
+            size += _RECORD_COST_BYTES + len(key) + len(data)
+            if size >= COMPACTION_STEP_BYTES:
+                yield join_parts(parts, extents)
+                parts, extents, size = [], [], 0
+    if parts:
+        yield join_parts(parts, extents)
+
+
+def free_file(descriptor: int) -> None:
+    """Close a replaced log, after freeing its blocks step by step. It blocks until then.
+
+    Freeing them at once delays every sync on the same disk in proportion to the file's size, above
+    all if the file system discards blocks (TRIM). RocksDB's ``DeleteScheduler`` does the same.
+    """
+    # Closing frees the rest in any case.
+    with suppress(OSError):
+        size = os.fstat(descriptor).st_size if _is_last_reference(descriptor) else 0
+        while size > FREED_BYTES_PER_STEP:
+            size -= FREED_BYTES_PER_STEP
+            began_s = time.monotonic()
+            os.ftruncate(descriptor, size)
+            time.sleep(FREEING_PAUSE_FACTOR * (time.monotonic() - began_s))
+    os.close(descriptor)
+
+
+def _is_last_reference(descriptor: int) -> bool:
+    """Return whether the file has no name and no other reader, such as a backup in progress."""
+    if sys.platform != "linux" or os.fstat(descriptor).st_nlink:
+        return False
+    try:
+        # A write lease is refused if the file has another open descriptor (fcntl(2)).
+        fcntl.fcntl(descriptor, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+    except OSError:
+        return False
+    fcntl.fcntl(descriptor, fcntl.F_SETLEASE, fcntl.F_UNLCK)
+    return True

@@ -89,8 +89,8 @@ def oldest_needed_index(replica: Replica, followers: Iterable[Progress]) -> Inde
 ENTRIES_DROPPED_PER_STEP = 512
 # A step writes one chunk, or up to this many if the snapshot is late or a follower waits for it.
 CHUNKS_PER_STEP_MAX = 8
-# A snapshot is late if the log has meanwhile grown by more than this fraction of what is written,
-# and of ``snapshot_bytes``. That bounds the log, and the time for which one node is busy.
+# A snapshot is late if the log has meanwhile grown by more than this fraction of what is written
+# plus ``snapshot_bytes``. That bounds the log, and the writes pace the snapshot without bursts.
 LOG_GROWTH_FRACTION = 0.1
 # Entries that active followers lack are kept although a snapshot covers them, up to this many times
 # ``snapshot_entries`` and ``snapshot_bytes``. Otherwise a follower on a slow link would need the
@@ -140,7 +140,7 @@ class Compaction:
 
     def _is_snapshot_urgent(self) -> bool:
         replica, snapshots = self._replica, self._replica.snapshots
-        reference_bytes = max(snapshots.written_bytes, replica.settings.snapshot_bytes)
+        reference_bytes = snapshots.written_bytes + replica.settings.snapshot_bytes
         return snapshots.is_awaited or replica.applied_bytes > LOG_GROWTH_FRACTION * reference_bytes
 
     def _begin_snapshot(self, now_ns: int) -> None:

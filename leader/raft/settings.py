@@ -45,7 +45,7 @@ class RaftSettings:
     election_timeout_min`` longer for each successor before it. Nodes that are not listed come last.
 
     A new snapshot (§5) waits until the entries since the last one are as large as that snapshot
-    (§5.1.3), or 40 % of it if that exceeds ``snapshot_bytes``. The nodes take turns, so a node's
+    (§5.1.3), or 55 % of it if that exceeds ``snapshot_bytes``. The nodes take turns, so a node's
     first period is up to twice as long. Many deletes cause a snapshot sooner. Entries that an
     active follower still lacks are kept longer, up to four times ``snapshot_entries`` and
     ``snapshot_bytes``.

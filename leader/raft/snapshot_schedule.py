@@ -8,7 +8,7 @@ from replication.protocol import NodeId
 # A smaller state is written in about one step, so the nodes may as well do that together.
 STAGGERED_BYTES_MIN = 64 * 1024
 # Of a large snapshot's size: the log that causes the next one. Less memory costs more writing.
-LARGE_LOG_FRACTION = 0.4
+LARGE_LOG_FRACTION = 0.55
 # Deletes that free less than this cause no snapshot.
 FREED_BYTES_MIN = 256 * 1024
 

@@ -8,6 +8,7 @@ import pytest
 
 from leader.raft import RaftSettings
 from leader.raft.compaction import CHUNKS_PER_STEP_MAX, LOG_GROWTH_FRACTION
+from leader.raft.snapshot_schedule import LARGE_LOG_FRACTION
 from leader.raft.snapshots import CHUNK_GAP_NS
 from leader.raft.state_machine import StateMachine
 from leader.raft.version_map import VersionMap, decode_record, split_chunk
@@ -118,15 +119,19 @@ def test_state_snapshot_and_log_take_less_than_twice_the_data():
         records = {
             id(each): len(each) for each in (*parts, *replica.machine.versions.records.values())
         }
-        assert sum(records.values()) + replica.log.handed_bytes < 1.5 * DATA_BYTES
+        total_bytes = sum(records.values()) + replica.log.handed_bytes
+        assert total_bytes < (1.1 + LARGE_LOG_FRACTION) * DATA_BYTES < 2 * DATA_BYTES
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("overwritten", range(0, 48, 8))
+@pytest.mark.parametrize("overwritten", range(0, 80, 12))
 def test_a_rebuild_sends_little_more_than_the_data(overwritten):
     """An outdated snapshot and the log after it would have many keys twice."""
     cluster = start_cluster(3)
     write(cluster, range(KEYS + overwritten), away="n3")
+    # A follower that was heard within an election timeout would continue its first transfer.
+    for _ in range(20):
+        cluster.heartbeat("n1", drop=addressed_to("n3"))
     cluster.delivered.clear()
     catch_up(cluster, "n3")
     assert cluster.applied_state("n3") == cluster.applied_state("n1")
@@ -180,7 +185,8 @@ def test_a_snapshot_speeds_up_when_the_log_grows_fast():
         step_bytes = replica.snapshots.written_bytes - written_bytes
         assert step_bytes <= CHUNKS_PER_STEP_MAX * 1.1 * VALUE_BYTES
         if replica.snapshots.due_ns is not None:
-            assert replica.applied_bytes <= 1.2 * LOG_GROWTH_FRACTION * DATA_BYTES / 2
+            reference_bytes = replica.snapshots.written_bytes + SETTINGS.snapshot_bytes
+            assert replica.applied_bytes <= LOG_GROWTH_FRACTION * reference_bytes + VALUE_BYTES
 
 
 @pytest.mark.long

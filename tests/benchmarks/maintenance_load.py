@@ -6,8 +6,10 @@ It prints one JSON object. It uses only what 8971c842 has too, so it runs on eit
 
 It writes every key, and then makes the nodes do their maintenance at that size. For Raft it
 overwrites every key, which causes snapshots. For Dynamo it overwrites a few large values until the
-store has been compacted. Meanwhile each node is asked for its status 50 times a second, and the
-slowest reply is the longest stall. For Raft it then empties a follower, and deletes all keys.
+store has been compacted. For Raft it then empties a follower, and deletes all keys.
+
+Two figures show stalls. The slowest write includes its wait behind others in flight. The slowest
+status reply, of 50 a second from each node, also shows a stall of a node that no write waits for.
 """
 
 import asyncio
@@ -47,7 +49,7 @@ class Load:
         self.cluster = cluster
         self.value = Random(1).randbytes(LARGE_VALUE_BYTES)
         self.numbers = count(1)
-        self.longest_stall_s = 0
+        self.slowest_status_s = self.slowest_write_s = 0
 
     async def statuses(self):
         return await self.cluster.control.statuses(NODES, STATUS_TIMEOUT_S)
@@ -65,7 +67,7 @@ class Load:
         while True:
             began_s = time.perf_counter()
             await self.statuses()
-            self.longest_stall_s = max(self.longest_stall_s, time.perf_counter() - began_s)
+            self.slowest_status_s = max(self.slowest_status_s, time.perf_counter() - began_s)
             await asyncio.sleep(PROBE_GAP_S)
 
     async def write(self, keys, value_bytes, in_flight=IN_FLIGHT):
@@ -85,7 +87,7 @@ class Load:
         async with open_channel(self.cluster.endpoints[node]) as channel:
             call = storage_pb2_grpc.StorageServiceStub(channel).Pipeline()
             while True:
-                request = storage_pb2.PipelineRequest()
+                request, now_s = storage_pb2.PipelineRequest(), time.perf_counter()
                 while waiting and idle_clients and not has_failed:
                     operation = request.operations.add(number=next(self.numbers))
                     body = operation.delete if value_bytes is None else operation.put
@@ -94,13 +96,14 @@ class Load:
                     body.write_id.sequence = operation.number
                     if value_bytes is not None:
                         body.value = self.value[:value_bytes]
-                    sent[operation.number] = body.key, body.write_id.client_id
+                    sent[operation.number] = body.key, body.write_id.client_id, now_s
                 if request.operations:
                     await call.write(request)
                 if not sent:
                     return
                 for result in (await call.read()).results:
-                    key, client = sent.pop(result.number)
+                    key, client, sent_s = sent.pop(result.number)
+                    self.slowest_write_s = max(self.slowest_write_s, time.perf_counter() - sent_s)
                     idle_clients.append(client)
                     if result.HasField("failure"):
                         has_failed = True
@@ -116,17 +119,19 @@ class Load:
     async def disk_bytes(self):
         return [answer.host.store_bytes for answer in (await self.statuses()).values()]
 
-    async def sent_bytes(self, node):
-        return sum(link.bytes_sent for link in (await self.statuses())[node].host.links)
+    async def bytes_sent_to(self, node):
+        statuses = await self.cluster.control.statuses(set(NODES) - {node}, STATUS_TIMEOUT_S)
+        links = [link for answer in statuses.values() for link in answer.host.links]
+        return sum(link.bytes_sent for link in links if link.peer == node)
 
     async def rebuild_bytes(self, folder):
-        """Return what the leader sends until an emptied follower has caught up; None if never."""
+        """Return what an emptied follower is sent until it has caught up; None if never."""
         leader = await self.leader()
         follower = next(node for node in NODES if node != leader)
         await self.cluster.kill(follower)
         for name in (STORE_FILE, STORE_MARKER_FILE):
             (folder / follower / name).unlink()
-        before = await self.sent_bytes(leader)
+        before = await self.bytes_sent_to(follower)
         await self.cluster.start_node(follower)
 
         async def progress():
@@ -136,7 +141,7 @@ class Load:
             return behind and (behind, await self.disk_bytes())
 
         is_behind = await settled(progress)
-        return None if is_behind else await self.sent_bytes(leader) - before
+        return None if is_behind else await self.bytes_sent_to(follower) - before
 
 
 async def settled(read):
@@ -177,7 +182,8 @@ async def measure(load, system, key_count, folder):
 
     await settled(compacted_bytes)
     probe.cancel()
-    figures["longest stall, ms"] = load.longest_stall_s * 1000
+    figures["slowest write, ms"] = load.slowest_write_s * 1000
+    figures["slowest status reply, ms"] = load.slowest_status_s * 1000
     if system == "raft":
         figures["elections"] = await load.term() - term
         disk_bytes = await load.disk_bytes()

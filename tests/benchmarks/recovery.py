@@ -1,7 +1,8 @@
 """Clusters that hold data, relative to an earlier commit. It needs an idle machine.
 
-    uv run python -m tests.benchmarks.recovery 8971c842                  # about 6 minutes
+    uv run python -m tests.benchmarks.recovery 8971c842                  # about 15 minutes
     uv run python -m tests.benchmarks.recovery 8971c842 --keys 20000 --only raft --rounds 3
+    uv run python -m tests.benchmarks.recovery 8971c842 --only raft dynamo --together
 
 raft    stalls, elections, memory, CPU, a follower's rebuild, and the disk after deleting all keys
 dynamo  stalls, memory and CPU; both parts are described in ``maintenance_load.py``
@@ -10,6 +11,8 @@ p99     Raft's p99 over four snapshot periods, with and without snapshots; it ig
 
 Values have 1 kB. CPU time is that of all three nodes; memory and disk are those of the largest. The
 commits take turns. Each figure is the median of the rounds, and a ratio compares within a round.
+With ``--together`` the commits run at the same time. That cancels the machine's drift in the ratios
+of CPU time, but the latencies then mean nothing.
 """
 
 import argparse
@@ -18,6 +21,8 @@ import os
 import subprocess
 import sys
 from collections import defaultdict
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
@@ -98,11 +103,14 @@ def format_ratios(values, references):
     return f"{median(ratios):.2f}{spread}"
 
 
-def compare(part, size, earlier, rounds):
+def compare(part, size, earlier, rounds, is_together):
     values = defaultdict(lambda: defaultdict(list))  # by figure, then by sources
     for number in range(rounds):
-        for sources in (ROOT, earlier) if number % 2 else (earlier, ROOT):
-            for figure, value in measure(part, size, sources).items():
+        order = (ROOT, earlier) if number % 2 else (earlier, ROOT)
+        with ThreadPoolExecutor(2 if is_together else 1) as pool:
+            results = list(pool.map(partial(measure, part, size), order))
+        for sources, figures in zip(order, results, strict=True):
+            for figure, value in figures.items():
                 values[figure][sources].append(value)
     heading = f"{part}, {size:,} {'puts/s' if part == 'p99' else 'keys'}"
     print(f"{heading:36} {'this':>8} {'earlier':>8}  ratio")
@@ -118,6 +126,7 @@ def main():
     parser.add_argument("--keys", nargs="+", type=int, default=[20_000, 200_000])
     parser.add_argument("--only", nargs="+", choices=PARTS, default=PARTS)
     parser.add_argument("--rounds", type=int, default=1)
+    parser.add_argument("--together", action="store_true")
     parser.add_argument("--rate", type=int, default=3200, help="puts per second, for p99")
     options = parser.parse_args()
     with TemporaryDirectory() as name:
@@ -125,7 +134,7 @@ def main():
         export_commit(options.commit, earlier)
         for part in options.only:
             for size in [options.rate] if part == "p99" else options.keys:
-                compare(part, size, earlier, options.rounds)
+                compare(part, size, earlier, options.rounds, options.together)
 
 
 if __name__ == "__main__":

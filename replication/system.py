@@ -103,6 +103,7 @@ class ResourceUsage:
     idle_s: float | None = None  # mean idle time of the cores, if the nodes run on this machine
     # The CPU time of their cgroup divided by its quota, if it has one.
     quota_use_s: float | None = field(default=None, kw_only=True)
+    node_sent_bytes: dict[NodeId, float] = field(default_factory=dict, kw_only=True)  # to peers
 
 
 class Clock(Protocol):

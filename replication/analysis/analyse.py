@@ -167,6 +167,7 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         pbs=analyse_pbs(view),
         throughput_per_s=throughput_per_s(view),
         capacity=measure_capacity(view),
+        slices=history.slices,
         operations={outcome.value: load[outcome] for outcome in Outcome},
         messages_per_operation=_ratio_or_none(history.links.messages, sent),
         messages_per_s=messages_per_s(view),

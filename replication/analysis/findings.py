@@ -42,6 +42,7 @@ from replication.checker.findings import Verdict as Verdict
 from replication.compat import old_names, with_old_members
 from replication.errors import ConfigError, check_format
 from replication.history import DriverReport, FaultRecord, MachineReport
+from replication.history.load_slices import SlicedLoad
 from replication.history.old_phrases import upgrade_findings
 from replication.wording.amounts import format_rate
 from replication.wording.notes import Note
@@ -114,6 +115,7 @@ class SideFindings:
     pbs: PbsReport | None = None
     throughput_per_s: float = 0.0  # acknowledged operations per second, excluding warm-up
     capacity: Capacity | None = field(default=None, kw_only=True)  # None: the load had no steps
+    slices: SlicedLoad | None = field(default=None, kw_only=True)  # None: the load had no slices
     operations: dict[str, int] = field(default_factory=dict)  # load-phase operations by outcome
     messages_per_operation: float | None = None  # messages between nodes per operation sent
     messages_per_s: float | None = None  # messages between nodes per second of the run

@@ -68,9 +68,11 @@ class Drivers:
         sides: Mapping[Side, tuple[Plan, Path]],
         earlier: Mapping[int, ResolvedFault],
         upcoming: Sequence[Side],
+        takes_turns: bool = False,
     ) -> dict[Side, SideOutcome]:
         """Run ``sides`` at the same time, each with its plan and its run's folder.
 
+        With ``takes_turns``, only one of them runs a slice of its load at a time.
         Clusters that the ``upcoming`` sides can use stay running. SIGINT, SIGTERM and SIGHUP set
         ``is_interrupted`` and end the runs early. A side that had not begun then has no outcome.
         """
@@ -96,6 +98,7 @@ class Drivers:
                 [other.backend.title for other in sides if other is not side],
                 reuses_cluster=process.cluster is not None,
                 clusters=self._clusters if keeps else None,
+                takes_turns=takes_turns,
             )
             process.cluster = side.cluster_identity if keeps else None
             wanted -= Counter([process.cluster])

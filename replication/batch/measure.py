@@ -174,7 +174,8 @@ class Measurement:
             side.needs_this_process or side.run in self._repeated_unchanged
             for side in current.sides
         )
-        return self._is_disturbed or len(current.steps[0]) > 1
+        # Clusters that take turns already have the machine to themselves.
+        return self._is_disturbed or (len(current.steps[0]) > 1 and not current.alternates)
 
     def _analyse(self, run: PlannedRun, attempt: _Attempt) -> RunFindings | None:
         if attempt.error or not attempt.histories:
@@ -201,7 +202,8 @@ def _execute_sides(
             sides = {side: attempts[side.run] for side in step if side.run in attempts}
             places = {side: (attempt.plan, attempt.folder) for side, attempt in sides.items()}
             is_last = False
-            for side, outcome in drivers.execute(places, earlier, upcoming).items():
+            outcomes = drivers.execute(places, earlier, upcoming, current.alternates)
+            for side, outcome in outcomes.items():
                 if isinstance(outcome, Exception):
                     sides[side].error, is_last = outcome, True
                 else:

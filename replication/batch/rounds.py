@@ -5,13 +5,14 @@ latencies are compared get rounds of equal size.
 """
 
 from collections.abc import Container, Hashable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import groupby
 
 from replication.batch.capacity import Resources
 from replication.batch.runs import PlannedRun, lacks_own_target
 from replication.batch.sides import Side, sides_of
 from replication.plan.model import PlannedFault
+from replication.plan.workload import CURVE_ROUNDS
 from replication.protocol import SECOND_NS, Family
 
 Sources = Mapping[Hashable, PlannedRun]  # see ``runs.target_sources``
@@ -26,6 +27,7 @@ class Round:
 
     sides: Sequence[Side]
     is_serial: bool = False  # the two sides of the run take turns
+    alternates: bool = False  # all clusters run, but take turns with the slices of their load
 
     @property
     def runs(self) -> list[PlannedRun]:
@@ -55,16 +57,23 @@ def plan_rounds(runs: Sequence[PlannedRun], sources: Sources, capacity: Resource
                 ordered[each] = sides_of(each)
 
     def fit(sides: Sequence[Side]) -> bool:
+        demand = total_demand(sides)
+        if _can_alternate(sides):
+            demand = replace(demand, cores=0)
         return len(sides) == 1 or (
-            capacity.covers(total_demand(sides))
+            capacity.covers(demand)
             and all(_can_follow(side, source_of(side, sides, sources)) for side in sides)
         )
+
+    def make_round(sides: Sequence[Side], is_serial: bool = False) -> Round:
+        lacks_cores = not capacity.covers(total_demand(sides))
+        return Round(sides, is_serial, not is_serial and lacks_cores and _can_alternate(sides))
 
     # The runs of a sweep are compared with each other, so they all run in the same way.
     has_pairs = any(len(sides) > 1 for sides in ordered.values())
     is_serial = not all(fit(sides) and len(sides) > 1 for sides in ordered.values())
     if has_pairs:
-        return [Round(sides, is_serial) for sides in ordered.values()]
+        return [make_round(sides, is_serial) for sides in ordered.values()]
     rounds: list[list[Side]] = []
     has_room = False  # the last round may take the runs of another turn
     for _, members in groupby(ordered, key=lambda run: run if run.turn is None else run.turn):
@@ -79,14 +88,19 @@ def plan_rounds(runs: Sequence[PlannedRun], sources: Sources, capacity: Resource
             else:
                 rounds.append(part)
             has_room = True
-    return [Round(sides) for sides in rounds]
+    return [make_round(sides) for sides in rounds]
+
+
+def _can_alternate(sides: Sequence[Side]) -> bool:
+    """Return whether the sides are a pair whose load runs in slices."""
+    return len(sides) == 2 and all(s.plan.slices and not s.needs_this_process for s in sides)
 
 
 def _tolerates_any_company(side: Side) -> bool:
     """Return whether a run is about faults, whose effects dwarf that of other clusters."""
     plan = side.plan
     has_faults = bool(plan.faults or plan.omitted_faults)
-    return side.run.turn is not None and has_faults and plan.cpu_share == 1
+    return side.run.turn is not None and has_faults and plan.cpu_share == 1 and not plan.slices
 
 
 def _equal_divisions(turn: list[Side]) -> Iterator[list[list[Side]]]:
@@ -160,13 +174,21 @@ def seconds_left(rounds: Sequence[Round], waiting: Container[PlannedRun]) -> flo
     for each in rounds:
         if any(run in waiting for run in each.runs):
             total_s += sum(max(_run_s(side, running) for side in step) for step in each.steps)
+            total_s += _load_s(each.sides[0]) if each.alternates else 0
         running = tuple(filter(None, each.databases))
     return total_s
 
 
+def _load_s(side: Side) -> float:
+    duration_ns = side.plan.timing.duration_ns
+    if slices := side.plan.slices:
+        count = duration_ns // slices.length_ns + CURVE_ROUNDS * len(slices.curve)
+        return count * (slices.length_ns + (slices.latency_ns or 0)) / SECOND_NS
+    return (_TYPICAL_STEPS if side.plan.steps else 1) * duration_ns / SECOND_NS
+
+
 def _run_s(side: Side, running: Container[Hashable]) -> float:
-    periods = _TYPICAL_STEPS if side.plan.steps else 1
-    seconds = periods * side.plan.timing.duration_ns / SECOND_NS + _OVERHEAD_S
+    seconds = _load_s(side) + _OVERHEAD_S
     if side.starts_database and (engine := side.backend.engine):
         startup_s = engine.package.start_s * len(side.plan.nodes) / _STATED_NODES
         if side.cluster_identity not in running:

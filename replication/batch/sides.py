@@ -77,6 +77,8 @@ class Side:
     def cluster_identity(self) -> Hashable:
         """A value that is equal for sides that can share a cluster; None if this one cannot."""
         plan, family, choice = self.plan, self.family, self.plan.backends[self.family]
+        if plan.slices:  # the throughput depends on the amount of stored data
+            return None
         # Simulated disks and transactions need their own setup. A control run gets the same disks.
         has_disk_faults = any(fault.disk for fault in (*self.faults, *(plan.omitted_faults or ())))
         if self.needs_this_process or has_disk_faults or family in plan.transacting:

@@ -14,11 +14,13 @@ import sys
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from itertools import cycle
 from math import ceil
 from pathlib import Path
 
 CORES_MIN = 2
 UTILISATION_MAX = 0.5  # of the chosen cores, so that the nodes rarely wait for each other
+ONE_CORE_SHARE_MAX = 0.36  # of one cluster, so that the other of a pair fits on that core too
 # Linux accepts one unprivileged change of an autogroup per interval, on the whole machine.
 AUTOGROUP_INTERVAL_S = 0.1
 AUTOGROUP_ATTEMPTS = 10
@@ -27,6 +29,17 @@ AUTOGROUP_ATTEMPTS = 10
 def choose_cores(total_share: float) -> list[int]:
     """Return the cores for nodes whose shares add up to ``total_share``, or all if too few."""
     return sorted(os.sched_getaffinity(0))[: max(CORES_MIN, ceil(total_share / UTILISATION_MAX))]
+
+
+def assign_cores(nodes: Sequence[str], share: float, prefers_one_core: bool) -> dict[str, int]:
+    """Return the core of each node.
+
+    Cores change their speed independently, so the nodes of a paired measurement prefer the same.
+    """
+    cores = choose_cores(len(nodes) * share)
+    if prefers_one_core and len(nodes) * share < ONE_CORE_SHARE_MAX:
+        cores = cores[-1:]
+    return dict(zip(nodes, cycle(cores), strict=False))
 
 
 def can_keep_awake(cores: Sequence[int], usable_cores: float) -> bool:

@@ -28,7 +28,7 @@ from replication.cluster.fork_servers import keeping_fork_servers
 from replication.cluster.reuse import ReusableSystem, ReusedProcessSystem, has_recovered
 from replication.errors import ReplicationError
 from replication.plan.plan import Plan
-from replication.runner.lockstep import FaultTarget, Lockstep, Start
+from replication.runner.lockstep import FaultTarget, Lockstep, Proceed, Start
 
 END_TIMEOUT_S = 30.0  # to stop the nodes and write the history
 
@@ -51,11 +51,11 @@ class _Driver:
             await asyncio.wait([self._task])
         await self._shut_down()
 
-    def _receive(self, message: Job | Start | FaultTarget | None) -> None:
+    def _receive(self, message: Job | Start | Proceed | FaultTarget | None) -> None:
         if message is None:
             self._ending.set()
         elif isinstance(message, Job):
-            self._lockstep = Lockstep(self._send, message.followed_faults)
+            self._lockstep = Lockstep(self._send, message.followed_faults, message.takes_turns)
             self._task = asyncio.create_task(self._answer(message))
         else:
             self._lockstep.receive(message)

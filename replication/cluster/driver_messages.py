@@ -27,6 +27,7 @@ class Job:
     concurrent_with: list[str]  # see ``MachineReport``
     reuses_cluster: bool  # it fits the cluster that this process has kept
     clusters: Path | None  # if set, the cluster is kept afterwards; a new one gets a folder there
+    takes_turns: bool = False  # see ``Lockstep``
 
 
 @dataclass(frozen=True, slots=True)

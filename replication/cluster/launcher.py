@@ -45,6 +45,7 @@ class ClusterSpec:
     cpu_share: float = 1.0  # of one core, for each node; 1: no limit
     access: ClientAccess = field(default_factory=ClientAccess)
     key_stride: int = 1  # the progress of one in this many keys is recorded
+    prefers_one_core: bool = False  # see ``cores.assign_cores``
 
     @property
     def arbiters(self) -> tuple[NodeId, ...]:
@@ -94,7 +95,12 @@ class Cluster:
         self._killed: set[NodeId] = set()  # and not yet reaped
         self._machines = machines or [
             LocalMachine(
-                spec.all_nodes, spec.backend.path, spec.folder, spec.cpu_share, spec.access
+                spec.all_nodes,
+                spec.backend.path,
+                spec.folder,
+                spec.cpu_share,
+                spec.access,
+                prefers_one_core=spec.prefers_one_core,
             )
         ]
         self._machine_of = {node: each for each in self._machines for node in each.nodes}

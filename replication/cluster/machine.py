@@ -5,11 +5,10 @@ import signal
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
-from itertools import cycle
 from pathlib import Path
 from typing import NamedTuple, Protocol
 
-from replication.cluster.cores import can_keep_awake, choose_cores, cores_kept_awake
+from replication.cluster.cores import assign_cores, can_keep_awake, choose_cores, cores_kept_awake
 from replication.cluster.fork_servers import open_fork_server
 from replication.cluster.ports import ClientAccess, ReservedPorts
 from replication.cluster.process import ForkServerProcess, NodeProcess
@@ -103,6 +102,7 @@ class LocalMachine:
         host: str = LOOPBACK,
         *,
         is_temporary: bool = False,
+        prefers_one_core: bool = False,
     ) -> None:
         """Each node gets the folder ``folder/NODE``, and two ports of the IP address ``host``.
 
@@ -115,6 +115,7 @@ class LocalMachine:
         self._access = access
         self._host = host
         self._is_temporary = is_temporary
+        self._prefers_one_core = prefers_one_core
         self._zygote: ForkServerProcess | None = None
         self._resources = ExitStack()  # the zygote and the ports
         self._cores: dict[NodeId, int] = {}  # of CPU-limited nodes
@@ -136,7 +137,7 @@ class LocalMachine:
             cores = choose_cores(len(self.nodes) * self._cpu_share)
             if can_keep_awake(cores, usable_cores()):
                 self._resources.enter_context(cores_kept_awake(cores))
-            self._cores = dict(zip(self.nodes, cycle(cores), strict=False))
+            self._cores = assign_cores(self.nodes, self._cpu_share, self._prefers_one_core)
         access = self._access
         if access.host:
             self._reserve_ports(access.host, access.first_port)

@@ -443,6 +443,7 @@ class ProcessSystem:
         up = [node for node in self._spec.all_nodes if self.is_up(node)]
         for node, answer in (await self._control.statuses(up, timeout_s=1.0)).items():
             usage.node_cpu_s[node] = answer.host.cpu_seconds
+            usage.node_sent_bytes[node] = sum(link.bytes_sent for link in answer.host.links)
             usage.syncs[node], usage.sync_s[node] = answer.host.syncs, answer.host.sync_seconds
         return usage
 
@@ -493,6 +494,7 @@ def planned_spec(plan: Plan, family: Family, folder: Path) -> ClusterSpec:
         progress=True,
         cpu_share=plan.cpu_share,
         key_stride=progress_key_stride(plan),
+        prefers_one_core=plan.slices is not None,
     )
 
 

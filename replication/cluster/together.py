@@ -1,7 +1,7 @@
 """Runs clusters at the same time, each with a ``driver`` process of its own.
 
 This process only coordinates. It starts all workloads together, and passes the nodes that a
-fault hits in one cluster on to the clusters that follow it.
+fault hits in one cluster on to the clusters that follow it. It also starts each slice of a load.
 """
 
 import asyncio
@@ -20,7 +20,7 @@ from replication.cluster.driver_messages import Job, SideResult, watch_connectio
 from replication.errors import ReplicationError
 from replication.module_path import child_environment
 from replication.runner.execute import Progress, ProgressCallback
-from replication.runner.lockstep import FaultTarget, Ready, Start
+from replication.runner.lockstep import FaultTarget, Proceed, Ready, Start, Waiting
 
 # Not ``multiprocessing``, which would execute the user's script again.
 COMMAND = sys.executable, "-m", "replication.cluster.driver"
@@ -52,7 +52,7 @@ class DriverProcess:
     def is_alive(self) -> bool:
         return self._process.poll() is None
 
-    def send(self, message: Job | Start | FaultTarget | None) -> None:
+    def send(self, message: Job | Start | Proceed | FaultTarget | None) -> None:
         with suppress(OSError):  # its exit shows when the connection is read
             self.connection.send(message)
 
@@ -118,6 +118,7 @@ class _Coordinator:
         self._assignments = assignments
         self._starting = set(assignments)
         self._unsent = [*assignments]
+        self._waiting: dict[Assignment, Waiting] = {}  # in the order of their arrival
 
     def send_jobs(self) -> None:
         """Start the new clusters first, or the runs on the others would count idle traffic."""
@@ -141,6 +142,9 @@ class _Coordinator:
                     self.interrupt()
             case Ready():
                 self._stop_waiting_for(sender)
+            case Waiting():
+                self._waiting[sender] = message
+                self._start_slice()
             case FaultTarget():
                 for follower in self._followers(sender):
                     follower.driver.send(message)
@@ -174,4 +178,15 @@ class _Coordinator:
 
     def _finish(self, assignment: Assignment, outcome: SideOutcome | None) -> None:
         self.outcomes[assignment] = outcome
+        self._waiting.pop(assignment, None)
         self._stop_waiting_for(assignment)
+        self._start_slice()
+
+    def _start_slice(self) -> None:
+        """Once no cluster has load, let the first that needs the machine proceed, or else all."""
+        if len(self._waiting) + len(self.outcomes) < len(self._assignments):
+            return
+        in_line = [each for each, message in self._waiting.items() if message.needs_machine]
+        for each in in_line[:1] or [*self._waiting]:
+            del self._waiting[each]
+            each.driver.send(Proceed())

@@ -13,6 +13,7 @@ from functools import cached_property
 from typing import Any
 
 from replication.errors import TIMEOUT
+from replication.history.load_slices import SlicedLoad
 from replication.history.load_steps import CapacitySearch
 from replication.promises import Promises, WipeTolerance
 
@@ -402,6 +403,8 @@ class History:
     node_catch_up: NodeCatchUp | None = field(default=None, kw_only=True)
     # The steps of the load, if it rose in steps. The measurement then covers the last one.
     capacity_search: CapacitySearch | None = field(default=None, kw_only=True)
+    # The slices of a closed loop, if it ran in slices.
+    slices: SlicedLoad | None = field(default=None, kw_only=True)
     operations: list[Operation] = field(default_factory=list)  # all client operations
     faults: list[FaultRecord] = field(default_factory=list)  # all planned faults
     events: list[NodeEvent] = field(default_factory=list)  # all node events, in time order

@@ -38,6 +38,7 @@ from replication.plan.workload import (
     ExplicitWorkload,
     GeneratedWorkload,
     OpenArrival,
+    SlicedArrival,
     Spacing,
     SteppedArrival,
 )
@@ -76,6 +77,8 @@ def describe(plan: Plan) -> list[str]:
 
 
 def _describe_end(plan: Plan) -> str:
+    if plan.slices:
+        return "After the last slice"
     return "After the last step" if plan.steps else f"At {duration_text(plan.timing.duration_ns)}"
 
 
@@ -161,6 +164,12 @@ def _describe_workload(plan: Plan) -> list[str]:
                 f" at a time they offer one rate, from {rate:g} operations/s up to the highest "
                 f"with {describe_objective(objective)}"
             )
+        case SlicedArrival(length_ns=length_ns, in_flight=in_flight, latency_ns=latency_ns):
+            load += f", in slices of {duration_text(length_ns)}, they take turns to keep "
+            if latency_ns is None:
+                load += f"{pluralize(in_flight, 'operation')} in flight"
+            else:
+                load += f"the mean latency near {duration_text(latency_ns)}"
         case ClosedArrival(think_ns=think_ns):
             pause = f"{duration_text(think_ns)} after" if think_ns else "as soon as"
             load += f" each client starts an operation {pause} its previous one has ended"

@@ -56,6 +56,7 @@ from replication.plan.workload import (
     ExplicitWorkload,
     GeneratedWorkload,
     OpenArrival,
+    SlicedArrival,
     Spacing,
     SteppedArrival,
     Workload,
@@ -64,6 +65,7 @@ from replication.plan.workload import (
 from replication.promises import LOCAL_LEVELS, Promises
 from replication.protocol import MILLISECOND_NS, SECOND_NS, Family
 
+DEFAULT_IN_FLIGHT = 128  # in slices
 DEFAULT_CLIENT_COUNT = 10  # default if the workload has no arrival rate
 ANSWERS_PER_TIMEOUT = 4  # clients are provisioned for a latency of the timeout divided by this
 DEFAULT_LOWEST_RATE = 100.0  # of a load in steps
@@ -336,6 +338,13 @@ def build_key_space(document: Document) -> KeySpace:
 def _build_arrival(document: Document) -> Arrival:
     arrival = document.workload.arrival
     assert arrival is not None
+    if (slices := document.workload.slices) is not None:
+        return SlicedArrival(
+            length_ns=slices.length,
+            in_flight=slices.in_flight or min(DEFAULT_IN_FLIGHT, len(client_names(document))),
+            latency_ns=slices.latency,
+            curve=tuple(sorted(set(slices.curve))),
+        )
     if arrival.kind == "closed":
         return ClosedArrival(arrival.think or 0)
     if arrival.kind == "steps":

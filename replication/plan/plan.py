@@ -26,6 +26,7 @@ from replication.plan.regions import RoundTrips, assign_regions, region_delay_ru
 from replication.plan.workload import (
     ClosedArrival,
     GeneratedWorkload,
+    SlicedArrival,
     SteppedArrival,
     Workload,
     named_rng,
@@ -151,6 +152,17 @@ class Plan:
         """The arrival, if the load rises in steps. ``timing`` is then that of one step."""
         arrival = getattr(self.workload, "arrival", None)
         return arrival if isinstance(arrival, SteppedArrival) else None
+
+    @property
+    def slices(self) -> SlicedArrival | None:
+        """The arrival, if a closed loop runs in slices. ``timing`` is then their total length."""
+        arrival = getattr(self.workload, "arrival", None)
+        return arrival if isinstance(arrival, SlicedArrival) else None
+
+    @property
+    def has_lasting_faults(self) -> bool:
+        """Whether the faults are injected before the measurement, and last until its end."""
+        return self.steps is not None or self.slices is not None
 
     def reads_before_writes(self, family: Family) -> bool:
         """Return whether the clients of the side ``family`` read a key before every write to it."""

@@ -31,6 +31,18 @@ class LowerBound(Qualified):
     """A duration that a timeout or the end of a run cut off (a right-censored value)."""
 
 
+class BelowRange(Qualified):
+    """A rate below the lowest that a run tried. It counts as 0, and is shown with that limit."""
+
+    limit: float = 0
+
+    @classmethod
+    def of(cls, limit: float) -> "BelowRange":
+        result = cls(0)
+        result.limit = limit
+        return result
+
+
 def refused_share(value: float) -> float:
     """Return the fraction of refused requests that a latency leaves out; 0 for other values."""
     return value.refused_share if isinstance(value, Qualified) else 0
@@ -54,6 +66,8 @@ def bounded_median(values: Iterable[float]) -> float:
     """Return the median, as a ``LowerBound`` if the true values could be higher."""
     known = [*values]
     middle = float(median(known))
+    if not middle and (limits := [each.limit for each in known if isinstance(each, BelowRange)]):
+        return BelowRange.of(max(limits))
     if median(map(upper_limit, known)) != middle:
         middle = LowerBound(middle)
     return with_refused_share(middle, median(map(refused_share, known)))

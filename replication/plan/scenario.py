@@ -20,6 +20,7 @@ from replication.plan.transfer_clients import recommended_transfer_clients
 from replication.plan.update_methods import update_kinds
 from replication.plan.validation.expectations import read_expectations
 from replication.plan.validation.faults import check_faults
+from replication.plan.validation.load_slices import check_load_slices, with_one_arrival
 from replication.plan.validation.load_steps import check_load_steps
 from replication.plan.validation.notes import omission_notes, plan_notes, setup_notes
 from replication.plan.validation.problems import Problems
@@ -120,12 +121,14 @@ def read_scenario(
     problems = Problems(source)
     tables = {**raw, "swarm": {}} if is_stored else raw  # a run ignores it, but it has limits too
     document = with_resolved_regions(read_document(tables, problems))
+    document, arrival_notes = with_one_arrival(document)
     check_run(document, problems)
     check_round_trips(document, problems)
     backends = read_backends(document, problems, find)
     check_workload(document, problems, backends)
     check_faults(document, problems)
     check_load_steps(document, problems)
+    check_load_slices(document, problems)
     check_triggers(document, problems, backends)
     if not is_stored:
         check_run_size(document, problems, backends)
@@ -192,6 +195,10 @@ def read_scenario(
         lab_format=run.lab_format,
     )
     plan = plan.with_notes(*setup_notes(plan, document, backends), *omission_notes(plan, document))
+    plan = plan.with_notes(*arrival_notes)
+    if plan.slices is not None:
+        measures = tuple(dict.fromkeys(("throughput", *plan.measures)))
+        plan = replace(plan, measures=measures)
     if plan.steps is not None:
         plan = _with_capacity_first(plan, plan.steps.objective)
     if run.control:

@@ -33,8 +33,9 @@ def stretch_factor(document: ScenarioDocument, leader: SelectedBackend) -> int:
     For a real database, it stretches each fault to last at least as long as a failover.
     """
     arrival = document.workload.arrival
-    # A load in steps waits for the failover.
-    if not document.run.stretch or (arrival is not None and arrival.kind == "steps"):
+    # A load in steps or in slices waits for the failover.
+    has_steps = arrival is not None and arrival.kind == "steps"
+    if not document.run.stretch or has_steps or document.workload.slices is not None:
         return 1
     election = leader.promises.election
     if leader.backend.model is not None and election is not None:

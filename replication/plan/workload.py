@@ -76,6 +76,19 @@ class ClosedArrival:
     think_ns: int = 0
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SlicedArrival(ClosedArrival):
+    """A closed loop in slices. The clients take turns, so that ``in_flight`` of them are busy."""
+
+    length_ns: int  # of one slice
+    in_flight: int  # with a ``latency_ns``, only in the first slice
+    latency_ns: int | None = None  # the mean latency to which the number in flight is adjusted
+    curve: tuple[int, ...] = ()  # other numbers in flight, which get ``CURVE_ROUNDS`` slices each
+
+
+CURVE_ROUNDS = 3
+
+
 @dataclass(frozen=True, slots=True)
 class SteppedArrival:
     """Open-loop arrivals whose rate rises in steps, until it misses a latency objective."""

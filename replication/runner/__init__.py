@@ -2,6 +2,7 @@
 
     execute      one side of a run from start to end, or both sides with the same faults
     load         the load driver: every client's operations, on time
+    load_slices  a closed loop in slices, which two clusters run together or in turns
     preload      writes every key before the load
     nemesis      the faults of a plan, on schedule
     faults       the handler that injects and heals each kind of node or link fault

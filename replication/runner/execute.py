@@ -54,6 +54,7 @@ from replication.runner.load import (
     garbage_collector_disabled,
     session_factory,
 )
+from replication.runner.load_slices import SliceRunner
 from replication.runner.load_steps import SteppedLoad
 from replication.runner.lockstep import Lockstep
 from replication.runner.nemesis import Nemesis
@@ -235,7 +236,12 @@ class SideRun:
         try:
             # Entering is slow, so do it before the start time is set.
             with garbage_collector_disabled():
-                await (self._run_steps if self._plan.steps else self._run_load)(contexts)
+                if self._plan.steps:
+                    await self._run_steps(contexts)
+                elif self._plan.slices:
+                    await self._run_slices(contexts)
+                else:
+                    await self._run_load(contexts)
         finally:
             if watching is not None:
                 watching.cancel()
@@ -293,6 +299,28 @@ class SideRun:
             faults.cancel()
             watching.cancel()
             await asyncio.wait((faults, watching))
+
+    async def _run_slices(self, contexts: dict[str, CausalContext]) -> None:
+        plan, history, system = self._plan.with_shared_write_order(), self.history, self._system
+        prepare = self._client_preparation(contexts)
+        load = SliceRunner(
+            plan, self._family, system, self.driver, history, prepare, self._lockstep
+        )
+        await self._set_load_times()
+        faults = self._background.start(self.nemesis.run(history.load_start_ns))
+        tasks = [faults]
+        # Without CPU shares the load is meant to saturate the machine, so its processes will wait.
+        if plan.cpu_share < 1:
+            tasks.append(self._background.start(system.measure_cpu_contention(history.load_end_ns)))
+        self._enter_stage(Stage.LOADING)
+        try:
+            await self._clock.sleep_until(history.load_start_ns)
+            await load.run(faults, history.promises.serving_limit_ns(0))
+            await self.nemesis.heal_lasting_faults()
+        finally:
+            for task in tasks:
+                task.cancel()
+            await asyncio.wait(tasks)
 
     async def _set_load_times(self) -> None:
         history, timing = self.history, self._plan.timing
@@ -541,12 +569,17 @@ class SideRun:
         if self._on_progress is None:
             return
         start_ns = self.history.load_start_ns if self._stage is Stage.LOADING else 0
+        elapsed_ns = max(self._clock.now_ns() - start_ns, 0)
+        if self._stage is Stage.LOADING and self._plan.slices and self.history.slices:
+            # The pauses between the slices are no part of run.duration.
+            measured_ns = len(self.history.slices.measured) * self._plan.slices.length_ns
+            elapsed_ns = min(elapsed_ns, self._plan.timing.warmup_ns + measured_ns)
         counts, search = self.driver.counts, self.history.capacity_search
         self._on_progress(
             Progress(
                 family=self._family,
                 stage=self._stage,
-                elapsed_ns=max(self._clock.now_ns() - start_ns, 0),
+                elapsed_ns=elapsed_ns,
                 total_ns=self._plan.timing.duration_ns,
                 ok=counts[Outcome.OK],
                 fail=counts[Outcome.FAIL],

@@ -32,8 +32,8 @@ Location: TypeAlias = tuple[Sequence["_ProgressTimeline"], ContainsWrite]
 
 def progress_key_stride(plan: Plan) -> int:
     """Return the stride with which real nodes sample the keys of ``plan`` (``sample_keys``)."""
-    # The convergence time needs all keys. The faults of a load in steps end after the load.
-    if (plan.faults or plan.omitted_faults) and plan.steps is None:
+    # The convergence time needs all keys. Lasting faults end only after the load.
+    if (plan.faults or plan.omitted_faults) and not plan.has_lasting_faults:
         return 1
     by_operations = plan.estimated_operations // SAMPLED_OPERATIONS_MIN
     return max(1, min(by_operations, len(plan.keys()) // SAMPLED_KEYS_MIN))

@@ -17,6 +17,7 @@ from collections.abc import Callable, Coroutine, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
+from itertools import cycle
 from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
 from replication.client.attempts import Attempt, AttemptSink, Wait
@@ -117,7 +118,7 @@ class LoadDriver:
         self.queue_times_ns = array("q")  # of operations that waited for their busy client
         self.extra_clients = 0
         self._sent_before = 0  # operations that ``report`` leaves out
-        self._clients: Sequence[_Client | ClientPool] = ()
+        self._clients: Sequence[_Requester] = ()
         self._idle = asyncio.Event()
 
     async def run(self, work: Iterable[Work], window: LoadWindow) -> None:
@@ -150,7 +151,11 @@ class LoadDriver:
         """Like ``run``, for the operations that were assigned to ``pools``."""
         await self._run(pools, window)
 
-    async def _run(self, clients: "Sequence[_Client | ClientPool]", window: LoadWindow) -> None:
+    async def run_rotation(self, rotation: "ClientRotation", in_flight: int) -> None:
+        """Like ``run``, with ``in_flight`` of the clients of ``rotation`` busy at a time."""
+        await self._run([rotation] * in_flight, rotation.window)
+
+    async def _run(self, clients: "Sequence[_Requester]", window: LoadWindow) -> None:
         self.schedule = ArrivalSchedule(self.clock, window.end_ns)
         self._clients = clients
         self._idle.clear()
@@ -480,6 +485,75 @@ class _Client:
             self._driver.unsent += sum(due_ns is not None and due_ns < last_ns for due_ns in late)
         self.is_running = False
         self._driver.mark_client_finished()
+
+
+class _RotatingClient(_Client):
+    """A client that sends one operation whenever it has its turn."""
+
+    on_idle: Callable[[Operation, int], None]  # called with the operation and the pause after it
+
+    def send_operation(self) -> None:
+        self.is_running = True
+        now_ns = self._clock.now_ns()
+        self._run_steps(self._begin_operation, next(self._planned), now_ns, now_ns)
+
+    def _run_step(self, step: Step) -> Step | None:
+        if isinstance(step, Attempt | Wait):
+            return super()._run_step(step)
+        self._record(step.operation)
+        self.is_running = False
+        self.on_idle(step.operation, step.backoff_ns)
+        return None
+
+
+class ClientRotation:
+    """A closed loop in which the end of an operation lets the next idle client send one.
+
+    So the number of requests in flight can change, while they stay spread over all clients.
+    """
+
+    def __init__(self, driver: LoadDriver, work: Iterable[Work], window: LoadWindow) -> None:
+        """The clients take turns in the order of ``work``. Their operations must never end."""
+        self.window = window
+        self._driver = driver
+        self._clients = [_RotatingClient(driver, *each, window) for each in work]
+        for client in self._clients:
+            client.on_idle = self._on_idle
+        self._turns = cycle(self._clients)
+        self._is_stopped = True
+
+    def start(self) -> None:
+        """Add a request in flight. There must be an idle client for it."""
+        self._is_stopped = False
+        self._send_next()
+
+    def stop(self) -> None:
+        if not self._is_stopped:
+            self._is_stopped = True
+            for client in self._clients:
+                client.stop()
+
+    def _on_idle(self, operation: Operation, pause_ns: int) -> None:
+        clock = self._driver.clock
+        due_ns = clock.now_ns() + pause_ns
+        if self.window.has_ended(due_ns):
+            self._driver.mark_client_finished()
+        elif operation.outcome is Outcome.OK:
+            self._send_next()
+        else:
+            # An operation can fail without waiting, so a direct call could recurse without end.
+            clock.at(due_ns, self._send_next)
+
+    def _send_next(self) -> None:
+        if self._is_stopped:
+            return
+        client = next(self._turns)
+        while client.is_running:
+            client = next(self._turns)
+        client.send_operation()
+
+
+_Requester: TypeAlias = _Client | ClientPool | ClientRotation
 
 
 @contextmanager

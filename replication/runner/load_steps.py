@@ -6,12 +6,12 @@ intended time, as in wrk2.
 """
 
 import asyncio
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from itertools import cycle
-from math import ceil, inf
+from math import inf
 
-from replication.history import History, Operation, Outcome, Phase
+from replication.history import History, Operation, Phase
 from replication.history.load_steps import CapacitySearch, LoadStep, StepUsage
 from replication.plan.model import CLIENTS_MAX, PlannedClient, PlannedOperation
 from replication.plan.plan import Plan
@@ -19,8 +19,15 @@ from replication.plan.workload import OpenArrival, due_times_ns, named_rng
 from replication.protocol import SECOND_NS, Family
 from replication.runner.extra_clients import split_arrivals
 from replication.runner.load import ClientPool, LoadDriver, LoadWindow, PrepareClient
+from replication.runner.load_metering import (
+    increases,
+    latency_ns,
+    nearest_rank_ns,
+    read_usage,
+    shuffled_turns,
+)
 from replication.runner.rate_search import StepOutcome, search_rates
-from replication.system import ResourceUsage, System, UsageSource
+from replication.system import ResourceUsage, System
 
 WARMUP_STEPS_MIN = 2  # at the lowest rate, before it counts as missed
 WARMUP_NS_MIN = 3 * SECOND_NS
@@ -49,7 +56,7 @@ class SteppedLoad:
         size_max = CLIENTS_MAX // len(clients) if plan.adds_clients else 1
         self._pools = [ClientPool(driver, c, prepare, self._window, size_max) for c in clients]
         streams = [split_arrivals(plan.operations(client.name, family)) for client in clients]
-        self._turns = cycle(enumerate(streams))
+        self._turns = cycle(shuffled_turns([*enumerate(streams)], plan.seed))
 
     async def run(self, faults: asyncio.Task[None], failover_ns: int) -> None:
         """Run all steps. ``faults`` injects the faults, whose failover may take ``failover_ns``."""
@@ -92,7 +99,7 @@ class SteppedLoad:
             pool.assign(iter(operations))
         first = len(driver.operations)
         driver.reset_report()
-        before = await self._read_usage()
+        before = await read_usage(self._system)
         window.start_ns = self._clock.earliest_start_ns()
         usage = asyncio.create_task(self._measure_usage(before))
         try:
@@ -115,18 +122,13 @@ class SteppedLoad:
             by_client[index] += replace(first, due_ns=due_ns), *rest
         return by_client
 
-    async def _read_usage(self) -> ResourceUsage:
-        if isinstance(self._system, UsageSource):
-            return await self._system.resource_usage()
-        return ResourceUsage()
-
     async def _measure_usage(self, before: ResourceUsage) -> StepUsage:
         """Wait until the step's last request is due, and return the usage since ``before``."""
         clock = self._clock
         begin_ns, begin_cpu_s = clock.now_ns(), clock.cpu_s()
         await clock.sleep_until(self._window.start_ns + self._timing.duration_ns)
         own_cores = (clock.cpu_s() - begin_cpu_s) * SECOND_NS / (clock.now_ns() - begin_ns)
-        after = await self._read_usage()
+        after = await read_usage(self._system)
         usage = usage_between(before, after, (clock.now_ns() - begin_ns) / SECOND_NS)
         usage.generator_cores = round(max(usage.generator_cores, own_cores), 3)
         return usage
@@ -137,13 +139,13 @@ class SteppedLoad:
         timing, objective, driver = self._timing, self._search.objective, self._driver
         measure_start_ns = self._window.start_ns + timing.warmup_ns
         measured = [each for each in operations if each.intended_ns >= measure_start_ns]
-        latencies_ns = sorted(map(_latency_ns, measured))
+        latencies_ns = sorted(map(latency_ns, measured))
         seconds = timing.duration_ns / SECOND_NS
         report = driver.report(usage.generator_cores * seconds, seconds)
         usage.send_lag_ns_p99, usage.queued = report.send_lag_ns_p99, report.queued
         usage.postponed = report.limit_per_s is not None
         self._history.driver, self._last_operations = report, measured
-        percentile_ns = _percentile_ns(latencies_ns, objective.percentile)
+        percentile_ns = nearest_rank_ns(latencies_ns, objective.percentile)
         is_fast = percentile_ns is not None and percentile_ns < objective.bound_ns
         return LoadStep(
             rate_per_s=rate,
@@ -151,8 +153,8 @@ class SteppedLoad:
             end_ns=self._window.start_ns + timing.duration_ns + driver.schedule.delay_ns,
             requests=len(measured),
             failed=latencies_ns.count(inf),
-            p50_ns=_percentile_ns(latencies_ns, 50),
-            p99_ns=_percentile_ns(latencies_ns, 99),
+            p50_ns=nearest_rank_ns(latencies_ns, 50),
+            p99_ns=nearest_rank_ns(latencies_ns, 99),
             percentile_ns=percentile_ns,
             is_met=is_fast and not usage.postponed,
             usage=usage,
@@ -177,10 +179,10 @@ def _outcome(step: LoadStep, bound_ns: int) -> StepOutcome:
 def usage_between(before: ResourceUsage, after: ResourceUsage, seconds: float) -> StepUsage:
     """Return how busy the resources were in the ``seconds`` between two readings."""
     usage = StepUsage(generator_cores=(after.proxy_cpu_s - before.proxy_cpu_s) / seconds)
-    for node, cpu_s in _increases(before.node_cpu_s, after.node_cpu_s):
+    for node, cpu_s in increases(before.node_cpu_s, after.node_cpu_s):
         usage.node_utilisation[node] = round(cpu_s / seconds / after.node_cores, 3)
-    sync_s = dict(_increases(before.sync_s, after.sync_s))
-    for node, syncs in _increases(before.syncs, after.syncs):
+    sync_s = dict(increases(before.sync_s, after.sync_s))
+    for node, syncs in increases(before.syncs, after.syncs):
         if syncs and node in sync_s:
             usage.sync_ns = max(usage.sync_ns or 0, round(sync_s[node] / syncs * SECOND_NS))
     if before.idle_s is not None and after.idle_s is not None:
@@ -190,26 +192,3 @@ def usage_between(before: ResourceUsage, after: ResourceUsage, seconds: float) -
         usage.quota_utilisation = fraction
         usage.machine_utilisation = max(usage.machine_utilisation or 0, fraction)
     return usage
-
-
-def _increases(before: dict[str, float], after: dict[str, float]) -> Iterator[tuple[str, float]]:
-    """Yield the increase of each node's counter, unless the node was down or has restarted."""
-    for node, value in after.items():
-        if before.get(node, inf) <= value:
-            yield node, value - before[node]
-
-
-def _latency_ns(operation: Operation) -> float:
-    """Return the latency, which is infinite after a failure. A conflict is a regular answer."""
-    is_answered = operation.outcome is Outcome.OK or operation.is_refused_conflict
-    if not is_answered or operation.complete_ns is None:
-        return inf
-    return operation.complete_ns - operation.intended_ns
-
-
-def _percentile_ns(ascending_ns: Sequence[float], percentile: float) -> int | None:
-    """Return the nearest-rank percentile; None if that request failed, or if there is none."""
-    rank = ceil(round(percentile * len(ascending_ns) / 100, 9))
-    if not rank or ascending_ns[rank - 1] == inf:
-        return None
-    return int(ascending_ns[rank - 1])

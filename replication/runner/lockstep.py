@@ -22,6 +22,18 @@ class Start:
 
 
 @dataclass(frozen=True, slots=True)
+class Waiting:
+    """A cluster is between two slices of its load, and waits for ``Proceed``."""
+
+    needs_machine: bool  # it proceeds alone; otherwise all clusters proceed together
+
+
+@dataclass(frozen=True, slots=True)
+class Proceed:
+    """The answer to ``Waiting``."""
+
+
+@dataclass(frozen=True, slots=True)
 class FaultTarget:
     """A cluster is about to get a fault."""
 
@@ -33,21 +45,31 @@ class Lockstep:
     """One cluster's end of the exchange with the coordinator, ``cluster.together``."""
 
     def __init__(
-        self, send: Callable[[Ready | FaultTarget], None], followed_faults: Iterable[int]
+        self,
+        send: Callable[[Ready | Waiting | FaultTarget], None],
+        followed_faults: Iterable[int],
+        takes_turns: bool = False,
     ) -> None:
-        """``followed_faults`` are the numbers of the faults whose nodes another cluster chooses."""
+        """``followed_faults`` are the numbers of the faults whose nodes another cluster chooses.
+
+        If the cluster ``takes_turns``, no other has load during a slice of its own.
+        """
         loop = asyncio.get_running_loop()
         self._send = send
+        self._takes_turns = takes_turns
+        self._may_proceed = asyncio.Event()
         self._start: asyncio.Future[int] = loop.create_future()
         self._targets: dict[int, asyncio.Future[ResolvedFault | None]] = {
             number: loop.create_future() for number in followed_faults
         }
 
-    def receive(self, message: Start | FaultTarget) -> None:
+    def receive(self, message: Start | Proceed | FaultTarget) -> None:
         """Handle a message of the coordinator. Only the first target of each fault counts."""
         if isinstance(message, Start):
             if not self._start.done():
                 self._start.set_result(message.monotonic_ns)
+        elif isinstance(message, Proceed):
+            self._may_proceed.set()
         elif (target := self._targets.get(message.number)) and not target.done():
             target.set_result(message.resolved)
 
@@ -56,6 +78,19 @@ class Lockstep:
         self._send(Ready())
         monotonic_ns = await self._start
         return clock.now_ns() + max(0, monotonic_ns - time.monotonic_ns())
+
+    async def wait_for_slice(self) -> None:
+        """Wait until this cluster may run its next slice."""
+        await self._wait(Waiting(needs_machine=self._takes_turns))
+
+    async def wait_for_all(self) -> None:
+        """Wait until every cluster has run its slices up to this point."""
+        await self._wait(Waiting(needs_machine=False))
+
+    async def _wait(self, message: Waiting) -> None:
+        self._may_proceed.clear()
+        self._send(message)
+        await self._may_proceed.wait()
 
     async def followed_fault(self, number: int) -> ResolvedFault | None:
         """Wait until the other cluster gets this fault; None if this one chooses the nodes."""

@@ -126,8 +126,8 @@ class Nemesis:
     async def run(self, load_start_ns: int) -> None:
         """Inject and heal all planned faults on schedule, and return when the last is healed.
 
-        The faults of a load in steps stay until ``heal_lasting_faults``. Raises NodeFailed if a
-        node fails to restart.
+        The faults of a load in steps or slices stay until ``heal_lasting_faults``. Raises
+        NodeFailed if a node fails to restart.
         """
         self._load_start_ns = load_start_ns
         timing = self._plan.timing
@@ -136,7 +136,7 @@ class Nemesis:
         # Steps that are due at the same time keep their order in the schedule.
         steps = [(self._due_ns(step), step) for step in schedule(self._plan, self._family)]
         steps.sort(key=lambda timed_step: timed_step[0])
-        if self._plan.steps is not None:
+        if self._plan.has_lasting_faults:
             steps = [(at_ns, step) for at_ns, step in steps if step.action is Action.INJECT]
         injected: dict[int, asyncio.Task[None]] = {}
         try:

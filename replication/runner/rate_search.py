@@ -1,12 +1,14 @@
 """Chooses the rates with which a run looks for its capacity. No I/O.
 
 The rate doubles until it misses the objective, and bisection then narrows it down, as in k6's
-breakpoint tests. One more step has to confirm the result, so a run ends at its capacity.
+breakpoint tests. No single step decides: the lowest rate that missed is tried again, and
+one more step has to confirm the result. So a run ends at its capacity.
 """
 
 from collections.abc import Generator
+from decimal import ROUND_DOWN, Context
 from enum import Enum, auto
-from math import floor, log10, sqrt
+from math import sqrt
 from typing import TypeAlias
 
 GROWTH = 2
@@ -14,6 +16,7 @@ RESOLUTION = 1.05  # the ratio of the lowest missed rate to the highest met one,
 # One stall of the machine can make a step miss. While the two ends are further apart than this,
 # that would cost much, so a rate has to miss twice.
 REPEATED_RATIO_MIN = 1.5
+_ROUNDED_DOWN = Context(prec=2, rounding=ROUND_DOWN)
 
 
 class StepOutcome(Enum):
@@ -31,23 +34,27 @@ def search_rates(lowest: float, highest: float) -> Search:
     ``lowest`` must have met it. Returns the capacity, which is the rate of the last step, or 0 if
     even ``lowest`` no longer meets the objective.
     """
-    met, missed = lowest, None
-    while missed is None:
-        if met >= highest:
-            return met
-        rate = min(GROWTH * met, highest)
-        if (yield from _is_met(rate, is_repeated=True)):
+    met = lowest
+    missed: list[float] = []  # in descending order, all above ``met``
+    while True:
+        if not missed:
+            if met >= highest:
+                return met
+            rate = min(float(_ROUNDED_DOWN.create_decimal(str(GROWTH * met))), highest)
+            is_repeated = True
+        else:
+            rate = round_rate(sqrt(met * missed[-1]))
+            is_repeated = missed[-1] / met > REPEATED_RATIO_MIN
+            if missed[-1] / met <= RESOLUTION or not met < rate < missed[-1]:
+                # This miss bounds the result, but its cause may have passed.
+                if not (yield from _is_met(missed[-1], is_repeated=False)):
+                    break
+                met = missed.pop()
+                continue
+        if (yield from _is_met(rate, is_repeated=is_repeated)):
             met = rate
         else:
-            missed = rate
-    while missed / met > RESOLUTION:
-        rate = round_rate(sqrt(met * missed))
-        if not met < rate < missed:
-            break
-        if (yield from _is_met(rate, is_repeated=missed / met > REPEATED_RATIO_MIN)):
-            met = rate
-        else:
-            missed = rate
+            missed.append(rate)
     # A cluster may become slower as its data grows, so the decrements grow too.
     decrement = RESOLUTION
     while met > lowest:
@@ -66,9 +73,5 @@ def _is_met(rate: float, *, is_repeated: bool) -> Generator[float, StepOutcome, 
 
 
 def round_rate(rate: float) -> float:
-    """Return ``rate`` with two significant digits, or below 2 * 10**n with two and a half."""
-    exponent = floor(log10(rate))
-    unit = 10.0 ** (exponent - 1)
-    if rate < 20 * unit:
-        unit /= 2
-    return round(round(rate / unit) * unit, 2 - exponent)
+    """Return ``rate`` with two significant digits, which is all that short steps resolve."""
+    return float(f"{rate:.2g}")

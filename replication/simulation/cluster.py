@@ -227,6 +227,10 @@ class VirtualCluster:
                 durations_ns = node.disk.sync_durations_ns
                 usage.node_cpu_s[name] = node.busy_ns / 1e9
                 usage.syncs[name], usage.sync_s[name] = len(durations_ns), sum(durations_ns) / 1e9
+                usage.node_sent_bytes[name] = 0
+        for (sender, _), count in self.world.network.link_bytes().items():
+            if sender in usage.node_sent_bytes:
+                usage.node_sent_bytes[sender] += count
         return usage
 
     def observations(self) -> SystemObservations:

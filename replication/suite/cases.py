@@ -34,6 +34,8 @@ RUNS_MAX = 1_500  # not counting repeats on real processes
 NEEDS_SEEDS = "it runs only with --seeds"
 NODES = "cluster.nodes="
 WHOLE_CORE = "cluster.cpu_share=100%"
+# A node with a whole core refuses a request that has waited for 75 ms.
+WHOLE_CORE_LATENCY = "workload.slices.latency=30ms"
 
 
 @dataclass(frozen=True, slots=True)
@@ -204,7 +206,11 @@ def _without_cpu_shares(
     """Yield the cases with whole machines. They are only measured: simulating them is too slow."""
     for case, variant in zip(cases, experiment.variants, strict=True):
         if case.runs:
-            whole = variant.model_copy(update={"set": [*variant.set, WHOLE_CORE]})
+            settings = [*variant.set, WHOLE_CORE]
+            slices = case.scenario.plan.slices if case.scenario else None
+            if slices and slices.latency_ns:
+                settings.append(WHOLE_CORE_LATENCY)
+            whole = variant.model_copy(update={"set": settings})
             case = replace(
                 _plan_case(case, experiment, whole, request), simulate=False, unshared=True
             )

@@ -13,6 +13,7 @@ from replication.report.documents.series import RANDOM_NODE, Series
 from replication.report.documents.tables import metric_label
 from replication.report.pages.capacity import CAPACITY, capacity_chart
 from replication.report.pages.failover_report import phases_chart
+from replication.report.pages.throughput import node_shares_chart, throughput_chart
 from replication.suite.results import Results
 from replication.suite.schema import ChartTable, RowTable
 from replication.suite.text import fill_text
@@ -37,6 +38,10 @@ def _draw(chart: ChartTable, title: str, all_series: list[Series]) -> Chart | No
             return metric_charts.nodes_chart(title, all_series, chart.metric)
         case "capacity":
             return capacity_chart(title, all_series)
+        case "throughput":
+            return throughput_chart(title, all_series)
+        case "node-shares":
+            return node_shares_chart(title, all_series)
         case "read-latency" | "write-latency":
             return metric_charts.latency_chart(title, all_series, chart.kind.partition("-")[0])
         case "writes":

@@ -13,7 +13,7 @@ from replication.analysis.intervals import sign_test
 from replication.analysis.metrics.lookup import is_request_latency
 from replication.plan.metrics import PreferredDirection, Unit, find_metric, metric_unit
 from replication.plan.quantity import Quantity
-from replication.report.documents.series import RATIO, Series, base_metric, pair_runs
+from replication.report.documents.series import RATIO, Series, base_metric, pair_runs, sample_noun
 from replication.report.pages.hosts import is_driver_saturated
 from replication.suite.references import Condition, Reference, parse_condition
 from replication.suite.results import Results
@@ -54,6 +54,7 @@ class Evaluation:
     outcomes: Sequence[bool] = ()
     untested_reason: str = ""  # why there is no outcome
     cut_off: int = 0  # further runs, whose lower bounds don't decide the condition
+    noun: str = "run"  # what each outcome is of: a run, or a slice of its load
 
     @property
     def truth(self) -> Truth:
@@ -120,7 +121,9 @@ def _evaluate(condition: Condition, results: Results, needs_settings: bool) -> E
         if left is not None and right is not None
     ]
     if decided := [outcome for outcome in outcomes if outcome is not None]:
-        return Evaluation(condition, decided, cut_off=len(outcomes) - len(decided))
+        runs = operands[0].runs_for(condition.left.metric)
+        noun = sample_noun(runs)
+        return Evaluation(condition, decided, cut_off=len(outcomes) - len(decided), noun=noun)
     if outcomes:
         left, side = base_metric(condition.left.metric), operands[0].runs[0].side
         reason = _TIMED_OUT if is_request_latency(side, left) else _ENDED_EARLY

@@ -4,8 +4,8 @@ Every run has one side. The faults of an experiment's leaderless runs target the
 its first leader-based run of that seed.
 
 The variants of an experiment are measured at the same time, as far as they fit (``batch.rounds``).
-Of those with CPU shares, only the two runs of a ratio are. A measured case is simulated only if it
-is compared with a simulated one, or if a measurement is missing.
+Of those with CPU shares or slices, only the two runs of a ratio are. A measured case is simulated
+only if it is compared with a simulated one, or if a measurement is missing.
 """
 
 import time
@@ -194,7 +194,7 @@ class Execution:
             key, level = self._keys[run], self._case(run).priority
             if key.control:
                 level = _CONTROL_PRIORITY
-            elif run.scenario.plan.cpu_share < 1:
+            elif _runs_only_in_pairs(self._case(run)):
                 level = min(self._case(other).priority for other in runs if other.turn == run.turn)
             return level if key.seed == first_seed else max(level, 1), key.seed
 
@@ -215,7 +215,7 @@ class Execution:
             chosen.sort(key=lambda case: case.family is Family.LEADERLESS)
             pairs = _pairs(chosen) if real else []
             unpaired = [case for case in chosen if not any(case in pair for pair in pairs)]
-            limited = [case for case in unpaired if real and _has_cpu_share(case)]
+            limited = [case for case in unpaired if real and _runs_only_in_pairs(case)]
             others = [case for case in unpaired if case not in limited]
             turns = [*pairs, *([case] for case in limited), others]
             seeds = {
@@ -331,17 +331,21 @@ class Execution:
         return [(self._case(run).id, self._running[run]) for run in runs]
 
 
-def _has_cpu_share(case: Case) -> bool:
-    return case.scenario is not None and case.scenario.plan.cpu_share < 1
+def _runs_only_in_pairs(case: Case) -> bool:
+    plan = case.scenario.plan if case.scenario else None
+    return plan is not None and (plan.cpu_share < 1 or plan.slices is not None)
 
 
 def _pairs(cases: Sequence[Case]) -> list[list[Case]]:
-    """Return disjoint pairs of a case and one relative to it, with CPU shares and no faults."""
-    limited = {
-        case.id: case
-        for case in cases
-        if case.scenario and _has_cpu_share(case) and not case.scenario.plan.faults
-    }
+    """Return disjoint pairs of a case and one relative to it.
+
+    Both run in slices, or have CPU shares and no faults.
+    """
+    limited = {}
+    for case in cases:
+        plan = case.scenario.plan if case.scenario else None
+        if plan and _runs_only_in_pairs(case) and (plan.slices or not plan.faults):
+            limited[case.id] = case
     return [
         [limited.pop(case.relative_to), limited.pop(case.id)]
         for case in cases

@@ -9,6 +9,7 @@ from replication.plan.validation.notes import plan_notes
 from replication.report.pages.capacity import capacity_notes
 from replication.report.pages.caveats import queueing_warning, self_reported_power_loss_warning
 from replication.report.pages.notes import figure_notes, system_notes, variant_notes
+from replication.report.pages.throughput import slice_notes
 from replication.suite.cases import Case, Request, unused_override_notes
 from replication.suite.charts import metrics_shown
 from replication.suite.results import Results
@@ -42,6 +43,7 @@ def suite_notes(results: Results) -> list[Note]:
             own = [*variant_notes(runs), *system_notes(sides), *figure_notes(runs)]
             by_case[case_id] = _applicable(own, case.family)
     limits = capacity_notes(_capacity_runs_by_label(results))
+    limits += slice_notes(run.side for series in results.series.values() for run in series.runs)
     return distinct_notes([*notes, *merge_notes(by_case), *limits])
 
 

@@ -178,7 +178,7 @@ class ChartTable(Section):
     """``[[section.chart]]`` or ``[figure]``: a chart of some variants."""
 
     kind: Literal[
-        "bars", "grid", "nodes", "capacity",
+        "bars", "grid", "nodes", "capacity", "throughput", "node-shares",
         "read-latency", "write-latency", "writes", "conflicts",
         "availability", "phases", "products",
     ] = "bars"  # fmt: skip

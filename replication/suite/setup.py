@@ -17,7 +17,7 @@ from replication.wording.phrases import describe_objective, join_names, pluraliz
 SETUP_NAMES = (
     "system", "nodes", "copies", "quorums", "conflicts", "cpu-share", "regions", "election-timeout",
     "clients", "keys", "rate", "value-bytes", "items", "think", "retries", "timeout",
-    "fault-duration", "fault-size", "objective", "w", "r",
+    "fault-duration", "fault-size", "objective", "w", "r", "slice-length", "slice-load",
     "region-1", "region-2", "region-3", "placement", "round-trips",
 )  # fmt: skip
 
@@ -57,6 +57,11 @@ def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
             facts["rate"] = f"{workload.arrival.rate_per_s:,g}"
     if plan.steps is not None:
         facts["objective"] = describe_objective(plan.steps.objective)
+    if slices := plan.slices:
+        durations_ns["slice-length"] = slices.length_ns
+        facts["slice-load"] = f"{pluralize(slices.in_flight, 'request')} in flight"
+        if slices.latency_ns is not None:
+            facts["slice-load"] = f"a mean latency near {format_exact_duration(slices.latency_ns)}"
     # A bandwidth limit next to another fault is a part of the environment.
     faults = [fault for fault in plan.faults if fault.kind is not FaultKind.BANDWIDTH]
     for fault in (faults or plan.faults)[:1]:

@@ -20,6 +20,7 @@ from replication.report.documents.model import (
     Span,
     Table,
 )
+from replication.report.documents.series import THROUGHPUT
 from replication.report.documents.terminal import WIDTH_MAX, print_blocks, print_lines
 from replication.report.pages.capacity import CAPACITY, CAPACITY_LIMIT
 from replication.report.pages.catch_up import catch_up_table
@@ -148,7 +149,7 @@ def _caveats(results: Results, notes: Sequence[Note]) -> Iterator[Block]:
         warnings[_WARNINGS_MAX:] = [Paragraph(more, "warning")]
     yield from warnings
     figure = results.suite.figure
-    if figure is None or figure.metric == CAPACITY:
+    if figure is None or figure.metric in (CAPACITY, THROUGHPUT):
         limits = [note.text for note in notes if note.kind == CAPACITY_LIMIT]
         yield from [Bullets(limits)] if limits else ()
     if place := describe_hosts(results.measured_sides()):

@@ -147,9 +147,10 @@ def _evidence(text: str, trial: Trial, results: Results, *, with_source: bool = 
             if reference not in shown:
                 shown.add(reference)
                 line += [Span(" " if line else ""), *_value(reference, results, simulated)]
-    for outcomes in (each.outcomes for each in trial.deciding):
-        if trial.truth is Truth.INCONCLUSIVE or len({*outcomes}) > 1:
-            note = f" The claim was true in {sum(outcomes)} of {pluralize(len(outcomes), 'run')}."
+    for each in trial.deciding:
+        if trial.truth is Truth.INCONCLUSIVE or len({*each.outcomes}) > 1:
+            samples = pluralize(len(each.outcomes), each.noun)
+            note = f" The claim was true in {sum(each.outcomes)} of {samples}."
             return [*line, Span(note, "note")]
     return line
 

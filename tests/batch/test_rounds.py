@@ -53,6 +53,17 @@ def test_faster_cores_have_room_for_more_load_but_not_for_six_clusters(monkeypat
     assert sizes([*row(turn=1), *row(turn=2)], 2) == [3, 3]
 
 
+def test_a_pair_in_slices_runs_together_if_it_fits_and_otherwise_alternates():
+    def plan(*overrides, memory_mb=16_000):
+        settings = "fault=[]", "workload.slices={}", *overrides
+        pair = [planned(side, *settings) for side in ("leader", "leaderless")]
+        return [(len(each.sides), each.alternates) for each in rounds(pair, 2, memory_mb)]
+
+    assert plan("cluster.cpu_share=0.05") == [(2, False)]
+    assert plan("cluster.cpu_share=0.5") == plan() == [(2, True)]
+    assert plan(memory_mb=300) == [(1, False), (1, False)]
+
+
 def test_a_saturating_workload_runs_alone_unless_its_nodes_have_cpu_shares():
     assert sizes(row(CLOSED), 64) == [1, 1, 1]
     assert sizes(row(CLOSED, "cluster.cpu_share=0.05"), 2) == [3]

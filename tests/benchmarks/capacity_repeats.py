@@ -39,7 +39,7 @@ def main():
     parser.add_argument("--set", action="append", default=[])
     options = parser.parse_args()
     suite = tomllib.loads((ROOT / "scenarios" / "capacity.toml").read_text(encoding="utf-8"))
-    writes = suite["experiment"][0]
+    [writes] = (each for each in suite["experiment"] if each["name"] == "writes")
     settings = [*writes["set"], *options.set]
     with TemporaryDirectory() as folder:
 

@@ -6,6 +6,7 @@ import signal
 import subprocess
 import sys
 from contextlib import suppress
+from itertools import groupby
 from pathlib import Path
 
 import pytest
@@ -15,6 +16,7 @@ from replication.batch.runs import PlannedRun, load_scenario
 from replication.cluster.cpu_contention import process_tree
 from replication.cluster.process import process_stat
 from replication.errors import ReplicationError
+from replication.history import Phase
 from replication.history.files import read_history
 from replication.host.pidfd import open_pidfd
 from replication.report.storage.run_contents import Kind, read_contents
@@ -70,6 +72,24 @@ def room(monkeypatch):
     set_cores(monkeypatch, 1)
     for name in ("too_busy", "has_disk_stalled"):
         monkeypatch.setattr(f"replication.history.MachineReport.{name}", False)
+
+
+@pytest.mark.usefixtures("room")
+def test_clusters_without_cpu_shares_take_turns_with_their_slices(tmp_path):
+    settings = ["expect=[]", "cluster.nodes=3", "run.duration=350ms", "run.warmup=50ms"]
+    settings.append("workload.slices={length='50ms',in_flight=2}")
+    run = PlannedRun(load_scenario("steady", settings), real=True)
+    [(_, findings)] = Batch(tmp_path).attempt([run])
+    requests = []
+    for side in SIDES:
+        history = read_history(Path(findings.folder) / side)
+        assert len(history.slices.measured) == 6
+        assert history.machine.concurrent_with
+        for operation in history.operations:
+            if operation.phase is Phase.LOAD:
+                requests.append((history.wall_start_ns + operation.invoke_ns, side))
+    turns = [side for side, _ in groupby(side for _, side in sorted(requests))]
+    assert len(turns) == 12
 
 
 def row(turn, *overrides):

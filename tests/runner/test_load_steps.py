@@ -3,6 +3,7 @@
 import asyncio
 from collections import Counter
 from dataclasses import replace
+from itertools import pairwise
 from math import ceil, exp, factorial, inf
 
 import pytest
@@ -95,6 +96,14 @@ def test_stored_history_has_the_same_capacity(raft, tmp_path):
     history, side = raft
     write_history(history, tmp_path)
     assert analyse(read_history(tmp_path)).capacity == side.capacity
+
+
+def test_successive_requests_of_a_step_are_spread_over_the_keys():
+    workload = {"clients": 40, "keys": {"count": 40, "pick": "own"}}
+    history, _ = simulate_steps(Family.LEADER, {"rate_max": "21/s", "bound": "1s"}, workload)
+    first = sorted(history.operations, key=lambda each: each.index)[:40]
+    ranges = [int(each.key[1:]) // 10 for each in first]
+    assert sum(a == b for a, b in pairwise(ranges)) < 20
 
 
 def test_leader_limits_raft(raft):

@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from replication.runner.rate_search import RESOLUTION, StepOutcome, round_rate, search_rates
+from replication.runner.rate_search import StepOutcome, round_rate, search_rates
 
 
 def search(is_met, lowest=100, highest=10**6, miss=StepOutcome.MISSED):
@@ -25,21 +25,29 @@ def test_the_last_step_is_just_below_the_capacity():
         lowest = rng.choice([0.5, 7, 100, 1234])
         capacity = lowest * 2 ** rng.uniform(0, 8)
         found, rates = search(lambda rate, _, capacity=capacity: rate <= capacity, lowest)
-        assert capacity / RESOLUTION**1.1 <= found <= capacity
+        # With two digits, the rate after 1,000 is 1,100.
+        assert capacity / 1.1 <= found <= capacity
         assert rates[-1] == found
         assert max(rates) <= 2 * capacity
         assert len(rates) <= 18
 
 
+@pytest.mark.parametrize("miss", [StepOutcome.MISSED, StepOutcome.OVERLOADED])
 @pytest.mark.parametrize("stalled", range(1, 15))
-def test_one_stall_costs_at_most_a_fifth(stalled):
-    found, _ = search(lambda rate, number: rate <= 3_000 and number != stalled)
+def test_one_stall_costs_at_most_a_fifth(stalled, miss):
+    found, _ = search(lambda rate, number: rate <= 3_000 and number != stalled, miss=miss)
     assert 2_400 <= found <= 3_000
 
 
-def test_an_overload_is_not_repeated():
+@pytest.mark.parametrize("lucky", range(1, 15))
+def test_one_lucky_step_does_not_raise_the_result(lucky):
+    found, _ = search(lambda rate, number: rate <= 2_700 or number == lucky)
+    assert 2_200 <= found <= 2_700
+
+
+def test_an_overload_is_repeated_only_if_it_bounds_the_result():
     _, rates = search(lambda rate, _: rate <= 3_000, miss=StepOutcome.OVERLOADED)
-    assert len(set(rates)) == len(rates) - 1  # only the confirmation repeats a rate
+    assert len(set(rates)) == len(rates) - 2  # the two ends are confirmed
 
 
 def test_the_highest_rate_is_never_exceeded():
@@ -58,7 +66,7 @@ def test_a_cluster_that_stopped_serving_has_no_capacity():
 
 @pytest.mark.parametrize(
     ("rate", "rounded"),
-    [(5_657, 5_700), (1_414, 1_400), (1_040, 1_050), (0.707, 0.71), (99.6, 100)],
+    [(5_657, 5_700), (1_414, 1_400), (1_040, 1_000), (0.707, 0.71), (99.6, 100)],
 )
 def test_rates_are_round(rate, rounded):
     assert round_rate(rate) == rounded

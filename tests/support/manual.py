@@ -61,6 +61,8 @@ SHARED_BY = 3  # an option with the same text in so many commands is explained o
 ROWS = {
     "availability": "group of operations (reads, writes, or one side of a partition)",
     "capacity_steps": "step of a load that rose in steps",
+    "slices_curve": "slice of a load with another number of requests in flight, for its curve",
+    "slices_measured": "measured slice of a load that ran in slices",
     "conflicts_appeared": "write that took effect but was not acknowledged",
     "conflicts_conflicts": "set of siblings, and how it was resolved",
     "conflicts_pairs": "pair of concurrent writes",

@@ -13,6 +13,10 @@ from replication.history.load_steps import LatencyObjective, LoadStep, StepUsage
 SATURATION = 0.7
 # If lower rates met the objective, a resource that is this busy explains a miss by its queue.
 QUEUEING_MIN = 0.4
+# The load generator has one thread, so with this much of a core it is saturated itself.
+GENERATOR_CORES_MAX = 0.9
+# A database's nodes have no utilisation that could clear its driver, so less is enough.
+DRIVER_CORES_MAX = QUEUEING_MIN
 # A node stands out if it is this many times as busy as the median of the others.
 IMBALANCE_MIN = 1.25
 # A write waits for the sync in progress and for its own. So syncs of a quarter of the bound take
@@ -40,7 +44,10 @@ def measure_capacity(view: View) -> Capacity | None:
     else:
         limit = Limit.RATE_MAX
     lower_bounds = ["rate_per_s"] if limit.is_outside_system else []
-    return Capacity(search.objective, rate, limit, steps, lower_bounds)
+    upper_bounds = {"rate_per_s": min(step.rate_per_s for step in steps)} if not rate else {}
+    if upper_bounds:
+        lower_bounds = []
+    return Capacity(search.objective, rate, limit, steps, lower_bounds, upper_bounds)
 
 
 def _single_leaders(view: View, time_ns: int) -> list[str]:
@@ -61,21 +68,22 @@ def find_limit(missed: LoadStep, objective: LatencyObjective, leaders: Collectio
     """Return the saturated resource of a missed step. In doubt, that is the load generator."""
     usage = missed.usage
     busiest = max(usage.node_utilisation.values(), default=0)
-    # A database's nodes have no utilisation that could clear its driver.
-    generator_cores_max = max(CPU_SHARE_MAX, busiest) if usage.node_utilisation else QUEUEING_MIN
+    generator_cores_max = (
+        max(CPU_SHARE_MAX, busiest) if usage.node_utilisation else DRIVER_CORES_MAX
+    )
     if usage.generator_cores >= generator_cores_max:
-        return Limit.GENERATOR
+        return _generator_or_machine(usage)
     # An exhausted quota stops all processes, so the load generator is late without being busy.
     if (usage.quota_utilisation or 0) >= SATURATION > busiest:
         return Limit.MACHINE
     if usage.postponed:
-        return Limit.GENERATOR
+        return _generator_or_machine(usage)
     if (usage.sync_ns or 0) * SYNCS_PER_BOUND >= objective.bound_ns:
         return Limit.DISK
     if busiest >= SATURATION:
         return _busy_nodes(usage, leaders)
     if 2 * usage.send_lag_ns_p99 >= objective.bound_ns:
-        return Limit.GENERATOR
+        return _generator_or_machine(usage)
     if (usage.machine_utilisation or 0) >= SATURATION:
         return Limit.MACHINE
     if usage.queued > missed.requests * (1 - objective.percentile / 100):
@@ -91,7 +99,21 @@ def _busiest_resource(usage: StepUsage, leaders: Collection[str]) -> Limit:
         return Limit.UNKNOWN
     if nodes == highest:
         return _busy_nodes(usage, leaders)
-    return Limit.GENERATOR if usage.generator_cores >= max(nodes, QUEUEING_MIN) else Limit.MACHINE
+    if usage.generator_cores >= max(nodes, QUEUEING_MIN):
+        return _generator_or_machine(usage)
+    return Limit.MACHINE
+
+
+def _generator_or_machine(usage: StepUsage) -> Limit:
+    """Return the limit of a step in which the load generator was busy or late.
+
+    If it shares busy cores with built-in nodes, each slows the other down. That is one limit,
+    whichever of them uses more.
+    """
+    shares_cores = usage.node_utilisation and (usage.machine_utilisation or 0) >= QUEUEING_MIN
+    if shares_cores and usage.generator_cores < GENERATOR_CORES_MAX:
+        return Limit.MACHINE
+    return Limit.GENERATOR
 
 
 def _busy_nodes(usage: StepUsage, leaders: Collection[str]) -> Limit:

@@ -10,6 +10,7 @@ called the majority, so that the groups have the same names for both compared sy
 import math
 from collections.abc import Collection, Mapping, Sequence
 from itertools import groupby
+from statistics import median
 
 import numpy as np
 from numpy.typing import NDArray
@@ -195,8 +196,11 @@ def throughput_per_s(view: View, *, only_writes: bool = False) -> float:
     In a closed loop, whole batches of clients can finish just before or after an edge of that
     interval. There an operation counts with the part of its duration that lies in the interval.
     In an open loop, a backlog from the warm-up cannot raise the result above the offered rate.
+    A load in slices pauses between them, so its throughput is that of the median slice.
     """
     history = view.history
+    if history.slices is not None and history.slices.measured:
+        return median(each.throughput_per_s for each in history.slices.measured)
     duration_ns = history.load_end_ns - history.measure_start_ns
     if duration_ns <= 0:
         return 0.0

@@ -39,6 +39,7 @@ from replication.plan.metrics import (
 )
 from replication.plan.metrics.columns import CSV_COLUMNS, LOWER_BOUNDS
 from replication.plan.quantity import (
+    BelowRange,
     LowerBound,
     Qualified,
     bounded_max,
@@ -279,6 +280,8 @@ def _select_child(parent: Any, part: str) -> Any:
         value /= 1e6
     if name in getattr(parent, "lower_bounds", ()):
         value = LowerBound(value)
+    if limit := getattr(parent, "upper_bounds", {}).get(name):
+        value = BelowRange.of(limit)
     if name.endswith("_ms") and value is not None:
         value = with_refused_share(value, getattr(parent, "refused_share", None) or 0)
     return value
@@ -327,6 +330,8 @@ def format_metric(name: str, value: float | None, digits: int | None = None) -> 
         return format_metric(name, with_refused_share(value, 0), digits) + refused
     if isinstance(value, LowerBound):
         return f"{AT_LEAST} {format_metric(name, float(value), amounts.DIGITS)}"
+    if isinstance(value, BelowRange):
+        return f"below {format_metric(name, value.limit, amounts.DIGITS)}"
     if is_no_outage(name, value):
         return NO_OUTAGE
     metric = find_metric(name)

@@ -35,3 +35,5 @@ class Capacity:
     limit: Limit  # what kept the rate from rising further
     steps: list[LoadStep]  # the steps after the warm-up, in time order
     lower_bounds: list[str] = field(default_factory=list)  # "rate_per_s", if it may be higher
+    # If the lowest rate missed: "rate_per_s", and that rate.
+    upper_bounds: dict[str, float] = field(default_factory=dict)

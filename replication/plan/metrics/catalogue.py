@@ -94,7 +94,7 @@ METRICS: tuple[Metric, ...] = (
         Metric("throughput", "throughput", "throughput_per_s", unit=Unit.RATE, better=_MORE,
                companion="update-throughput"),
         Metric("capacity", "highest rate within the latency objective", "capacity.rate_per_s",
-               unit=Unit.RATE, better=_MORE),
+               unit=Unit.RATE, better=_MORE, digits=2),
         Metric("requested-writes", "writes requested", "availability.writes.due", better=_NEITHER,
                operation=WRITE),
         Metric("requested-reads", "reads requested", "availability.reads.due", better=_NEITHER,

@@ -205,6 +205,21 @@ class ArrivalTable(Section):
     )
 
 
+class SlicesTable(Section):
+    """``workload.slices``: a closed loop in short slices, to compare throughput in pairs."""
+
+    length: Duration = schema_field(250_000_000, "time in which a slice starts requests", gt=0)
+    in_flight: int | None = schema_field(
+        None, "requests in flight; default: 128, or all clients if they are fewer", 64, ge=1
+    )
+    latency: Duration | None = schema_field(
+        None, "adjusts in_flight after each slice, to approach this mean latency", "300ms", gt=0
+    )
+    curve: list[Annotated[int, Field(ge=1)]] = schema_field(
+        [], "other numbers in flight, for a curve of latency against throughput", [1, 8, 32]
+    )
+
+
 def normalize_level_name(value: object) -> object:
     """Return the canonical spelling of a level: "local-quorum" for "LOCAL_QUORUM"."""
     return value.lower().replace("_", "-") if isinstance(value, str) else value
@@ -297,6 +312,7 @@ class WorkloadSection(Section):
     )
     keys: KeysTable = KeysTable()
     arrival: ArrivalTable | None = None
+    slices: SlicesTable | None = None
     value_bytes: int = schema_field(64, "size of a written value", ge=0, le=VALUE_BYTES_MAX)
     preload: bool | None = schema_field(
         None,

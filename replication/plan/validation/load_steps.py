@@ -25,7 +25,7 @@ def check_load_steps(document: Document, problems: Problems) -> None:
         problems.add(("run", "lab_format"), f"cannot be used {_IN_STEPS}; remove it")
     if here.is_valid() and problems.is_valid("run"):
         _check_rates(document, here)
-    _check_faults_last(document, problems)
+    check_faults_last(document, problems, _IN_STEPS, "steps")
 
 
 def _check_rates(document: Document, here: Problems) -> None:
@@ -48,13 +48,14 @@ def _check_rates(document: Document, here: Problems) -> None:
         here.add("bound", f"{bound} is too long, expected {limit}")
 
 
-def _check_faults_last(document: Document, problems: Problems) -> None:
+def check_faults_last(document: Document, problems: Problems, setting: str, periods: str) -> None:
+    """Check that every fault lasts for all ``periods`` of the load, as ``setting`` requires."""
     advice = "remove this key, or set fault = []"
     for index, fault in enumerate(document.fault):
         here = problems.at("fault", index)
         end_ns = fault.until if fault.for_ is None else (fault.at or 0) + fault.for_
         if fault.after is not None:
-            here.add("after", f"{_IN_STEPS}, a fault has a fixed time; {advice}")
+            here.add("after", f"{setting}, a fault has a fixed time; {advice}")
         elif end_ns is not None and end_ns < document.run.duration:
             key = "until" if fault.for_ is None else "for"
-            here.add(key, f"{_IN_STEPS}, a fault lasts for all steps; {advice}")
+            here.add(key, f"{setting}, a fault lasts for all {periods}; {advice}")

@@ -13,7 +13,7 @@ from replication.plan.schema.tables import Document
 from replication.plan.units import duration_text
 from replication.plan.validation.problems import Path, Problems
 from replication.plan.validation.sections import SelectedBackends
-from replication.plan.workload import GeneratedWorkload
+from replication.plan.workload import CURVE_ROUNDS, GeneratedWorkload
 from replication.protocol import SECOND_NS
 
 # A closed loop has no rate, so its operations are estimated from these.
@@ -98,7 +98,9 @@ def estimate_operations(document: Document) -> int:
         return int(FULL_STEPS * rate * document.run.duration / SECOND_NS)
     cycle_ns = (arrival.think or 0) + CLOSED_LOOP_LATENCY_NS
     rate = min(len(client_names(document)) * SECOND_NS / cycle_ns, CLOSED_LOOP_RATE_PER_S_MAX)
-    return int(rate * document.run.duration / SECOND_NS)
+    slices = document.workload.slices
+    curve_ns = CURVE_ROUNDS * len(slices.curve) * slices.length if slices else 0
+    return int(rate * (document.run.duration + curve_ns) / SECOND_NS)
 
 
 def _open_loop_operations(document: Document) -> int:

@@ -1,4 +1,4 @@
-"""Latency against the offered rate, for the steps of a run and for a sweep over the rate."""
+"""Latency against the rate, for the steps or slices of a run and for a sweep over the rate."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -32,12 +32,15 @@ class LoadCurve:
 
     name: str
     family: str
-    points: Sequence[LoadPoint]  # in ascending order of the rate
+    points: Sequence[LoadPoint]  # in ascending order of the load
     capacity: tuple[float, str] | None = None  # its rate and its label
 
 
 def draw_load_curves(
-    curves: Sequence[LoadCurve], tail_name: str, bound_ms: float | None = None
+    curves: Sequence[LoadCurve],
+    tail_name: str,
+    bound_ms: float | None = None,
+    rate_name: str = "offered requests",
 ) -> Markup:
     """Return a panel for the tail latency, with an objective's bound, and one for the median."""
     points = [point for curve in curves for point in curve.points]
@@ -60,7 +63,7 @@ def draw_load_curves(
         tails += _capacity_labels(x, y, curves, bound_ms)
     if any(isinstance(point.tail_ms, LowerBound) for point in points):
         legend.append((plot.swatch("dots fail"), "requests failed: slower than shown"))
-    x_title = "offered requests per second (logarithmic)"
+    x_title = f"{rate_name} per second (logarithmic)"
     return (
         plot.draw_legend(legend)
         + plot.draw_plot(x, y, tails, title=f"{tail_name} latency (logarithmic)", x_title=x_title)

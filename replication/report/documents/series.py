@@ -10,6 +10,7 @@ from functools import partial
 from itertools import product
 
 from replication.analysis.findings import SideFindings
+from replication.analysis.intervals import SAMPLES_MIN
 from replication.analysis.metrics.lookup import (
     AT_LEAST,
     combine_seeds,
@@ -31,11 +32,13 @@ from replication.plan.quantity import (
 from replication.report.documents.denominators import describe_denominator, describe_unserved
 from replication.report.documents.estimates import Estimate, estimate, format_factor
 from replication.report.documents.model import Span
+from replication.wording.phrases import pluralize
 
 RATIO = "ratio."  # before a metric: its value divided by that of the series ``relative_to``
 # Likewise: its mean if the fault hits a random node. The series has the fault on one node, the
 # leader, and ``relative_to`` stands for each of the others.
 RANDOM_NODE = "random-node."
+THROUGHPUT = "throughput"  # the one metric that each slice of a load has too
 
 
 def base_metric(metric: str) -> str:
@@ -52,6 +55,15 @@ class Run:
     command: str
     # Only if the runs of several executions are pooled: the number of this run's execution.
     execution: int | None = None
+    slice: int | None = None  # the position of a measured slice, if this stands for only that
+
+    @property
+    def slices(self) -> list["Run"]:
+        """A run for each measured slice; none unless it shared the drift with another run."""
+        side = self.side
+        if side.slices is None or not (side.simulated or side.machine.concurrent_with):
+            return []
+        return [replace(self, slice=position) for position in range(len(side.slices.measured))]
 
     @property
     def provenance(self) -> str:
@@ -61,11 +73,16 @@ class Run:
         return "measured on a busy machine" if self.side.machine.too_busy else "measured"
 
 
+def sample_noun(runs: Iterable[Run]) -> str:
+    """Return "slice" if ``runs`` stand for slices, and otherwise "run"."""
+    return "run" if all(run.slice is None for run in runs) else "slice"
+
+
 def pair_runs(ours: Sequence[Run], theirs: Sequence[Run]) -> Iterator[tuple[Run, Run]]:
     """Yield the runs that have the same seed, and are both measured or both simulated.
 
-    Several runs of one seed, an experiment's choices, are paired in order, or each with the other
-    side's only run.
+    Several runs of one seed, an experiment's choices or the slices of a load, are paired in order,
+    or each with the other side's only run.
     """
     groups: dict[tuple[bool, int], tuple[list[Run], list[Run]]] = {}
     for position, runs in enumerate((ours, theirs)):
@@ -227,7 +244,9 @@ def describe_source(figures: Iterable[Figure | None]) -> str:
     counts = {len(figure.samples) for figure in medians}
     if len(shown) < 2 or counts <= {1}:
         return source
-    return f"{source}, medians of {'up to ' if len(counts) > 1 else ''}{max(counts)} runs"
+    most = max((figure.samples for figure in medians), key=len)
+    samples = pluralize(len(most), sample_noun(sample.run for sample in most))
+    return f"{source}, medians of {'up to ' if len(counts) > 1 else ''}{samples}"
 
 
 @dataclass(slots=True)
@@ -269,9 +288,18 @@ class Series:
         return Figure(metric, samples, self.gives_estimates) if samples else None
 
     def runs_for(self, metric: str) -> list[Run]:
-        """Return ``runs``, or the simulated ones if the metric needs a series with no others."""
+        """Return ``runs``, or the simulated ones if the metric needs a series with no others.
+
+        If the runs are too few for an interval of a ratio of throughputs, their slices replace
+        them. Only in that ratio does the drift cancel that the slices of a run have in common.
+        """
         other = self.relative_to if base_metric(metric) != metric else None
-        return self.simulated if other and not other.measured else self.runs
+        runs = self.simulated if other and not other.measured else self.runs
+        if other is None or metric != RATIO + THROUGHPUT or len(runs) >= SAMPLES_MIN:
+            return runs
+        if all(run.slices and run.execution is None for run in (*runs, *other.runs)):
+            return [each for run in runs for each in run.slices]
+        return runs
 
     def by_provenance(self) -> list["Series"]:
         """Return the series with only its measured runs, and with only its simulated ones."""
@@ -291,13 +319,19 @@ class Series:
 
     def value(self, run: Run, metric: str) -> float | None:
         """Return a metric of one of the runs; None if the run, or its partner, lacks it."""
-        value = metric_value(run.side, base_metric(metric))
+        value = _value_in(run, base_metric(metric))
         if value is None or base_metric(metric) == metric:
             return value
         other = self.relative_to or Series(self.family, self.system)
         pairs = pair_runs([*self.measured, *self.simulated], [*other.measured, *other.simulated])
-        partner = next((theirs for ours, theirs in pairs if ours is run), None)
-        if partner is None or (base := metric_value(partner.side, base_metric(metric))) is None:
+        partner = next((theirs for ours, theirs in pairs if ours.side is run.side), None)
+        if partner is None:
+            return None
+        if metric == RATIO + THROUGHPUT and run.slice is None and run.slices and partner.slices:
+            ratios = [r for each in run.slices if (r := self.value(each, metric)) is not None]
+            return bounded_median(ratios) if ratios else None
+        base = _value_in(replace(partner, slice=run.slice), base_metric(metric))
+        if base is None:
             return None
         if metric.startswith(RANDOM_NODE):
             combined = base + (value - base) / len(run.side.nodes)
@@ -326,6 +360,14 @@ class Series:
         values = ((self.value(run, metric), run) for run in runs)
         samples = [Sample(value, run) for value, run in values if value is not None]
         return sorted(samples, key=lambda sample: sample.value)
+
+
+def _value_in(run: Run, metric: str) -> float | None:
+    """Return a metric of a run, or the throughput of the slice that it stands for."""
+    if run.slice is None or metric != THROUGHPUT:
+        return metric_value(run.side, metric)
+    measured = run.side.slices.measured if run.side.slices else []
+    return measured[run.slice].throughput_per_s if run.slice < len(measured) else None
 
 
 def needs_simulated_runs(all_series: Iterable[Series]) -> bool:

@@ -174,7 +174,7 @@ def _range_row(label: str, figure: Figure, control: Figure | None) -> list[Cell]
         figure.shown.run.provenance,
         _figure_cell(figure),
         figure.denominator().strip().partition(" ")[2],
-        str(len(figure.samples)),
+        str(len({id(sample.run.side) for sample in figure.samples})),
         *ends,
         _figure_cell(control) if control else "",
     ]

@@ -46,7 +46,7 @@ _CONSEQUENCES = {
 
 def describe_step(step: LoadStep) -> str:
     """Return a step's rate, and the percentile that its objective bounds."""
-    return f"{format_rate(step.rate_per_s)} {_latency_text(step.percentile_ns)}"
+    return f"{format_rate(step.rate_per_s)} {format_latency(step.percentile_ns)}"
 
 
 def capacity_notes(by_variant: Mapping[str, Sequence[SideFindings]]) -> list[Note]:
@@ -163,8 +163,8 @@ def steps_table(side: SideFindings) -> Table | None:
         rows.append(
             [
                 format_rate(step.rate_per_s),
-                _latency_text(step.p50_ns),
-                _latency_text(step.percentile_ns),
+                format_latency(step.p50_ns),
+                format_latency(step.percentile_ns),
                 format_percentage(step.failed / step.requests) if step.requests else DASH,
                 "yes" if step.is_met else "not offered" if usage.postponed else "no",
                 format_percentage(max(usage.node_utilisation.values(), default=None)),
@@ -181,5 +181,6 @@ def steps_table(side: SideFindings) -> Table | None:
     return Table(columns, rows, title, note, "numbers")
 
 
-def _latency_text(latency_ns: int | None) -> str:
+def format_latency(latency_ns: int | None) -> str:
+    """Return a percentile of a step or a slice, which is None if that request failed."""
     return _FAILED if latency_ns is None else format_duration_ns(latency_ns)

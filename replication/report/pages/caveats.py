@@ -58,7 +58,7 @@ def machine_notes(runs: Sequence[RunFindings]) -> Iterator[Note]:
             # A headline begins with the first problem of each side.
             is_in_headline = index == 0 and bool(runs[0].answer)
             yield _side_note("problem", side, f"Problem: {problem}", is_warning=not is_in_headline)
-        if side.capacity is None:  # otherwise its limit says so
+        if side.capacity is None and side.slices is None:  # those have notes on their limit
             yield from _driver_notes(side)
 
 
@@ -72,7 +72,8 @@ def method_notes(run: RunFindings) -> Iterator[Note]:
     if not all(simulated):
         texts.append(SEED_NOTE)
         loaded = [side for side in run.sides.values() if any(side.operations.values())]
-        known = [side.simulated or side.machine.driver_waited_share is not None for side in loaded]
+        watched = [side for side in loaded if not (side.simulated or side.slices)]
+        known = [side.machine.driver_waited_share is not None for side in watched]
         if not all(known):
             texts.append(NO_SCHEDSTAT_NOTE)
     if len(run.sides) > 1:

@@ -23,6 +23,7 @@ from replication.report.pages.quoted import quoted_metrics
 from replication.report.pages.recovery import exclusion_notes, recovery_notes
 from replication.report.pages.scope import scope_warnings
 from replication.report.pages.sharing import describe_sharing
+from replication.report.pages.throughput import ratio_notes, slice_notes
 from replication.report.pages.variants import group_by_variant, split_controls
 from replication.wording.notes import Note, Priority, distinct_notes, merge_notes
 
@@ -101,11 +102,15 @@ def figure_notes(runs: Sequence[RunFindings]) -> list[Note]:
 
 
 def limit_notes(runs: Sequence[RunFindings]) -> list[Note]:
-    """Return what limited each capacity."""
+    """Return what limited each capacity or throughput."""
     by_variant = {}
     for name, own in group_by_variant(split_controls(runs)[0]).items():
         by_variant[name] = [side for run in own for side in run.sides.values()]
-    return capacity_notes(by_variant)
+    notes = capacity_notes(by_variant)
+    notes += slice_notes(side for sides in by_variant.values() for side in sides)
+    if len(runs) == 1:
+        notes += ratio_notes(runs[0])
+    return notes
 
 
 def _scenario_notes(run: RunFindings) -> Iterator[Note]:

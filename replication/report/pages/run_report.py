@@ -36,6 +36,7 @@ from replication.report.pages import checks, details, rows, summary, visibility
 from replication.report.pages.capacity import capacity_chart, steps_table
 from replication.report.pages.hosts import hosts_table
 from replication.report.pages.notes import collapsed_notes, collect_notes, note_paragraphs
+from replication.report.pages.throughput import node_shares_chart, slices_table, throughput_chart
 from replication.report.pages.topic_reports import had_conflict, had_failover
 from replication.report.pages.variants import series_of
 from replication.report.pages.verdicts import describe_verdict
@@ -112,6 +113,10 @@ def _source(run: RunFindings) -> Paragraph:
 def _main_charts(run: RunFindings) -> Iterator[Block | None]:
     if any(side.capacity for side in run.sides.values()):
         yield capacity_chart("", [series_of([run], family, href="#steps") for family in run.sides])
+    elif any(side.slices for side in run.sides.values()):
+        all_series = [series_of([run], family, href="#slices") for family in run.sides]
+        yield throughput_chart("", all_series)
+        yield node_shares_chart("", all_series)
     else:
         yield from _latency_charts(run)
         yield run_timelines.outcomes_chart(run)
@@ -139,6 +144,7 @@ def _details(run: RunFindings, notes: Sequence[Note]) -> Iterator[Details]:
         return Details(title, [*filter(None, blocks)], anchor)
 
     yield section("steps", "Steps of the load", *map(steps_table, run.sides.values()))
+    yield section("slices", "Slices of the load", *map(slices_table, run.sides.values()))
     yield section("windows", "Before, during and after each fault", *fault_window_tables(run))
     timeline = run_timelines.timeline_chart(run)
     yield section("timeline", "Latency and the role of each node over time", timeline)

@@ -13,7 +13,11 @@ BUSY_LEADER = {**IDLE_NODES, "n1": 0.95}
 @pytest.mark.parametrize(
     ("usage", "limit"),
     [
-        (StepUsage(0.8, node_utilisation=IDLE_NODES, machine_utilisation=0.9), Limit.GENERATOR),
+        # Nodes and generator share the cores, whichever of them uses more.
+        (StepUsage(0.8, node_utilisation=IDLE_NODES, machine_utilisation=0.9), Limit.MACHINE),
+        (StepUsage(0.65, node_utilisation=IDLE_NODES, machine_utilisation=0.6), Limit.MACHINE),
+        (StepUsage(0.95, node_utilisation=IDLE_NODES, machine_utilisation=0.9), Limit.GENERATOR),
+        (StepUsage(0.8, node_utilisation=IDLE_NODES, machine_utilisation=0.1), Limit.GENERATOR),
         (StepUsage(0.3, postponed=True, machine_utilisation=0.99), Limit.GENERATOR),
         (StepUsage(0.3, send_lag_ns_p99=40_000_000, machine_utilisation=0.9), Limit.GENERATOR),
         # A database has no utilisation of its own, so a busy driver is the limit.

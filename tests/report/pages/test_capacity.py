@@ -2,6 +2,7 @@
 
 import csv
 import json
+import re
 
 import pytest
 from click.testing import CliRunner
@@ -51,12 +52,39 @@ def test_lower_bound_decides_only_a_lower_limit(tmp_path, bound, verdict):
 
 @pytest.mark.long
 def test_suite_has_a_row_and_a_curve_for_each_workload(tmp_path):
-    settings = [*STEPS, "workload.arrival.rate_max=60/s"]
+    settings = [each for each in STEPS if each != "workload.arrival.kind=steps"]
+    settings += "workload.arrival.rate_max=60/s", "workload.slices={in_flight=2,curve=[1]}"
+    settings += "workload.clients=12", "workload.keys.count=12"
     with findings_only():
         result, page = simulate(tmp_path, "capacity", settings, "--workers", "1")
     assert result.exit_code == 0
     assert result.stdout.count("/s") >= 6
-    assert page.count("objective: 70") == 3
+    assert result.stdout.count("\N{MULTIPLICATION SIGN}") >= 3
+    assert page.count("answered requests per second") == 6  # two panels for each workload
+    assert page.count("objective: 70") == 1
+
+
+@pytest.mark.long
+def test_a_missed_lowest_rate_is_an_upper_bound_and_the_suggested_objective_is_met(tmp_path):
+    settings = [*STEPS, "workload.arrival.bound=10ms", "workload.arrival.rate_max=30/s"]
+    result, _ = simulate(tmp_path, "steady", settings, "--side", "leader")
+    printed = " ".join(result.stdout.split())
+    assert "served below 20" in printed
+    [advice] = re.findall(r"Try --set (\S+)\.", printed)
+    simulate(tmp_path, "steady", [*settings, advice], "--side", "leader")
+    findings = json.loads((tmp_path / "latest" / "findings.json").read_text(encoding="utf-8"))
+    assert findings["sides"]["leader"]["capacity"]["rate_per_s"] >= 20
+
+
+@pytest.mark.long
+def test_a_run_in_slices_shows_the_ratio_the_curve_and_the_shares_of_the_nodes(tmp_path):
+    settings = ["expect=[]", "run.duration=1s", "run.warmup=0s", SLOW_NODES, "workload.clients=6"]
+    settings.append("workload.slices={length='200ms',in_flight=2}")
+    result, page = simulate(tmp_path, "steady", settings, "--workers", "1")
+    assert result.exit_code == 0
+    assert "in 5 pairs of slices" in " ".join(result.stdout.split())
+    assert "answered requests per second" in page
+    assert page.count('class="bar-row"') >= 4
 
 
 @pytest.mark.long

@@ -27,6 +27,7 @@ from replication.analysis.records.service import (
 )
 from replication.errors import ConfigError
 from replication.history import HostReport
+from replication.history.load_slices import LoadSlice, SlicedLoad
 from replication.history.load_steps import LatencyObjective, LoadStep
 from replication.plan.metrics import METRICS
 from replication.report.storage import results_db
@@ -75,6 +76,8 @@ def run_with_all_records() -> RunFindings:
     leader.machine.hosts.append(HostReport("vm1", "192.0.2.1", 4, ["n1"]))
     step = LoadStep(100, 0, 9, 90, 0, 2, 5, 5, is_met=True)
     leader.capacity = Capacity(LatencyObjective(99, 50), 100, Limit.RATE_MAX, [step])
+    load_slice = LoadSlice(8, 100, 20, 0, 2, 5)
+    leader.slices = SlicedLoad([load_slice], [load_slice])
     leader.standbys.append(StandbyEvent("n1", 5, "n2 lags behind"))
     leader.leases.append(LeasePeriod("n2", 2, origin_ns + 5_000_000))
     leader.snapshots.append(SnapshotInstall(0, 9, 9, during, before, "n3", "n2", 40, 1000, 1200))

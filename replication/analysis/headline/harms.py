@@ -62,6 +62,10 @@ class Harm:
     is_minor: bool = False  # no headline has it, and a table only if the system had nothing worse
 
     @property
+    def is_outage(self) -> bool:
+        return self.kind in ("write-outage", "read-outage")
+
+    @property
     def is_routine(self) -> bool:
         """Whether the system is designed to behave so, and an answer template may leave it out."""
         return self.severity is Severity.LATENCY or self.kind in _CONFLICTS
@@ -105,7 +109,7 @@ def headline_harms(side: SideFindings, named: Set[str] = frozenset()) -> list[Ha
 
 def request_harms_outside_headline(side: SideFindings) -> list[Harm]:
     """Return the failed requests that a headline omits, and the slow ones if nothing was worse."""
-    stated = {harm.kind for harm in headline_harms(side)}
+    stated = {harm.kind for harm in (*headline_harms(side), *harms_hidden_by_medians(side))}
     failures = [harm for harm in find_harms(side) if harm.kind == _FAILURES]
     slow = [harm for harm in largest_harms(side) if harm.kind == _SLOW]
     return [harm for harm in (*failures, *slow) if harm.kind not in stated]

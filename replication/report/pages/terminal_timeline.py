@@ -20,8 +20,9 @@ from replication.protocol import Family
 from replication.report.documents.cells import align_left
 from replication.report.documents.formats import sanitize_prose
 from replication.report.documents.model import Block, Drawing, Line, Paragraph, Span
+from replication.report.documents.series import Series
 from replication.report.documents.terminal import BARS, COLUMN_GAP
-from replication.report.pages.variants import columns_of
+from replication.report.pages.variants import columns_of, full_name
 from replication.wording.amounts import MILLISECOND_NS, SECOND_NS, format_duration_ns
 from replication.wording.phrases import join_names, pluralize
 
@@ -31,6 +32,7 @@ _REQUESTS_PER_INTERVAL_MIN = 6  # on average; with fewer, many intervals would b
 _INTERVALS_MIN = 10
 _SHARED_AXIS_TOLERANCE = 0.03  # of the run's length
 _FAULTS_MAX = 5  # that are described
+_OTHER_FAULT_CHARACTERS_MAX = 60
 _FAILOVERS_MAX = 3  # of one run
 
 
@@ -38,9 +40,16 @@ _FAILOVERS_MAX = 3  # of one run
 class _Lane:
     """The run of one system in one variant. Its times are ns since the workload began."""
 
-    name: str
+    series: Series
     variant: str
-    side: SideFindings
+
+    @property
+    def name(self) -> str:
+        return self.series.name
+
+    @property
+    def side(self) -> SideFindings:
+        return self.series.runs[0].side
 
     @property
     def start_ns(self) -> int:
@@ -70,7 +79,7 @@ class _Lane:
 
 def timeline_blocks(runs: Sequence[RunFindings], width: int) -> Iterator[Block]:
     """Yield the timeline of each system in each variant; of several seeds, that of the first."""
-    lanes = [_Lane(c.series.name, c.variant, c.sides[0]) for c in columns_of(runs)]
+    lanes = [_Lane(column.series, column.variant) for column in columns_of(runs)]
     lanes = [lane for lane in lanes if lane.faults]
     # Latencies on simulated disks cannot be compared with those on real disks.
     is_mixed = have_mixed_disks([lane.side for lane in lanes])
@@ -103,7 +112,7 @@ def _draw(lanes: Sequence[_Lane], width: int, prefix: str) -> tuple[list[Line], 
         axis, described = _draw_axis(group, length)
         lines.append([Span(" " * indent + axis)])
         if len(groups) > 1:
-            names = join_names([lane.name for lane in group])
+            names = join_names([full_name(lane.series) for lane in group])
             described = [f"{names}: {text}" for text in described]
         faults += described
         for lane in group:
@@ -229,26 +238,33 @@ def _describe_period(lane: _Lane, fault: FaultRecord) -> str:
 
 
 def _describe_fault(group: Sequence[_Lane], index: int) -> str:
-    """Describe a fault once, or for each run if it differed between them."""
+    """Describe a fault once. If it differed between the runs, say which ones had it."""
     names: dict[str, list[str]] = {}
     for lane in group:
-        names.setdefault(_fault_words(lane, group, index), []).append(lane.name)
+        names.setdefault(_fault_words(lane, group, index), []).append(full_name(lane.series))
     if len(names) == 1:
         return next(iter(names))
-    return "; ".join(f"{words} with {join_names(own)}" for words, own in names.items())
+    first, *others = (f"{words} with {join_names(own)}" for words, own in names.items())
+    if len(others) == 1 and len(others[0]) <= _OTHER_FAULT_CHARACTERS_MAX:
+        return f"{first}; {others[0]}"
+    return f"{first}; the others differ"
 
 
 def _fault_words(lane: _Lane, group: Sequence[_Lane], index: int) -> str:
     """Return the description of a fault; the leader-based side's, if it had the same target."""
-    fault = lane.faults[index]
     if lane.side.family == Family.LEADERLESS:
         leaders = [other for other in group if other.side.family == Family.LEADER]
         # A side that no variant changes runs only once.
         for other in [other for other in leaders if other.variant == lane.variant] or leaders:
-            theirs = other.faults[index]
-            if (theirs.kind, theirs.nodes, theirs.sides) == (fault.kind, fault.nodes, fault.sides):
-                return sanitize_prose(theirs.words)
-    return sanitize_prose(fault.words)
+            if _target(other, index) == _target(lane, index):
+                return sanitize_prose(other.faults[index].words)
+    return sanitize_prose(lane.faults[index].words)
+
+
+def _target(lane: _Lane, index: int) -> tuple[str, list[str], list[set[str]]]:
+    """Return a fault's kind and its nodes. The clients that joined a partition's sides vary."""
+    fault = lane.faults[index]
+    return fault.kind, fault.nodes, [set(side) & set(lane.side.nodes) for side in fault.sides]
 
 
 def _format_seconds(at_ns: int) -> str:
@@ -261,8 +277,8 @@ def _failover_lines(lanes: Sequence[_Lane]) -> Iterator[Span]:
         replaced = [(fault, steps) for fault, steps in described if steps]
         for fault, steps in replaced[:_FAILOVERS_MAX]:
             subject = f"{lane.name}'s failover"
-            if lane.name != sanitize_prose(lane.side.title):
-                subject = f"{lane.name}: failover"
+            if lane.series.label:
+                subject = f"Failover of {full_name(lane.series)}"
             cause = f" in fault {fault}" if len(lane.side.faults) > 1 else ""
             yield Span(f"{subject}{cause}: {steps}")
         if hidden := replaced[_FAILOVERS_MAX:]:

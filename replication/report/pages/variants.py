@@ -148,7 +148,8 @@ def _describe_together(run: RunFindings, columns: Sequence[Column]) -> str:
     Of several metrics, the first has its range given only if there is no harm to state.
     """
     names = [full_name(column.series) for column in columns]
-    sentences = [*_describe_worst_harms(_harms_by_kind(run, columns, names), names)]
+    by_kind = _harms_by_kind(run, columns, names)
+    sentences = [*_describe_worst_harms(by_kind, names)]
     metrics = headline_metrics(run.answer_form, run.measures)
     if len(metrics) == 1 or not sentences:
         sentences += _describe_ranges(metrics[:1], columns, names)
@@ -165,18 +166,20 @@ def _harms_by_kind(
 ) -> list[list[tuple[Harm, str]]]:
     """Return the cases of each kind of harm, with the names of their columns; the largest first.
 
-    A harm that the scenario's metrics show is left to the table, unless it is a violated guarantee
-    or lost data.
+    Outages of reads and of writes are one kind. A harm that the scenario's later metrics show is
+    left to the table, unless it is a violated guarantee, lost data or an outage.
     """
     asked = [*run.measures, *(metric.name for metric in headline_metrics(run.answer_form))]
-    in_table = {_FAULT_WINDOW.sub("", name) for name in asked}
+    in_table = {_FAULT_WINDOW.sub("", name) for name in asked if name != asked[0]}
     by_kind: dict[str, list[tuple[Harm, str]]] = {}
     for column, name in zip(columns, names, strict=True):
         side = combine_seeds(column.sides)
         for harm in (*headline_harms(side), *harms_hidden_by_medians(side)):
             is_shown = any(_FAULT_WINDOW.sub("", metric) in in_table for metric in harm.metrics)
             is_omitted = is_shown or (harm.is_routine and run.answer_form)
-            if harm.severity <= Severity.DATA_LOSS or not is_omitted:
+            if harm.is_outage:
+                by_kind.setdefault("outage", []).append((harm, name))
+            elif harm.severity <= Severity.DATA_LOSS or not is_omitted:
                 by_kind.setdefault(harm.kind, []).append((harm, name))
     return sorted(by_kind.values(), key=lambda cases: cases[0][0].severity)
 

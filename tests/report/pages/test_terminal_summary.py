@@ -8,7 +8,9 @@ from io import StringIO
 import pytest
 from rich.console import Console
 
+from replication.analysis.analyse import analyse
 from replication.analysis.findings import ExpectationResult, RunFindings, Verdict
+from replication.analysis.headline.template import build_headline
 from replication.plan.faults import describe_disk_fault
 from replication.plan.metrics import metric_label
 from replication.plan.model import DiskEffect, DiskFault
@@ -20,6 +22,7 @@ from replication.report.pages.topic_reports import reports_of_run
 from replication.wording.amounts import DASH
 from tests.support import findings_sample as sample
 from tests.support import reports
+from tests.support.histories import Script
 
 QUORUM_METRICS = [
     *("fault1-write-p50", "fault1-read-p50", "fault1-stale-reads"),
@@ -87,6 +90,25 @@ def test_data_loss_is_in_the_headline_of_many_variants_even_if_the_table_has_it(
         side.conflicts.lost_count = lost
     expected = "Raft (v02) lost 58 of 551 acknowledged writes. Raft (v05) also lost data."
     assert expected in words(reports.terminal(*runs))
+
+
+def test_many_variants_have_their_longest_outage_in_the_headline_and_no_shorter_one() -> None:
+    runs = [replace(run, measures=["cpu", "read-outage"]) for run in variants(7, ("leader",))]
+    runs[4].sides["leader"].availability["reads"].longest_outage_ns = 1_930_000_000
+    headline = reports.terminal(*runs).splitlines()[1]
+    assert headline == "At worst, Raft (v04) was unavailable for reads for 1.93 s."
+
+
+def test_a_run_that_failed_states_the_acknowledged_writes_that_a_node_truncated() -> None:
+    script = Script(register=False)
+    write = script.write("c1", "k", 400, 401)
+    script.event(3_000, "n1", "log_truncated", from_index=7, entries=1, write_ids=[write.write_id])
+    script.history.problems.append("n2 stopped responding")
+    sides = {"leader": analyse(script.history)}
+    run = replace(variants(1)[0], sides=sides, answer=build_headline("", sides, ["lost-writes"]))
+    text = words(reports.terminal(run))
+    assert "failed to run: n2 stopped responding. It " in text
+    assert "lost 1 of 1 acknowledged write." in text
 
 
 @pytest.mark.long

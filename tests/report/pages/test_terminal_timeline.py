@@ -87,6 +87,14 @@ def test_a_fault_on_other_nodes_is_described_for_each_side():
     assert "kill the leader (n3) with Raft; kill n1 with Dynamo" in " ".join(draw(run, width=100))
 
 
+def test_a_partition_of_the_same_nodes_is_described_once():
+    run = crash()
+    for side, client in zip(run.sides.values(), ("c1.1", "c1.2"), strict=True):
+        side.faults[0].sides = [["n3", client], ["n1", "n2"]]
+        side.faults[0].words = f"isolate n3 of {side.title}"
+    assert "1 s: isolate n3 of Raft  " in draw(run, width=80)[0]
+
+
 def test_variants_with_faults_at_other_times_have_their_own_axis():
     runs = [replace(deepcopy(crash()), name=f"demo:{name}") for name in "ab"]
     assert sum("kill the leader" in line for line in draw(*runs, width=80)) == 1

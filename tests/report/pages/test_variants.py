@@ -115,7 +115,7 @@ def test_variants_that_do_not_fit_side_by_side_are_rows_under_their_answers() ->
 def test_too_many_variants_have_one_answer() -> None:
     text = " ".join(" ".join(printed_lines(60, 6)).split())
     assert text.startswith(sample().question)
-    assert "At worst, Raft (v0) was unavailable for reads for 347 ms." in text
+    assert "At worst, Raft (v0) was unavailable for writes for 347 ms." in text
     assert text.count("Longest write outage ranged from 9.00 ms with Dynamo-style (v") == 1
 
 

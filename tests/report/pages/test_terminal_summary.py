@@ -101,8 +101,8 @@ def test_many_variants_have_their_longest_outage_in_the_headline_and_no_shorter_
 
 def test_a_run_that_failed_states_the_acknowledged_writes_that_a_node_truncated() -> None:
     script = Script(register=False)
-    write = script.write("c1", "k", 400, 401)
-    script.event(3_000, "n1", "log_truncated", from_index=7, entries=1, write_ids=[write.write_id])
+    write_id = script.write("c1", "k", 400, 401, node="n1", term=1)
+    script.event(3_000, "n1", "log_truncated", from_index=7, entries=1, write_ids=[write_id])
     script.history.problems.append("n2 stopped responding")
     sides = {"leader": analyse(script.history)}
     run = replace(variants(1)[0], sides=sides, answer=build_headline("", sides, ["lost-writes"]))

@@ -352,6 +352,7 @@ _ROLE_DESCRIPTIONS = {
     TargetRole.FOLLOWER: "a follower",
     TargetRole.RANDOM: "a random node",
     TargetRole.MINORITY: "a minority with the leader",
+    TargetRole.MAJORITY: "a random majority",
     TargetRole.ALL: "all nodes",
     TargetRole.PREVIOUS: "the target of the previous fault",
     TargetRole.FIRST_REPLICA: "the first replica",

@@ -46,6 +46,7 @@ class TargetRole(StrEnum):
     RANDOM = "random"
     ALL = "all"
     MINORITY = "minority-with-leader"
+    MAJORITY = "majority"  # the smallest one, chosen at random
     PREVIOUS = "previous"  # the nodes of the fault that was injected last
     FIRST_REPLICA = "first-replica-of"  # takes a key, as COORDINATOR does
     COORDINATOR = "coordinator-of"
@@ -74,7 +75,8 @@ class FaultTarget:
 
     @property
     def has_several_nodes(self) -> bool:
-        return len(self.arguments) > 1 or self.role in (TargetRole.ALL, TargetRole.MINORITY)
+        groups = TargetRole.ALL, TargetRole.MINORITY, TargetRole.MAJORITY
+        return len(self.arguments) > 1 or self.role in groups
 
 
 def parse_target(text: str) -> FaultTarget:
@@ -221,6 +223,9 @@ def _resolve_targets(
             nodes = minority_containing(leader, view.nodes)
             description = f"a minority with {'the leader ' if view.leader else ''}{leader}"
             return nodes, f"{format_name_list(nodes)} ({description})"
+        case TargetRole.MAJORITY:
+            nodes = _choose_majority(view.nodes, rng)
+            return nodes, f"{format_name_list(nodes)} (a majority, chosen at random)"
         case TargetRole.RANDOM:
             node = _choose_live_node(view.nodes, view, rng, "no node is alive")
             description = f"{node} (chosen at random)"
@@ -265,12 +270,19 @@ def minority_containing(node: NodeId, nodes: Sequence[NodeId]) -> tuple[NodeId, 
     return (*nodes[start:], *nodes[:start])[: max(1, (len(nodes) - 1) // 2)]
 
 
+def _choose_majority(nodes: Sequence[NodeId], rng: Random) -> tuple[NodeId, ...]:
+    """Return a random majority of the smallest size, in the order of ``nodes``."""
+    shuffled = sorted(nodes, key=lambda _: rng.random())
+    chosen = shuffled[: len(nodes) // 2 + 1]
+    return tuple(node for node in nodes if node in chosen)
+
+
 def _shared_target_note(role: TargetRole, has_leader: bool) -> str:
     """Return a note that explains a target reused from the cluster that ran first."""
     match role:
         case TargetRole.NAMED | TargetRole.ALL:
             return ""
-        case TargetRole.RANDOM:
+        case TargetRole.RANDOM | TargetRole.MAJORITY:
             return " (chosen at random in the other cluster)"
     # On a leaderless cluster the chosen node was neither leader nor follower.
     if has_leader:

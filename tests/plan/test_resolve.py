@@ -139,6 +139,17 @@ def test_where_all_keys_have_one_leader_it_serves_every_key(target: str) -> None
     assert resolved(fault(target), LEADER_VIEW).words == "kill the leader (n3)"
 
 
+@pytest.mark.parametrize(
+    ("size", "count", "subsets"), [(1, 1, 1), (3, 2, 3), (4, 3, 4), (5, 3, 10)]
+)
+def test_a_majority_is_sized_from_the_cluster(size: int, count: int, subsets: int) -> None:
+    cluster = replace(LEADER_VIEW, nodes=NODES[:size])
+    drawn = [resolve(fault("majority"), cluster, Random(seed)) for seed in range(100)]
+    assert {len(each.nodes) for each in drawn} == {count}
+    assert len({each.nodes for each in drawn}) == subsets
+    assert resolved(fault("majority"), LEADERLESS_VIEW, drawn[0]).nodes == drawn[0].nodes
+
+
 def test_a_target_for_each_side_is_resolved_on_each_side() -> None:
     planned = fault(("leader", "first-replica-of:k1"))
     first = resolved(planned, LEADER_VIEW)

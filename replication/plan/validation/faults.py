@@ -115,6 +115,8 @@ def _check_target(
         here.add((), f'"{text}" is more than one node, expected one for {what}')
     elif target.role is TargetRole.ALL and kind is FaultKind.PARTITION:
         here.add((), '"all" leaves no node on the other side of the partition')
+    elif target.role is TargetRole.MAJORITY and kind is FaultKind.PARTITION and size < 3:
+        here.add((), f'"{text}" of {size} leaves no node on the other side of the partition')
     elif target.role is TargetRole.FOLLOWER and size == 1 and known_nodes:
         here.add((), "a cluster of one node has no follower")
     elif target.role is TargetRole.MINORITY and size < 3 and known_nodes:

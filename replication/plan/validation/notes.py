@@ -81,7 +81,11 @@ def _client_count_warnings(document: Document) -> Iterator[Note]:
 
 
 def _wipe_warnings(plan: Plan) -> Iterator[Note]:
-    sizes = {TargetRole.ALL: len(plan.nodes), TargetRole.MINORITY: (len(plan.nodes) - 1) // 2}
+    sizes = {
+        TargetRole.ALL: len(plan.nodes),
+        TargetRole.MINORITY: (len(plan.nodes) - 1) // 2,
+        TargetRole.MAJORITY: len(plan.nodes) // 2 + 1,
+    }
     for fault in plan.faults:
         if fault.kind is not FaultKind.WIPE or Family.LEADER not in fault.targets:
             continue

@@ -13,6 +13,7 @@ from replication.protocol import Family
 
 _ROLES_WITHOUT_EVENTS = (
     TargetRole.MINORITY,
+    TargetRole.MAJORITY,
     TargetRole.PREVIOUS,
     TargetRole.FIRST_REPLICA,
     TargetRole.COORDINATOR,

@@ -9,7 +9,7 @@ PARTITION = '[[fault]]\nkind = "partition"\nat = "2s"\n'
 
 
 TARGETS = (
-    "leader, follower, random, all, minority-with-leader, previous, "
+    "leader, follower, random, all, minority-with-leader, majority, previous, "
     "first-replica-of:KEY, coordinator-of:KEY"
 )
 SPARES = "[cluster]\nspares = 1\n"
@@ -59,6 +59,10 @@ FAULTS = [
         FAULT.replace("n1", "minority-with-leader")
         + "[cluster]\nnodes = 2\n[leaderless.dynamo]\nn=2",
         '.target: "minority-with-leader" needs 3 nodes or more, but cluster.nodes is 2',
+    ),
+    (
+        PARTITION + 'target = "majority"\n[cluster]\nnodes = 2\n[leaderless.dynamo]\nn=2',
+        '.target: "majority" of 2 leaves no node on the other side of the partition',
     ),
     (FAULT + 'side = "follower"', '.side: "follower" is unknown, expected "leader" or'),
     (

@@ -26,7 +26,7 @@ class RunOptions:
     seed: int | None = None
     seeds: range | tuple[str] | None = None  # the tuple has a variation of a seed, for the fuzzer
     control: bool = False
-    section: str | None = None
+    sections: Sequence[str] = ()  # titles
     resume: str | None = None  # the name of a stored suite
     keep_runs: bool = False
     runs: Path | None = Path("runs")  # None: nothing is written

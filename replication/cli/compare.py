@@ -77,7 +77,13 @@ run_options = combine_options(  # of ``compare``, ``run`` and ``simulate``
     click.option(
         "--control", is_flag=True, help="Also run without the faults, and show both side by side."
     ),
-    click.option("--section", metavar="TITLE", help="Run only this section of a suite."),
+    click.option(
+        "--section",
+        "sections",
+        multiple=True,
+        metavar="TITLE",
+        help="Run only this section of a suite; repeat the option for several.",
+    ),
     click.option(
         "--resume",
         is_flag=False,
@@ -177,7 +183,7 @@ def run_if_suite(options: CommandOptions) -> None:
         from replication.cli.suites import run_suite
 
         run_suite(options)
-    if options.section:
+    if options.sections:
         raise click.UsageError(f"--section needs a suite, and {options.scenarios[0]} is a scenario")
 
 

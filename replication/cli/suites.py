@@ -33,7 +33,6 @@ from replication.suite.pipeline import execute_suite, make_request, metric_rows,
 from replication.suite.results import Results, read_results, start_results
 from replication.suite.schema import SEEDS_MAX, Suite
 from replication.suite.terminal import AnswerPrinter
-from replication.wording.notes import Note
 from replication.wording.phrases import join_names
 
 
@@ -45,10 +44,6 @@ def run_suite(options: CommandOptions) -> NoReturn:
     folder, results, cases = prepare(request, options)
     results.full_markdown |= options.full
     open_if_requested(folder / run_directory.PAGE)
-    for override in results.request.overrides:
-        if override.startswith(NODES):
-            text = f"This run sets {override}; the text may give other sizes."
-            results.notes.append(Note("resized", text))
     output, full = options.output, options.full
     display = SuiteDisplay(results, prints_rows=output == TEXT and not full, quiet=options.quiet)
     if not options.resume:
@@ -119,7 +114,8 @@ def _require_resizable(suite: Suite, request: Request, cases: Sequence[Case]) ->
     except ConfigError:  # an override needs the new size, as n=5 does
         written = sizes(plan_cases(suite, replace(request, overrides=())))
     first_sizes: dict[str, int] = {}
-    for case in (case for case in cases if case.id in written):
+    fixed = [experiment.name for experiment in suite.experiment if experiment.fixed_settings]
+    for case in (case for case in cases if case.id in written and case.experiment not in fixed):
         experiment, size = case.id.partition(".")[0], written[case.id]
         if case.id not in resized:
             problem = f"needs another size: {case.unavailable}"

@@ -13,12 +13,10 @@ from replication.errors import ConfigError
 from replication.plan.load import keeps_times
 from replication.plan.plan import Plan
 from replication.plan.redundancy import redundancy
-from replication.plan.scenario import Scenario, unused_setting_notes
-from replication.plan.validation.unused_settings import SettingPath
-from replication.promises import Promises
+from replication.plan.scenario import Scenario
 from replication.protocol import Backend, Family
 from replication.simulation.execute import require_simulatable
-from replication.suite.needs import overrides_for, skip_reason, unmet_reason
+from replication.suite.needs import designs_of, overrides_for, skip_reason, unmet_reason
 from replication.suite.references import parse_condition
 from replication.suite.schema import (
     ChartTable,
@@ -28,10 +26,11 @@ from replication.suite.schema import (
     Suite,
     VariantTable,
 )
-from replication.wording.notes import Note
+from replication.suite.setup import describe_setup, fill_label
 
 RUNS_MAX = 1_500  # not counting repeats on real processes
 NEEDS_SEEDS = "it runs only with --seeds"
+REPEATS = "it would repeat another variant"
 NODES = "cluster.nodes="
 WHOLE_CORE = "cluster.cpu_share=100%"
 # A node with a whole core refuses a request that has waited for 75 ms.
@@ -102,13 +101,15 @@ def plan_cases(suite: Suite, request: Request, place: str = "") -> list[Case]:
     problems: list[str] = []
     errors: dict[str, ConfigError] = {}
     for experiment in suite.experiment:
+        own_request = replace(request, overrides=()) if experiment.fixed_settings else request
         for variant in experiment.variants:
             fixed = any(entry.startswith(f"cluster.{variant.side}=") for entry in variant.set)
             case_id = f"{experiment.name}.{variant.name}"
-            case = Case(case_id, Family(variant.side), "", variant.label, fixed_system=fixed)
+            label = fill_label(variant.label, {})
+            case = Case(case_id, Family(variant.side), "", label, fixed_system=fixed)
             found: Sequence[str] = ()
             try:
-                stretching = _keep_stretch(request, suite, experiment, variant)
+                stretching = _keep_stretch(own_request, suite, experiment, variant)
                 case = _plan_case(case, experiment, variant, stretching)
             except ConfigError as error:
                 errors[case_id] = error
@@ -119,8 +120,8 @@ def plan_cases(suite: Suite, request: Request, place: str = "") -> list[Case]:
             problems += (f"{place}{case_id}: {problem}" for problem in found)
             cases.append(case)
         own = slice(len(cases) - len(experiment.variants), None)
-        if _needs_no_cpu_shares(cases[own], request):
-            cases[own] = _without_cpu_shares(cases[own], experiment, request)
+        if _needs_no_cpu_shares(cases[own], own_request):
+            cases[own] = _without_cpu_shares(cases[own], experiment, own_request)
     cases = [*_without_redundant_runs(cases, request.sides)]
     for family in request.sides:
         of_side = [case for case in cases if case.family == family and not case.fixed_system]
@@ -149,29 +150,6 @@ def _shown_cases(suite: Suite, chart: ChartTable | None, cases: Sequence[Case]) 
     """Return the ids of a chart's cases, and of those that they are relative to."""
     shown = {*suite.case_ids(chart.selectors if chart else [])}
     return shown | {case.relative_to for case in cases if case.id in shown}
-
-
-def unused_override_notes(request: Request, cases: Sequence[Case]) -> list[Note]:
-    """Return a warning for the user's overrides that no experiment uses."""
-    scenarios = []
-    for case in cases:
-        if case.scenario and not case.fixed_system:
-            # A suite has settings for several systems, of which only the chosen ones run.
-            unused = {}
-            for path, reason in case.scenario.unused.items():
-                is_in_suite = _is_set_by(case.scenario.overrides, path)
-                choice = case.scenario.plan.backends.get(Family(path.family))
-                is_of_chosen = choice is not None and load_backend(choice.path).name == path.system
-                if _is_set_by(request.overrides, path) or (is_of_chosen and not is_in_suite):
-                    unused[path] = reason
-            scenarios.append(replace(case.scenario, unused=unused))
-    return unused_setting_notes(scenarios) if request.overrides else []
-
-
-def _is_set_by(overrides: Sequence[str], path: SettingPath) -> bool:
-    """Return whether an override names a setting or its table, in full or abbreviated."""
-    keys = (override.partition("=")[0].strip() for override in overrides)
-    return any(f".{key}." in f".{path.family}.{path.system}.{path.name}." for key in keys)
 
 
 def _simulated_baselines(suite: Suite, cases: Sequence[Case]) -> set[str]:
@@ -220,18 +198,26 @@ def _without_cpu_shares(
 def _without_redundant_runs(cases: Sequence[Case], sides: Sequence[str]) -> Iterator[Case]:
     """Yield the cases, but skip those whose runs would show nothing.
 
-    A generic case may repeat another variant. A system that always runs for comparison is useless
-    in an experiment that the chosen systems cannot run.
+    A generic case may repeat another variant, and so may one whose settings the user has given to
+    an earlier variant with the same label. A system that always runs for comparison is useless in
+    an experiment that the chosen systems cannot run.
     """
 
     def setup(case: Case) -> object:
         return case.scenario and replace(case.scenario.plan, scenario={})
 
-    for case in cases:
+    def repeats(case: Case, other: Case) -> bool:
+        is_alike = (other.family, other.label) == (case.family, case.label)
+        return bool(case.label) and other.runs and is_alike and setup(other) == setup(case)
+
+    for position, case in enumerate(cases):
         others = [c for c in cases if c is not case and c.experiment == case.experiment]
+        earlier = [c for c in cases[:position] if c.experiment == case.experiment]
         chosen = [other for other in others if not other.fixed_system and other.family in sides]
         if case.generic and any(setup(other) == setup(case) for other in others):
             yield replace(case, simulate=False, measure=False, generic=False)
+        elif case.runs and any(repeats(case, other) for other in earlier):
+            yield replace(case, simulate=False, measure=False, unavailable=REPEATS)
         elif case.fixed_system and case.runs and chosen and not any(c.runs for c in chosen):
             reason = "there is no run to compare it with"
             yield replace(case, simulate=False, measure=False, unavailable=reason)
@@ -331,10 +317,10 @@ def _plan_case(
     backend = load_backend(scenario.plan.backends[family].path)
     case = replace(case, system=backend.title)
     needs = _needs_with_chosen_copies(experiment, variant, backend, request)
-    if reason := skip_reason(needs, backend):
+    promises = backend.promises(scenario.plan.backends[family].settings, len(scenario.plan.nodes))
+    if reason := skip_reason(needs, backend, promises):
         return replace(case, unavailable=reason)
-    settings, members = scenario.plan.backends[family].settings, len(scenario.plan.nodes)
-    reason = unmet_reason(needs, backend, backend.promises(settings, members))
+    reason = unmet_reason(needs, backend, promises)
     if variant.requires and backend.name != variant.requires:
         reason = f"the variant changes settings of {variant.requires}"
     if reason:
@@ -353,12 +339,13 @@ def _plan_case(
     plan = scenario.plan
     case = replace(
         case,
+        label=fill_label(variant.label, describe_setup(plan, family)),
         scenario=scenario,
         control=control,
         choices=[load_scenario(source, [*before, c, *after], [family]) for c in experiment.choices],
         relative_to=variant.relative_to and f"{experiment.name}.{variant.relative_to}",
         redundancy=str(redundancy(plan, family)),
-        designs=_designs(backend.promises(plan.backends[family].settings, len(plan.nodes))),
+        designs=designs_of(backend.promises(plan.backends[family].settings, len(plan.nodes))),
         repetitions=_repetitions(experiment, variant, request),
     )
     case = _choose_execution(case, plan, experiment, variant, request)
@@ -396,15 +383,6 @@ def _third_party_overrides(
                 own = engine_interface(backend.engine).suite_settings
                 overrides += (f"{side}.{backend.name}.{entry}" for entry in own)
     return [*dict.fromkeys(overrides)]
-
-
-def _designs(promises: Promises) -> list[Design]:
-    belongs: dict[Design, bool] = {
-        "single-leader": promises.has_leader,
-        "consensus": promises.one_order and promises.durable,
-        "quorum": promises.n > 0 and not promises.one_order,
-    }
-    return [design for design, is_member in belongs.items() if is_member]
 
 
 def _choose_execution(

@@ -19,6 +19,7 @@ from replication.suite.schema import ChartTable, RowTable
 from replication.suite.text import fill_text
 
 _SETUP_REFERENCE = re.compile(r"\{[^{}]*\.setup\.[^{}]*\}")
+_OWN_SETTINGS_GROUP = "With the system's own settings"
 
 
 def draw_chart(chart: ChartTable, results: Results) -> Chart | None:
@@ -132,6 +133,8 @@ def _row(row: RowTable, chart: ChartTable, results: Results) -> Row:
     elif "{leader" in row.label and (is_generic or len(settings) > 1):
         label, note = present[0].system, " or ".join(sorted(settings))
     group = row.group if _groups_apply(results) else ""
+    if _needs_groups(chart):
+        group = _OWN_SETTINGS_GROUP if is_generic else row.group
     return Row(
         label, all_series, note, group, row.metric, row.draw, row.random_node, row.other_setup
     )
@@ -139,6 +142,12 @@ def _row(row: RowTable, chart: ChartTable, results: Results) -> Row:
 
 def row_note(row: RowTable, results: Results) -> str:
     return plain_label(row.note, results) if row.quotes_setup else row.note
+
+
+def _needs_groups(chart: ChartTable) -> bool:
+    """Return whether only their groups tell some rows apart."""
+    names = {(row.label, row.note) for row in chart.row}
+    return len({(row.group, row.label, row.note) for row in chart.row}) > len(names)
 
 
 def _groups_apply(results: Results) -> bool:

@@ -35,7 +35,7 @@ from replication.report.documents.tables import (
 from replication.report.pages.catch_up import CATCH_UP_COLUMNS, catch_up_table
 from replication.report.pages.caveats import queueing_warning
 from replication.report.pages.conflict_report import conflict_blocks, key_history_blocks
-from replication.report.pages.failover_report import MAIN_METRIC, failover_blocks
+from replication.report.pages.failover_report import LOSS_METRIC, MAIN_METRIC, failover_blocks
 from replication.report.pages.hosts import host_blocks
 from replication.report.pages.notes import collapsed_notes, note_paragraphs
 from replication.report.pages.sharing import describe_sharing
@@ -60,7 +60,7 @@ from replication.wording.notes import Note, Priority
 RUNS_ANCHOR = "runs"  # of the list of all runs
 REPRODUCE, SEE_ALSO = "Reproduce", "See also"
 _REPORT_METRICS = {
-    "failover": (MAIN_METRIC, "write-outage", "lost-writes"),
+    "failover": (MAIN_METRIC, "write-outage", LOSS_METRIC),
     "recovery": tuple(CATCH_UP_COLUMNS.values()),
     "conflicts": ("lost-elements", "lost-increments", "updates-completed", "update-p99"),
 }

@@ -15,12 +15,14 @@ from replication.plan.validation.problems import Problems, did_you_mean
 from replication.suite.include import merge_suites
 from replication.suite.report_problems import check_report
 from replication.suite.schema import (
+    OWN_SETUP,
     ChartTable,
     ExperimentTable,
     SectionTable,
     Suite,
     VariantTable,
 )
+from replication.suite.setup import setup_problem
 
 DEFAULT_SUITE = "comparison"
 VARIANTS_MAX = 150  # in all experiments of a suite together
@@ -146,6 +148,9 @@ def _check_experiments(own: Suite, suite: Suite, problems: Problems) -> None:
             _check_name(variant.name, earlier, here.at("variant", position))
             if variant.name not in with_side:
                 here.at("variant", position).add_missing("side", '"leader" or "leaderless"')
+            for fact in OWN_SETUP.findall(variant.label):
+                if problem := setup_problem(fact):
+                    here.at("variant", position).add("label", problem)
             if variant.needs.metric and (unknown := measure_problem(variant.needs.metric)):
                 here.at("variant", position, "needs").add("metric", unknown)
             others = [other.name for other in experiment.variant if other.name != variant.name]

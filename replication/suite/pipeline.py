@@ -20,7 +20,7 @@ from replication.suite.folder import locked, prepare_to_resume, space_for_report
 from replication.suite.load import DEFAULT_SUITE, load_suite, suite_of_scenarios
 from replication.suite.results import Results, start_results
 from replication.suite.schema import Suite
-from replication.suite.sections import select_section
+from replication.suite.sections import select_sections
 from replication.wording.notes import Note
 
 HAS_REAL_PROCESSES = is_linux()
@@ -39,7 +39,8 @@ def make_request(options: RunOptions) -> Request:
     words += (word for override in overrides for word in ("--set", override))
     words += ["--seeds", f"{seeds[0]}-{seeds[-1]}"] if seeds else []
     words += ["--seed", str(options.seed)] if options.seed is not None else []
-    words += ["--section", options.section] if options.section else []
+    for title in options.sections:
+        words += ["--section", title]
     words += ["--control"] if options.control else []
     words += ["--hosts", options.hosts] if options.hosts else []
     words += ["--serial"] if options.serial else []
@@ -70,8 +71,8 @@ def start_suite(
     path = find_suite(names[0]) if len(names) == 1 else None
     suite = load_suite(path) if path else suite_of_scenarios(names, options.control)
     cases = plan_cases(suite, request, f"{path.name}: " if path else "")
-    if options.section:
-        suite, cases = select_section(suite, cases, options.section)
+    if options.sections:
+        suite, cases = select_sections(suite, cases, options.sections)
     if cases and not any(case.simulate or case.measure for case in cases):
         raise ConfigError([f"no experiment can run: {cases[0].unavailable}"])
     check(suite, request, cases)

@@ -9,7 +9,7 @@ from replication.plan.validation.problems import Problems, did_you_mean
 from replication.report.documents.series import base_metric
 from replication.suite.references import Reference, parse_condition, references_in
 from replication.suite.schema import ChartTable, ClaimTable, RowTable, StatementTable, Suite
-from replication.suite.setup import SETUP_NAMES
+from replication.suite.setup import setup_problem
 
 _Parser = Callable[[str], list[Reference]]
 
@@ -38,9 +38,8 @@ def check_report(suite: Suite, problems: Problems) -> None:
                     check_relative(here, key, reference.case_id)
                 if not reference.is_setup:
                     check_metric(here, key, reference.metric)
-                elif reference.metric not in SETUP_NAMES:
-                    expected = ", ".join(SETUP_NAMES)
-                    here.add(key, f'a setup has no "{reference.metric}", expected {expected}')
+                elif problem := setup_problem(reference.metric):
+                    here.add(key, problem)
 
     def check_relative(here: Problems, key: str, case_id: str) -> None:
         if case_id not in relative:

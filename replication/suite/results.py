@@ -15,8 +15,9 @@ from replication.plan.stretch import stretch_notice
 from replication.report.documents.series import Figure, Run, Series, needs_simulated_runs
 from replication.report.pages.hosts import is_driver_saturated
 from replication.report.storage import run_directory
-from replication.suite.cases import Case, Request, unused_override_notes
+from replication.suite.cases import Case, Request
 from replication.suite.inputs import VERSION_INPUT, digest_inputs
+from replication.suite.overrides import unused_override_notes
 from replication.suite.references import Reference
 from replication.suite.schema import Suite
 from replication.suite.setup import describe_setup

@@ -12,7 +12,8 @@ Name = Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]+$")]
 Side = Literal["leader", "leaderless"]
 SIDES: tuple[Side, ...] = ("leader", "leaderless")
 SEEDS_MAX = 20
-_OWN_SETUP = "{setup."  # in a row of a grid, it begins a reference to the setup of that row
+# In the label of a variant or of a row, ``{setup.NAME}`` is a fact about its own setup.
+OWN_SETUP = re.compile(r"\{setup\.([^{}]*)\}")
 # One leader for all keys; replicas that agree on one order of a key's writes; N, R and W.
 Design = Literal["single-leader", "consensus", "quorum"]
 
@@ -27,6 +28,7 @@ class NeedsTable(Section):
     conflicts: Literal["siblings", "last-write-wins"] | None = None
     update: Literal["compare-and-set", "atomic", "crdt"] | None = None
     reads: Literal["linearizable", "lease", "local"] | None = None
+    design: Design | None = None
     metric: str = ""  # the variant exists only to measure it
 
 
@@ -59,6 +61,7 @@ class ExperimentTable(Section):
     seeds: int | None = Field(default=None, ge=1, le=SEEDS_MAX)  # replaces the suite's ``seeds``
     # The runs of each variant, measured or simulated; it replaces ``seeds``. 0: only with --seeds.
     repetitions: int | None = Field(default=None, ge=0, le=SEEDS_MAX)
+    fixed_settings: bool = False  # it is calibrated for them, so --set and --nodes don't apply
     control: bool = False  # it also runs once without its faults
     # Each seed, by default only one, runs with each of these overrides, such as each pair of nodes.
     choices: list[str] = Field(default_factory=list, max_length=SEEDS_MAX)
@@ -156,18 +159,20 @@ class RowTable(Section):
     @property
     def quotes_setup(self) -> bool:
         """Whether the note has references. In any other note, braces are plain text."""
-        return ".setup." in self.note or _OWN_SETUP in self.note
+        return ".setup." in self.note or bool(OWN_SETUP.search(self.note))
 
     @property
     def own_facts(self) -> list[str]:
         """The names of the facts that the label quotes as ``{setup.NAME}``."""
-        return re.findall(r"\{setup\.([^{}]*)\}", self.label)
+        return OWN_SETUP.findall(self.label)
 
     def with_setup_of(self, case_id: str) -> "RowTable":
         """Return the row with each ``{setup.NAME}`` as a reference to one of its variants."""
-        prefix = f"{{{case_id}.setup."
-        texts = {key: getattr(self, key).replace(_OWN_SETUP, prefix) for key in ("label", "note")}
-        return self.model_copy(update=texts)
+
+        def qualify(text: str) -> str:
+            return OWN_SETUP.sub(lambda match: f"{{{case_id}.setup.{match[1]}}}", text)
+
+        return self.model_copy(update={"label": qualify(self.label), "note": qualify(self.note)})
 
     def case_ids(self, column_count: int) -> list[str]:
         """Return the variant of each cell; "" for a cell without one."""

@@ -1,4 +1,4 @@
-"""Reduces a suite to one of its sections, and to the cases that this section needs."""
+"""Reduces a suite to some of its sections, and to the cases that these need."""
 
 import re
 from collections.abc import Iterable, Sequence
@@ -33,14 +33,17 @@ def _referenced_cases(texts: Iterable[str], conditions: Iterable[str] = ()) -> s
     return {reference.case_id for reference in references}
 
 
-def select_section(suite: Suite, cases: Sequence[Case], title: str) -> tuple[Suite, list[Case]]:
-    """Return the suite with only one section, and its cases; their figures stay the same.
+def select_sections(
+    suite: Suite, cases: Sequence[Case], titles: Sequence[str]
+) -> tuple[Suite, list[Case]]:
+    """Return the suite with only these sections, and their cases; their figures stay the same.
 
-    ``title`` may be the beginning of a title, in any case. Raises ConfigError unless it selects
-    one section.
+    Each of ``titles`` may be the beginning of a title, in any case. Raises ConfigError unless it
+    selects one section.
     """
-    section = _find_section(suite, title)
-    needed = cases_named_by(section, suite)
+    chosen = [_find_section(suite, title) for title in titles]
+    sections = [section for section in suite.section if section in chosen]
+    needed = {case_id for section in sections for case_id in cases_named_by(section, suite)}
     needed |= {case.relative_to for case in cases if case.id in needed}
     experiments = []
     for experiment in suite.experiment:
@@ -64,7 +67,7 @@ def select_section(suite: Suite, cases: Sequence[Case], title: str) -> tuple[Sui
         "figure": None,
         "conclusion": [],
     }
-    reduced = {**whole_report, "experiment": experiments, "section": [section]}
+    reduced = {**whole_report, "experiment": experiments, "section": sections}
     return suite.model_copy(update=reduced), [case for case in cases if case.id in needed]
 
 

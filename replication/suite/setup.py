@@ -1,6 +1,7 @@
 """The facts about a variant's setup that texts may quote, as in ``{crash.leader.setup.rate}``."""
 
 from collections import Counter
+from collections.abc import Mapping
 from itertools import combinations
 
 from replication.backends.registry import ATTACH, load_backend
@@ -11,6 +12,7 @@ from replication.plan.regions import assign_regions
 from replication.plan.workload import GeneratedWorkload, OpenArrival, SteppedArrival
 from replication.promises import Promises
 from replication.protocol import Family
+from replication.suite.schema import OWN_SETUP
 from replication.wording.amounts import format_count, format_exact_duration
 from replication.wording.phrases import describe_objective, join_names, pluralize
 
@@ -70,6 +72,24 @@ def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
             durations_ns["fault-size"] = abs(size_ns)
     facts |= {name: format_count(count) for name, count in counts.items() if count is not None}
     return facts | {name: format_exact_duration(ns) for name, ns in durations_ns.items()}
+
+
+def fill_label(label: str, setup: Mapping[str, str]) -> str:
+    """Return a variant's label with the facts of its setup.
+
+    A part between commas is left out if the setup lacks a fact that it quotes.
+    """
+    parts = []
+    for part in label.split(", "):
+        if all(setup.get(name) for name in OWN_SETUP.findall(part)):
+            parts.append(OWN_SETUP.sub(lambda match: setup[match[1]], part))
+    return ", ".join(parts)
+
+
+def setup_problem(name: str) -> str:
+    """Return why a text cannot quote this fact; "" if it can."""
+    expected = ", ".join(SETUP_NAMES)
+    return "" if name in SETUP_NAMES else f'a setup has no "{name}", expected {expected}'
 
 
 def _region_facts(plan: Plan) -> dict[str, str]:

@@ -181,6 +181,7 @@ def repeat_command(results: Results, section: SectionTable | None = None) -> str
     has_too_few = max(min(counts), len(seeds)) < SAMPLES_MIN
     count = SAMPLES_MIN if has_too_few else min(3 * max(len(seeds), SAMPLES_MIN), SEEDS_MAX)
     command = results.command
-    if section and len(suite.section) > 1:
+    # The command of a suite that is reduced to several sections has their titles already.
+    if section and len(suite.section) > 1 and "--section" not in command.split():
         command += f" {shell_join(['--section', section.title])}"
     return with_seeds(command, seeds[0], count)

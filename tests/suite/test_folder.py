@@ -64,6 +64,17 @@ def test_every_run_keeps_its_files_on_request(suite_file, monkeypatch):
 
 
 @pytest.mark.long
+def test_repeated_sections_all_run_in_the_order_of_the_suite(suite_file):
+    unneeded = '[[section]]\ntitle = "Other"\n'
+    suite_file.write_text(SUITE + unneeded + SECTION)
+    options = ["--section", "only", "--section", "failover", "--section", "Only the", "--seed", 1]
+    with findings_only():
+        results = read_results(simulate(suite_file, *options))
+    assert [section.title for section in results.suite.section] == ["Failover", "Only the quorum"]
+    assert "--section only --section failover" in results.command
+
+
+@pytest.mark.long
 def test_a_section_alone_runs_only_its_cases_and_has_the_same_figures(suite_file, finished):
     unneeded = '[[experiment]]\nname = "other"\nscenario = "steady"\n'
     suite_file.write_text(SUITE + SECTION + unneeded)

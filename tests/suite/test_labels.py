@@ -1,8 +1,9 @@
-"""The labels of a grid come from the plans of its variants."""
+"""The labels of variants and grids come from the plans."""
 
 import pytest
 
-from replication.suite.cases import Request, plan_cases
+from replication.errors import ConfigError
+from replication.suite.cases import REPEATS, Request, plan_cases
 from replication.suite.charts import grid_rows, plain_label
 from replication.suite.load import load_suite
 from replication.suite.results import start_results
@@ -22,13 +23,20 @@ name = "e"
 scenario = "wan-three-regions"
 set = ["expect=[]"]
 """
+VARIANTS = """
+variant = [
+  { name = "leader", side = "leader", needs = { design = "single-leader" } },
+  { name = "leaderless", side = "leaderless", label = "{setup.quorums}, far" },
+  { name = "one", side = "leaderless", label = "W=R=1, far", needs = { w = 1, r = 1 } },
+]
+"""
 ASIA = 'cluster.regions=["Tokyo","Seoul","Singapore"]'
 
 
-def planned(folder, overrides, sides=("leader", "leaderless")):
-    (folder / "mine.toml").write_text(SUITE)
+def planned(folder, overrides, sides=("leader", "leaderless"), more="", **systems):
+    (folder / "mine.toml").write_text(SUITE + more)
     suite = load_suite(folder / "mine.toml")
-    request = Request("", False, {}, overrides, sides=sides)
+    request = Request("", False, systems, overrides, sides=sides)
     return start_results(suite, request, plan_cases(suite, request))
 
 
@@ -57,3 +65,44 @@ def test_a_text_quotes_the_placement_and_the_quorums(tmp_path):
         "3",
         "2",
     ]
+
+
+@pytest.mark.parametrize(
+    ("overrides", "system", "label"),
+    [([], "dynamo", "W=R=2, far"), (["w=3"], "dynamo", "W=3 R=2, far"), ([], "epaxos", "far")],
+)
+def test_a_variant_names_its_own_quorums(tmp_path, overrides, system, label):
+    results = planned(tmp_path, overrides, more=VARIANTS, leaderless=system)
+    assert results.series["e.leaderless"].label == label
+
+
+def test_an_unknown_fact_in_a_label_is_an_error(tmp_path):
+    with pytest.raises(ConfigError, match='label: a setup has no "quorum"'):
+        planned(tmp_path, [], more=VARIANTS.replace("quorums", "quorum"))
+
+
+@pytest.mark.parametrize(("overrides", "reason"), [(["w=1"], ""), (["w=1", "r=1"], REPEATS)])
+def test_two_variants_never_have_the_same_name_and_settings(tmp_path, overrides, reason):
+    assert planned(tmp_path, overrides, more=VARIANTS).cases["e.one"].unavailable == reason
+
+
+@pytest.mark.parametrize(("system", "runs"), [("raft", True), ("multi_leader", False)])
+def test_a_variant_that_needs_a_design_skips_other_systems(tmp_path, system, runs):
+    results = planned(tmp_path, [], more=VARIANTS, leader=system)
+    assert bool(results.cases["e.leader"].setup) is runs
+
+
+def test_an_experiment_with_fixed_settings_keeps_them_and_says_so(tmp_path):
+    results = planned(tmp_path, ["cluster.nodes=5"], more="fixed_settings = true")
+    assert {case.setup["nodes"] for case in results.cases.values()} == {"3"}
+    assert [note.text.split()[0] for note in results.notes] == ["cluster.nodes=5"]
+
+
+@pytest.mark.parametrize(
+    ("override", "is_reported"),
+    [("w=3", True), ("leaderless.dynamo.r=2", True), ("w=1", False), ("hints=off", False)],
+)
+def test_a_setting_that_every_variant_replaces_is_reported(tmp_path, override, is_reported):
+    variants = VARIANTS.replace('label = "{setup.quorums}, far"', "needs = { w = 1, r = 3 }")
+    results = planned(tmp_path, [override], ["leaderless"], variants)
+    assert [note.text.split()[0] for note in results.notes] == [override] * is_reported

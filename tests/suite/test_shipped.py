@@ -9,9 +9,10 @@ from replication.analysis.metrics.lookup import metric_value
 from replication.cli import suites
 from replication.plan.redundancy import redundancy
 from replication.report.documents.model import plain_text
-from replication.suite.cases import NEEDS_SEEDS, Request, plan_cases, unused_override_notes
+from replication.suite.cases import NEEDS_SEEDS, Request, plan_cases
 from replication.suite.charts import plan_grid
 from replication.suite.claims import Outcome, claims_about_the_systems, judge_claim
+from replication.suite.overrides import unused_override_notes
 from replication.suite.references import parse_condition
 from replication.suite.results import start_results
 from replication.suite.schema import ChartTable

@@ -180,7 +180,9 @@ def value_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Ite
     has_intervals = any(s and len(s.runs) >= SAMPLES_MIN for each in rows for s in each.series)
     for position, column in enumerate(row.apply_to(columns)):
         series = row.series[position]
-        if row.covers_column:
+        if row.covers_column and _repeats_earlier_column(position, rows):
+            yield GridCell(Span(""))
+        elif row.covers_column:
             covered = (other.series[position] for other in rows if not other.other_setup)
             runs = {run.href: run for each in filter(None, covered) for run in each.runs}
             yield _covering_cell(column, [*runs.values()])
@@ -214,6 +216,14 @@ def value_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Ite
                 is_no_outage=figure.is_no_outage,
                 anomaly=worst if figure.frequency else None,
             )
+
+
+def _repeats_earlier_column(position: int, rows: Sequence[Row]) -> bool:
+    """Return whether a column shows the runs of an earlier one, with another metric."""
+    return any(
+        all(row.series[earlier] is row.series[position] for row in rows)
+        for earlier in range(position)
+    )
 
 
 def _covering_cell(column: Column, runs: Sequence[Run]) -> GridCell:

@@ -25,6 +25,7 @@ _PHASES: dict[str, str] = {
 _FIRST_PHASES = _PHASES | {StepName.ELECTED: "Failure detection and leader election"}
 _MARGIN = 1.15  # the timeline goes on after the last phase
 MAIN_METRIC = "fault-failed-or-slow"
+LOSS_METRIC = "lost-or-discarded"
 CLIENT_METRICS = (
     *((metric_label(name), name) for name in ("baseline-failed-or-slow", MAIN_METRIC)),
     ("… that failed or timed out", "fault-failed"),
@@ -32,7 +33,8 @@ CLIENT_METRICS = (
     (metric_label("after-failed-or-slow"), "after-failed-or-slow"),
     ("Write downtime (RTO)", "write-outage"),
     ("Read downtime", "read-outage"),
-    ("Acknowledged writes lost (RPO)", "lost-writes"),
+    ("Acknowledged writes lost (RPO)", LOSS_METRIC),
+    ("… that the store rolled back or dropped", "lost-writes"),
     ("Writes acknowledged during the fault", "fault-writes-acknowledged"),
     ("Reads acknowledged during the fault", "fault-reads-acknowledged"),
     ("Requests that failed", "failed-operations"),

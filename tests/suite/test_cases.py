@@ -26,11 +26,11 @@ def test_a_database_is_not_simulated_and_says_so(suite_file):
 
 @pytest.mark.long
 def test_a_system_without_quorums_runs_only_the_first_variant_and_with_its_defaults():
-    planned = plan_suite(part_of_suite("conflicts", ["cart"]), leaderless="epaxos")
+    planned = plan_suite(part_of_suite("conflicts", ["removal"]), leaderless="epaxos")
     cases = {case.id: case for case in planned}
-    assert (cases["cart.siblings"].generic, cases["cart.siblings"].label) == (True, "")
-    assert not cases["cart.lww"].runs
-    assert cases["cart.lww"].unavailable == "EPaxos has no settings N, W and R"
+    assert (cases["removal.siblings"].generic, cases["removal.siblings"].label) == (True, "")
+    assert not cases["removal.siblings-w2"].runs
+    assert cases["removal.siblings-w2"].unavailable == "EPaxos has no settings N, W and R"
 
 
 def test_a_variant_with_settings_of_one_system_runs_on_another_without_them(suite_file):

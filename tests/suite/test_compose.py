@@ -26,11 +26,11 @@ from replication.report.pages.failover_report import phases_chart
 from replication.report.storage.run_directory import read_findings
 from replication.suite.charts import plan_grid
 from replication.suite.compose import compose
-from replication.suite.conditions import evaluate
+from replication.suite.conditions import Truth, evaluate
 from replication.suite.results import read_results
 from replication.suite.schema import ChartTable
 from replication.suite.terminal import AnswerPrinter
-from replication.suite.text import conclusion_lines, fill_text, true_statement
+from replication.suite.text import conclusion_lines, fill_text, statement_trial
 from replication.suite.verdicts import judge_claims
 from tests.support.harness.small_suite import findings_only, invoke
 
@@ -228,9 +228,15 @@ def test_the_conclusions_of_a_shipped_suite_hold_with_another_seed(name, tmp_pat
     result = invoke("simulate", name, "--seed", 41, "--out", tmp_path, "--workers", 1)
     assert result.exit_code == 0, result.output
     results = read_results(tmp_path / "latest")
-    statements = [s for c in results.suite.conclusion for s in (c, *c.clause)]
-    statements += (section.finding[0] for section in results.suite.section)
-    assert [s.text for s in statements if not true_statement(s, results)] == []
+    # Later conclusions with the same topic, like later findings, are for other results.
+    conclusions = {each.topic: each for each in reversed(results.suite.conclusion)}
+    statements = [s for c in conclusions.values() for s in (c, *c.clause)]
+    statements += (s for section in results.suite.section for s in section.finding[:1])
+    # One run cannot decide a comparison, so it may not be printed. But it must be true in that run.
+    for statement in statements:
+        for evaluation in statement_trial(statement, results).evaluations:
+            assert 2 * sum(evaluation.outcomes) > len(evaluation.outcomes), evaluation.condition
+            assert evaluation.truth is not Truth.FALSE, evaluation.condition
     # The number of progress lines on standard error depends on the machine's speed.
     assert result.stdout.count("\n") <= 40
     if name == "conflicts":

@@ -19,7 +19,7 @@ from tests.support.harness.suites import shipped_suite
 
 pytestmark = pytest.mark.long
 SUITES = sorted(shipped_suites())
-NOT_YET_REVISED = {"comparison", "failover", "conflicts"}
+NOT_YET_REVISED = {"comparison"}
 
 
 def headline_statements(suite):

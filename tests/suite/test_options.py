@@ -1,0 +1,64 @@
+"""The failover and conflict reports stay true with other systems, quorums and sizes."""
+
+import pytest
+
+from replication.suite.charts import grid_rows, plan_grid
+from tests.support.harness.sentences import chosen_results, printed_sentences
+from tests.support.harness.suites import part_of_suite, run_suite, shipped_suite
+
+pytestmark = pytest.mark.long
+
+
+def loss_sentences(amounts):
+    sentences = printed_sentences(chosen_results("failover", amounts))
+    return [text for text in sentences if text.startswith("Data loss")]
+
+
+def test_a_loss_in_any_cell_of_the_failover_table_rules_out_zero_data_loss():
+    [zero] = loss_sentences({})
+    for case_id in shipped_suite("failover").figure.selectors:
+        assert zero not in loss_sentences({f"{case_id}.lost-or-discarded": 14}), case_id
+
+
+def test_the_failover_table_counts_the_writes_that_several_leaders_discard(tmp_path):
+    suite = part_of_suite("failover", ["partition.leader"])
+    suite.experiment[0] = suite.experiment[0].model_copy(update={"control": False})
+    [run] = run_suite(suite, tmp_path, seeds=[1], leader="multi_leader").runs().values()
+    discarded = run.side.conflicts.lww_discarded_count
+    assert discarded > run.side.conflicts.lost_count == 0
+
+    results = chosen_results("failover", leader="multi_leader")
+    for series in results.series.values():
+        series.simulated = []
+    results.series["partition.leader"].simulated = [run]
+    *_, (_, cells) = plan_grid(results.suite.figure, results).rows
+    assert [cell.value.text for cell in cells] == [str(discarded), "not run", "not run", ""]
+
+
+def test_a_users_quorum_applies_to_every_cell_of_the_failover_tables():
+    results = chosen_results("failover", overrides=["w=3"], leader="multi_leader")
+    suite = results.suite
+    for chart in (suite.figure, *suite.section[-1].chart):
+        cases = [results.cases[case_id] for case_id in chart.selectors]
+        assert {case.setup["w"] for case in cases if case.family == "leaderless"} == {"3"}
+
+
+def test_the_conflict_table_keeps_its_strategies_with_other_options():
+    results = chosen_results("conflicts", overrides=["cluster.nodes=5"], leader="primary_backup")
+    rows = grid_rows(results.suite.figure, results)
+    assert [row.group for _, row in rows] == [written.group for written, _ in rows]
+    assert len({(row.group, row.label) for _, row in rows}) == len(rows)
+
+
+def test_a_system_without_settings_has_one_row_in_the_conflict_table():
+    results = chosen_results("conflicts", leaderless="tests.support.abd:backend")
+    rows = [written for written, row in grid_rows(results.suite.figure, results)]
+    [row] = [row for row in rows if any(results.cases[case_id].generic for case_id in row.of)]
+    assert all(results.cases[case_id].generic for case_id in row.of)
+
+
+def test_raft_acknowledges_no_write_when_the_majority_of_five_is_lost(tmp_path):
+    suite = part_of_suite("failover", ["majority.leader"])
+    series = run_suite(suite, tmp_path, ["cluster.nodes=5"], [3]).series["majority.leader"]
+    assert len(series.runs[0].side.faults[0].nodes) == 3
+    assert series.figure("fault-writes-acknowledged").shown.value < 0.05

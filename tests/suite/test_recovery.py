@@ -18,6 +18,7 @@ from replication.suite.cases import Request
 from replication.suite.compose import section_blocks
 from replication.suite.results import start_results
 from replication.suite.terminal import answer_blocks
+from replication.suite.text import statement_trial
 from tests.support.harness.suites import part_of_suite, plan_suite, shipped_suite
 from tests.support.oracle.replicas import stored_ns
 from tests.support.oracle.run import observe
@@ -144,7 +145,10 @@ def results_of(sides):
 def test_the_section_shows_its_table_and_its_chart_and_the_terminal_the_table():
     section, results = results_of({variant: observed(variant)[2] for variant in MECHANISMS})
     heading, *blocks = section_blocks(section, results)
-    assert heading.topic == section.title
+    # The finding is true in these runs, but one run each does not decide it.
+    trial = statement_trial(section.finding[0], results)
+    assert all(each.outcomes == [True] for each in trial.evaluations)
+    assert heading.text == section.title
     assert results.cases["recovery.log"].setup["fault-duration"] == "1.5 s"
     table, chart = (block for block in blocks if isinstance(block, Table | Chart))
     assert [plain_text(row[1]).lower() for row in table.rows] == [*MECHANISMS.values()]

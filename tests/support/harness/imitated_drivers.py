@@ -17,7 +17,7 @@ def imitate_drivers(monkeypatch, change=lambda history: None, cores=2):
     """Return a list that receives the systems of each round. ``change`` edits each history."""
     rounds = []
 
-    def execute(drivers, sides, earlier, upcoming):
+    def execute(drivers, sides, earlier, upcoming, takes_turns=False):
         rounds.append([side.backend.title for side in sides])
         results = {}
         for side, (plan, folder) in sides.items():

@@ -10,7 +10,6 @@ from tests.support.dependencies import exit_if_missing
 exit_if_missing()
 
 from hypothesis import settings  # noqa: E402
-from hypothesis.internal.conjecture import providers  # noqa: E402
 
 pytest_plugins = ["pytester", "tests.support.levels"]
 
@@ -29,11 +28,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     )
 
 
-def pytest_configure(config: pytest.Config) -> None:
-    # Hypothesis also draws the constants of all imported modules. Parsing them takes seconds, and
-    # makes a test's examples depend on which other tests were collected.
-    if config.getoption("--hypothesis-profile") != "extended":
-        providers.is_local_module_file = lambda path: False
+def pytest_configure() -> None:
     # A script's background job ignores SIGINT, and so would the commands that tests interrupt.
     signal.signal(signal.SIGINT, signal.default_int_handler)
 

@@ -109,6 +109,21 @@ def test_the_metric_and_the_fault_work_as_written(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
+@pytest.mark.needs("linux")
+@pytest.mark.core_cases("as-written")
+@pytest.mark.parametrize("omitted", ["", ", kw_only=True"], ids=["as-written", "positional"])
+def test_the_edits_pass_the_check_of_the_public_api(tmp_path: Path, omitted: str) -> None:
+    """The positional field is the control: it shows that the check sees the edited copy."""
+    copy_source(tmp_path, [edit._replace(code=edit.code.replace(omitted, "")) for edit in EDITS])
+    (tmp_path / "tests").symlink_to(ROOT / "tests")
+    shutil.copy(ROOT / "pyproject.toml", tmp_path)
+    (command,) = re.findall(r"^uv run (pytest tests/test_public_api.py.*)$", GUIDE, re.M)
+    result = run_python(tmp_path, "-m", *shlex.split(command))
+    assert result.returncode == (1 if omitted else 0), result.stdout + result.stderr
+    assert ("SideFindings: order" in result.stdout) is bool(omitted)
+
+
+@pytest.mark.long
 def test_the_new_fault_passes_its_test_and_can_be_fuzzed(tmp_path: Path) -> None:
     copy_source(tmp_path, EDITS)
     test = "tests/runner/test_every_fault_kind.py"

@@ -50,6 +50,12 @@ def test_markers_decide_the_level(run, expression, names):
     assert [item.name for item in session.items] == names
 
 
+def test_quick_cases_leave_the_other_cases_to_the_full_level(run):
+    text = MATRIX.replace("@pytest.mark.long\n@pytest.mark.core_cases", "@pytest.mark.quick_cases")
+    items = run(text, "-k", "test_case").getcall("pytest_collection_finish").session.items
+    assert [item.get_closest_marker("long") is not None for item in items] == [False, True]
+
+
 @pytest.mark.parametrize(
     ("options", "passed_skipped_failed"),
     [

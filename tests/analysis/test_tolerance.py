@@ -55,7 +55,7 @@ def test_a_users_expectation_on_durability_still_fails(tmp_path):
     assert run.verdict is Verdict.VIOLATED
 
 
-@pytest.mark.long
+@pytest.mark.quick_cases("lease--200000-True")
 @pytest.mark.parametrize(
     ("read", "drift_ppm", "is_excess"),
     [("lease", -200_000, True), ("lease", -50_000, False), ("linearizable", -200_000, False)],

@@ -11,7 +11,7 @@ from replication.checker.findings import Verdict
 from replication.protocol import Family
 
 
-@pytest.mark.long
+@pytest.mark.quick_cases("False-violated-True")
 @pytest.mark.parametrize(
     ("saves_all", "verdict", "has_history"),
     [(True, Verdict.VALID, True), (False, Verdict.VALID, False), (False, Verdict.VIOLATED, True)],

@@ -39,7 +39,6 @@ def test_a_machine_that_stays_busy_blames_no_system(share, count, tmp_path, monk
     assert (compare(tmp_path).verdict, len(rounds)) == ("unknown", count)
 
 
-@pytest.mark.long
 def test_a_violation_in_a_busy_round_is_kept(tmp_path, monkeypatch):
     def lose_data(history):
         history.machine.nodes_waited_share = 0.5

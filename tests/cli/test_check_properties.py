@@ -155,6 +155,13 @@ def is_excused(case: Case, run: Run) -> bool:
     )
 
 
+def test_no_verdict_contradicts_brute_force_in_two_histories(tmp_path: Path) -> None:
+    counts = Counter[str]()
+    for seed in (40, 41):
+        check_properties(seed, tmp_path, counts)
+    assert any(name.endswith((f" {PASS}", f" {FAIL}")) for name in counts), counts
+
+
 @pytest.mark.long
 def test_no_verdict_contradicts_brute_force(tmp_path: Path) -> None:
     counts = Counter[str]()

@@ -20,7 +20,7 @@ def functions_in(path: str) -> set[str]:
     return {node.name for node in module.body if isinstance(node, ast.FunctionDef)}
 
 
-@pytest.mark.long
+@pytest.mark.quick_cases(min(BUGS))
 @pytest.mark.parametrize("name", BUGS)
 def test_a_bug_applies_and_names_an_existing_witness(name: str) -> None:
     bug = BUGS[name]

@@ -127,7 +127,6 @@ def test_clock_fault_does_not_affect_probes(tmp_path: Path) -> None:
     with_nodes(tmp_path, scenario, probes=True)
 
 
-@pytest.mark.long
 def test_pipeline_response_carries_its_timestamp(tmp_path: Path) -> None:
     async def scenario(_: Nodes, client: Client) -> None:
         stream: Any = client.storage.Pipeline()

@@ -18,11 +18,11 @@ SHORT = ["--set", "run.duration=400ms", "--set", "run.warmup=0s", "--set", "rate
 RAFT, DYNAMO = "election timeout 300-600 ms", "N=3 R=2 W=2, strict, siblings"
 
 
-@pytest.mark.long
+@pytest.mark.quick_cases("raft", "dynamo")
 @pytest.mark.parametrize(
     ("family", "overrides", "expected"),
     [
-        ("leader", [], RAFT),
+        pytest.param("leader", [], RAFT, id="raft"),
         ("leader", ["pre_vote=false", "election_timeout_max=1s"],
          "no pre-vote, election timeout 300 ms-1 s"),
         ("leader", ["default_read=lease"], f"{RAFT}, lease reads"),
@@ -34,7 +34,7 @@ RAFT, DYNAMO = "election timeout 300-600 ms", "N=3 R=2 W=2, strict, siblings"
         ("leader", ["cluster.leader=etcd"], "election timeout 1-2 s"),
         ("leader", ["cluster.leader=postgresql", "copies=0"], "async, failover after 1 s"),
         ("leader", ["cluster.leader=redis"], "async, fsync everysec, failover after 1.5 s"),
-        ("leaderless", [], DYNAMO),
+        pytest.param("leaderless", [], DYNAMO, id="dynamo"),
         ("leaderless", ["quorum=sloppy", "pw=1"], "N=3 R=2 W=2, sloppy (PR=0 PW=1), siblings"),
         ("leaderless", ["workload.replicas={get=1}"], "N=3 R=1 W=2, strict, siblings"),
         ("leaderless", ["cluster.leaderless=like:cassandra", 'consistency.leaderless={put="all"}'],

@@ -15,6 +15,7 @@ from replication.backends.registry import load_backend
 from replication.errors import ConfigError
 from replication.plan.fault_kinds import FaultKind
 from replication.plan.load import list_scenarios
+from replication.plan.scenario import read_scenario
 from replication.plan.schema.reference import all_reference_tables, scenario_keys
 from replication.plan.units import NANOSECONDS_PER_UNIT, toml_value
 from replication.plan.workload import WorkloadKind
@@ -93,6 +94,25 @@ def change_value(rng: Random, tables: dict[str, Any]) -> None:
         parent[key] = deepcopy(other[other_key])
     else:
         parent[key] = similar_value(rng, parent[key])
+
+
+def test_a_small_scenario_with_one_changed_value_is_accepted_or_refused() -> None:
+    def case(rng: Random) -> str:
+        tables = {
+            "title": "t",
+            "question": "q",
+            "run": {"duration": "2s", "warmup": "0s"},
+            "workload": {"arrival": {"kind": "open", "rate": "10/s"}},
+            "fault": [{"kind": "kill", "target": "n1", "at": "1s"}],
+        }
+        change_value(rng, tables)
+        try:
+            read_scenario(tables, "small", "small.toml")
+        except ConfigError:
+            return "refused"
+        return "accepted"
+
+    assert set(run_cases(case, 8)) == {"accepted", "refused"}
 
 
 @pytest.mark.long

@@ -59,7 +59,7 @@ def test_the_variant_meets_its_expectations(name: str) -> None:
         assert result.verdict == "valid", f"{result.words}: {result.observed}"
 
 
-@pytest.mark.long
+@pytest.mark.quick_cases("clock-skew-lww:lww")
 @pytest.mark.parametrize("name", [name for name in ANOMALIES if ":" in name])
 def test_each_variant_has_its_own_expectations(name: str) -> None:
     base, _, weak = name.partition(":")

@@ -55,7 +55,7 @@ def test_a_follower_that_received_a_snapshot_needs_no_second_one(seed: int) -> N
     assert found == 1
 
 
-@pytest.mark.long
+@pytest.mark.quick_cases("one-way-leader")
 @pytest.mark.parametrize("base", SCENARIOS)
 def test_each_variant_has_its_own_expectations(base: str) -> None:
     variants = load_checked_scenario(base).variants

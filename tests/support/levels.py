@@ -1,8 +1,8 @@
 """A pytest plugin that puts each test in one level of ``.ci/run``, and skips what cannot run.
 
 A test is quick unless it is marked ``long`` or ``extended``. The plugin adds these markers where
-``needs`` or ``core_cases`` implies them. So a test's level depends only on its source, never on the
-date or on what is installed.
+``needs``, ``quick_cases`` or ``core_cases`` implies them. So a test's level depends only on its
+source, never on the date or on what is installed.
 """
 
 import pytest
@@ -65,12 +65,13 @@ def assign_level(item, siblings):
     needed = set(requirements(item))
     if unknown := needed - NAMES:
         raise pytest.Collector.CollectError(f"{item.name} needs {unknown}, not among {NAMES}")
-    if core := item.get_closest_marker("core_cases"):
-        if unknown := set(core.args) - siblings:
-            problem = f"{item.originalname} has no case {unknown}, only {siblings}"
-            raise pytest.Collector.CollectError(problem)
-        if case_id(item) not in core.args:
-            item.add_marker("extended")
+    for name, level_of_others in (("quick_cases", "long"), ("core_cases", "extended")):
+        if chosen := item.get_closest_marker(name):
+            if unknown := set(chosen.args) - siblings:
+                problem = f"{item.originalname} has no case {unknown}, only {siblings}"
+                raise pytest.Collector.CollectError(problem)
+            if case_id(item) not in chosen.args:
+                item.add_marker(level_of_others)
     if needed.intersection(DATABASES):
         item.add_marker("engines")
     if needed.intersection(EXTENDED_DATABASES):
@@ -133,3 +134,8 @@ def sample_sizes(usual, extended):
     return pytest.mark.parametrize(
         "size", [usual, pytest.param(extended, marks=pytest.mark.extended)]
     )
+
+
+def quick_and_long(quick, long):
+    """Give a randomized test the parameter ``size``, with a small one in the quick level."""
+    return pytest.mark.parametrize("size", [quick, pytest.param(long, marks=pytest.mark.long)])

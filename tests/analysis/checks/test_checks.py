@@ -34,6 +34,7 @@ from tests.support.histories import (
     valid_leaderless,
     valid_register,
 )
+from tests.support.levels import quick_and_long
 
 Defect = Callable[[History], tuple[History, set[int]]]
 ON_THE_LADDER = {
@@ -90,19 +91,19 @@ def test_a_defect_in_a_leaderless_store_is_found_and_named(name: str, defect: De
         assert operations <= set(finding.witnesses[0].operations), finding.witnesses[0].words
 
 
-@pytest.mark.long
-def test_no_check_fires_on_valid_registers() -> None:
-    for seed in range(FIRST_SEED, FIRST_SEED + VALID_SAMPLES):
+@quick_and_long(2, VALID_SAMPLES)
+def test_no_check_fires_on_valid_registers(size: int) -> None:
+    for seed in range(FIRST_SEED, FIRST_SEED + size):
         history = valid_register(Random(seed), operations=30, swaps=0.2 * (seed % 2))
         for checker in checks_of(history):
             finding = checker.judge(View(history))
             assert is_clean(finding), (seed, checker.name, finding)
 
 
-@pytest.mark.long
-def test_no_check_fires_on_valid_leaderless_stores() -> None:
+@quick_and_long(2, VALID_SAMPLES)
+def test_no_check_fires_on_valid_leaderless_stores(size: int) -> None:
     """Except the single-copy checks: siblings violate them, and they are not guaranteed."""
-    for seed in range(FIRST_SEED, FIRST_SEED + VALID_SAMPLES):
+    for seed in range(FIRST_SEED, FIRST_SEED + size):
         history = valid_leaderless(Random(seed), operations=30)
         for checker in checks_of(history):
             finding = checker.judge(View(history))

@@ -16,16 +16,19 @@ REGIONS = ["west", "eu.mid 1", "east"]
 ROUND_TRIPS = {"west": {"eu.mid 1": "40ms", "east": "80ms"}, "eu.mid 1": {"east": "40ms"}}
 
 
+def simulate_regions(family: Family, duration: str) -> SideFindings:
+    cluster = {"nodes": 3, "regions": REGIONS, "round_trips": ROUND_TRIPS}
+    plan = short_runs.short_plan(cluster=cluster, arrival={"kind": "closed"}, duration=duration)
+    return analyse(simulate(plan, family).history)
+
+
 @pytest.fixture(scope="module")
 def sides() -> dict[str, SideFindings]:
-    cluster = {"nodes": 3, "regions": REGIONS, "round_trips": ROUND_TRIPS}
-    plan = short_runs.short_plan(cluster=cluster, arrival={"kind": "closed"}, duration="3s")
-    return {family.value: analyse(simulate(plan, family).history) for family in Family}
+    return {family.value: simulate_regions(family, "3s") for family in Family}
 
 
-@pytest.mark.long
-def test_a_write_is_fastest_in_the_region_of_the_leader(sides: dict[str, SideFindings]) -> None:
-    side = sides["leader"]
+def test_a_write_is_fastest_in_the_region_of_the_leader() -> None:
+    side = simulate_regions(Family.LEADER, "600ms")
     assert [(region.name, region.clients) for region in side.regions] == [
         (name, 2) for name in REGIONS
     ]

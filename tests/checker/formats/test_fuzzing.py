@@ -77,6 +77,12 @@ def check(rng: Random, path: Path, text: str, options: dict[str, Any]) -> str:
         return "refused"
 
 
+def test_the_edn_reader_returns_the_value_of_a_random_form() -> None:
+    for seed in range(100, 130):
+        text, value = random_form(Random(seed))
+        assert EdnReader(text, "h").first_form() == value
+
+
 @pytest.mark.long
 @pytest.mark.filterwarnings("error")
 def test_edn_parser(tmp_path: Path) -> None:

@@ -30,6 +30,7 @@ from tests.support.histories import (
     random_register,
     seen,
 )
+from tests.support.levels import quick_and_long
 from tests.support.oracles import zones
 from tests.support.random_calls import cas_history
 
@@ -87,10 +88,10 @@ def by_search(history: History) -> bool:
     return finding.verdict is Verdict.VALID
 
 
-@pytest.mark.long
-def test_zones_in_columns_agree_with_brute_force() -> None:
+@quick_and_long(40, SAMPLES)
+def test_zones_in_columns_agree_with_brute_force(size: int) -> None:
     rng, verdicts = Random(FIRST_SEED), {True: 0, False: 0}
-    for _ in range(SAMPLES):
+    for _ in range(size):
         history = random_register(
             rng, operations=rng.randint(1, 12), span=rng.choice((6, 12, 24)), keys=3
         )
@@ -99,7 +100,7 @@ def test_zones_in_columns_agree_with_brute_force() -> None:
         columns = columns_of(history)
         assert (not find_zone_violations(columns).rows) is expected, history.operations
         assert zones.is_linearizable(columns) is expected
-    assert min(verdicts.values()) > SAMPLES // 8, verdicts
+    assert min(verdicts.values()) > size // 8, verdicts
 
 
 @pytest.mark.long
@@ -145,11 +146,11 @@ OPERATIONS = {
 }
 
 
-@pytest.mark.long
+@quick_and_long(15, max(60, SAMPLES // 10))
 @pytest.mark.parametrize("model", sorted(MODELS))
-def test_the_search_agrees_with_brute_force_for_every_model(model: str) -> None:
+def test_the_search_agrees_with_brute_force_for_every_model(model: str, size: int) -> None:
     rng, verdicts = Random(FIRST_SEED), {True: 0, False: 0}
-    for _ in range(max(60, SAMPLES // 10)):
+    for _ in range(size):
         calls = random_calls(rng, model, rng.randint(2, 6))
         expected = some_order(calls, model)
         verdicts[expected] += 1
@@ -157,7 +158,7 @@ def test_the_search_agrees_with_brute_force_for_every_model(model: str) -> None:
         assert "gave up" not in finding.summary
         assert (finding.verdict is not Verdict.VIOLATED) is expected, calls
         assert bool(finding.witnesses) is not expected
-    assert min(verdicts.values()) > 10, verdicts
+    assert min(verdicts.values()) > min(10, size // 6), verdicts
 
 
 def some_order(calls: Sequence[Call], model: str) -> bool:

@@ -11,6 +11,7 @@ from replication.checker.linearizability.keys import CHECK
 from replication.checker.view import View
 from replication.history import Outcome, Phase, SeenVersion
 from tests.support.histories import Script
+from tests.support.levels import quick_and_long
 
 
 def add(script, client, start, end, outcome=Outcome.OK):
@@ -51,11 +52,11 @@ def has_order(workload, remaining, applied=()):
     return False
 
 
-@pytest.mark.long
+@quick_and_long(20, 300)
 @pytest.mark.parametrize("workload", ["counter", "set"])
-def test_verdicts_agree_with_brute_force(workload):
+def test_verdicts_agree_with_brute_force(workload, size):
     rng, verdicts = Random(1), Counter()
-    for _ in range(300):
+    for _ in range(size):
         script, updates = Script(workload=workload), []
         for client in "abcde":
             start = rng.randrange(6)
@@ -69,7 +70,7 @@ def test_verdicts_agree_with_brute_force(workload):
         verdict = CHECK.look(View(script.history)).verdict
         assert (verdict is Verdict.VALID) == has_order(workload, possible)
         verdicts[verdict] += 1
-    assert min(verdicts[Verdict.VALID], verdicts[Verdict.VIOLATED]) > 30
+    assert min(verdicts[Verdict.VALID], verdicts[Verdict.VIOLATED]) > size // 10
 
 
 @pytest.mark.parametrize(
@@ -101,11 +102,11 @@ def remove(script, client, start, end, element, outcome=Outcome.OK):
     return write
 
 
-@pytest.mark.long
-def test_verdicts_on_sets_with_removals_agree_with_brute_force():
+@quick_and_long(20, 600)
+def test_verdicts_on_sets_with_removals_agree_with_brute_force(size):
     """Only a read that is concurrent with both an addition and its removal may be left out."""
     rng, verdicts = Random(1), Counter()
-    for _ in range(600):
+    for _ in range(size):
         script = Script(workload="set")
         additions = [
             add(script, "a", 0, rng.randrange(6)),
@@ -126,7 +127,7 @@ def test_verdicts_on_sets_with_removals_agree_with_brute_force():
         if is_linearizable or min(starts) > 3:
             assert is_valid == is_linearizable
             verdicts[is_valid] += 1
-    assert min(verdicts[True], verdicts[False]) > 30
+    assert min(verdicts[True], verdicts[False]) > size // 20
 
 
 @pytest.mark.parametrize(

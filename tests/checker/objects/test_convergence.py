@@ -18,12 +18,14 @@ def final(first: str, second: str | None = None) -> str:
     return f"a;read;{first};20;21;\nb;read;{second or first};20;21;\n"
 
 
-@pytest.mark.long
+@pytest.mark.quick_cases("lost")
 @pytest.mark.parametrize(
     ("rows", "convergence", "eventual", "text"),
     [
         (BROADCAST + final("[6, 5]", "[5, 6]"), 0, 0, "show every acknowledged update"),
-        (BROADCAST + final("[5]"), 0, 1, "without 6, although process a had added 6"),
+        pytest.param(
+            BROADCAST + final("[5]"), 0, 1, "without 6, although process a had added 6", id="lost"
+        ),
         (BROADCAST + final("[5, 6, 9]"), 0, 1, "9 appears but was never added"),
         (BROADCAST + final("[5, 6]", "[5]"), 1, 1, "but process"),
         (BROADCAST + "c;add;7;8;;\n" + final("[5, 6]", "[5, 6, 7]"), 0, 0, ""),

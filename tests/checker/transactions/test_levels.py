@@ -123,6 +123,11 @@ def assert_matches_brute_force(history: TransactionHistory, label: str) -> None:
     assert (level if level >= COMMITTED else NONE) is strongest_level(history), label
 
 
+@pytest.mark.parametrize("lists", [True, False], ids=["lists", "registers"])
+def test_a_few_random_histories_match_brute_force(lists: bool) -> None:
+    compare_random_histories(range(150, 156), lists=lists)
+
+
 @pytest.mark.long
 def test_random_list_histories_match_brute_force() -> None:
     # In seed 822, only the solver can show that the unobserved appends have no valid order.

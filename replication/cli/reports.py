@@ -58,6 +58,8 @@ def runs_command(runs: Path, output: str, age: str | None, dry_run: bool) -> Non
         return
     if not listed:
         click.echo(f"no runs in {runs}", err=True)
+    elif age is not None:
+        click.echo(f"all runs in {runs}:", err=True)
     width = max((len(run.scenario) for run in listed), default=0)
     for run in listed:
         columns = (run.started, f"{run.scenario:{width}}", f"seed {run.seed}", run.verdict)

@@ -215,8 +215,10 @@ def test_only_runs_older_than_the_age_are_deleted(tmp_path):
         folder = run_directory.create(tmp_path, run.name, run.seed, run.started_unix_ns)
         run_directory.write_findings(folder, run)
     newer = run_directory.list_runs(tmp_path)[:1]
-    invoke("runs", "--out", tmp_path, "--delete-older-than", "2w")
+    result = invoke("runs", "--out", tmp_path, "--delete-older-than", "2w")
     assert run_directory.list_runs(tmp_path) == newer
+    # The heading separates the list of runs from that of the deletions.
+    assert result.stderr.splitlines()[-1] == f"all runs in {tmp_path}:"
 
 
 @pytest.mark.parametrize(

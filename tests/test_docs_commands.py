@@ -1,5 +1,6 @@
 """The real command line accepts every command of every page, and the tutorial's commands run."""
 
+import inspect
 import os
 import re
 import shlex
@@ -16,6 +17,7 @@ from replication.cli import expand_aliases, main
 from replication.cli.arguments import CommandOptions, resolve_arguments
 from replication.errors import ConfigError
 from replication.plan.load import find_scenario, find_suite
+from tests.support import manual
 from tests.support.pages import DOCS, all_pages, page_id
 from tests.support.paths import ROOT
 
@@ -113,6 +115,15 @@ def test_every_command_of_a_page_parses(page: Path) -> None:
     if page.name == "CHANGELOG.md":
         text = text.split("\n## ")[1]  # earlier releases had other commands
     assert rejected(text) == []
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("empty_folder")
+def test_every_example_in_the_help_of_a_command_parses() -> None:
+    for path, context in manual.commands():
+        paragraphs = inspect.cleandoc(context.command.help or "").split("\n\n")
+        pieces = [f"```\n{text[2:]}\n```" if text[:1] == "\b" else text for text in paragraphs]
+        assert rejected("\n\n".join(pieces)) == [], path
 
 
 @pytest.mark.usefixtures("empty_folder")

@@ -168,12 +168,8 @@ def command_page(context: click.Context, shared: Sequence[tuple[str, str]]) -> I
     if isinstance(command, click.Group) and command.invoke_without_command:
         pieces[-1] = "[COMMAND] [ARGS]..."
     yield f"{depth} `{' '.join([context.command_path, *pieces])}`"
-    for paragraph in inspect.cleandoc(command.help or "").split("\n\n"):
-        yield ""
-        if paragraph.startswith("\b"):
-            yield from ("```", paragraph.removeprefix("\b\n"), "```")
-        else:
-            yield " ".join(paragraph.split())
+    summary = inspect.cleandoc(command.help or "").partition("\n\n")[0]
+    yield from ("", " ".join(summary.split()))
     rows = option_rows(context)
     own = [row for row in rows.values() if row not in shared]
     others = [f"`{name}`" for name, row in rows.items() if row in shared]

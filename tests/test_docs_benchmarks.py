@@ -1,15 +1,20 @@
-"""The tables of benchmarks in ``docs/development.md`` are complete."""
+"""The benchmarks document themselves, as ``docs/development.md`` says."""
 
-import re
-
-from tests.support.pages import DOCS
 from tests.support.paths import TESTS, files_in
 
 
-def test_the_tables_list_every_file_of_the_benchmarks_once() -> None:
-    section = (DOCS / "development.md").read_text(encoding="utf-8").split("\n## Benchmarks\n")[1]
-    first_cells = re.findall(r"^\| ([^|]+)", section, re.MULTILINE)
-    listed = re.findall(r"`(.+?)`", "".join(first_cells))
+def test_every_benchmark_gives_its_command_or_is_used_by_another() -> None:
     folder = TESTS / "benchmarks"
-    names = {path.relative_to(folder).parts[0] for path in files_in(folder)}
-    assert sorted(listed) == sorted(name for name in names if not name.startswith("_"))
+    texts = {
+        path.name: path.read_text(encoding="utf-8")
+        for path in files_in(folder)
+        if path.parent == folder
+    }
+    undocumented = []
+    for name in {path.relative_to(folder).parts[0] for path in files_in(folder)}:
+        stem, text = name.removesuffix(".py"), texts.get(name, "")
+        has_command = f"benchmarks.{stem}" in text or f"benchmarks/{name}" in text
+        is_used = any(stem in other for owner, other in texts.items() if owner != name)
+        if not (has_command or is_used or name.startswith("_")):
+            undocumented.append(name)
+    assert undocumented == []

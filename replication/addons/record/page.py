@@ -168,7 +168,9 @@ def _headline(results: Results) -> Iterator[str]:
         ]
         if databases:
             text = template.format(join_names([found.title for found in databases], len(databases)))
-            yield f"{text} None seen with: {'; '.join(remedies)}." if remedies else text
+            if remedies:
+                text += f" That did not happen in our runs with: {'; '.join(remedies)}."
+            yield text
 
     failover = experiments.LOST_IN_FAILURE, experiments.LOST_IN_PARTITION
     power, stale = experiments.LOST_IN_POWER_LOSS, experiments.STALE_WITHOUT_FAULT

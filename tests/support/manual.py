@@ -353,15 +353,14 @@ def column_rows() -> Iterator[str]:
     known = {
         (name, column) for (_, name), columns in results_columns().items() for column in columns
     }
-    rows = (
-        [
-            f"`{name}.{column}`",
-            re.sub("``?", "`", text).replace("<", "&lt;").replace("None:", "NULL:"),
-        ]
-        for name, column, text in field_comments(findings.RunFindings)
-        if (name, column) in known
-    )
-    return table(("column", "remark"), sorted(rows))
+    # Columns of one table share a row if they have the same remark, as those of reads and writes.
+    by_remark: dict[tuple[str, str], list[str]] = {}
+    for name, column, text in sorted(field_comments(findings.RunFindings)):
+        if (name, column) in known:
+            remark = re.sub("``?", "`", text).replace("<", "&lt;").replace("None:", "NULL:")
+            by_remark.setdefault((name, remark), []).append(f"`{name}.{column}`")
+    rows = ([", ".join(columns), remark] for (_, remark), columns in by_remark.items())
+    return table(("column", "remark"), rows)
 
 
 def field_comments(

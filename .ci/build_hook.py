@@ -13,7 +13,7 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 def _compile_checkout(root: Path) -> None:
     """Compile the core, as an installer does for a wheel.
 
-    With PYTHONDONTWRITEBYTECODE, every load driver and node would otherwise compile it again.
+    With PYTHONDONTWRITEBYTECODE, every load generator and node would otherwise compile it again.
     """
     optional = re.compile(r"replication.addons.|(leader|leaderless).databases.")
     for package in ("replication", "leader", "leaderless"):

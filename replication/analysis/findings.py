@@ -129,10 +129,10 @@ class SideFindings:
     fdatasync_ms_p50: float | None = None  # median fdatasync latency, in ms
     fdatasync_ms_p99: float | None = None  # 99th percentile of fdatasync latency, in ms
     thinned: str | None = None  # note on how the latency plot was downsampled; None: it was not
-    generator_bound: bool = False  # whether the load driver could not keep up with its schedule
+    generator_bound: bool = False  # whether the load generator could not keep up with its schedule
     driver: DriverReport = field(default_factory=DriverReport)
     machine: MachineReport = field(default_factory=MachineReport)
-    lag_share: float | None = None  # load driver's lag as a fraction of latency; worse of p50, p99
+    lag_share: float | None = None  # generator's lag as a fraction of latency; worse of p50, p99
     unserved: str | None = None  # explanation if too few operations succeeded for a verdict
     has_data_expectations: bool = False  # the scenario has expectations about this side's data
     interrupted: bool = False  # whether the run was stopped before its planned end

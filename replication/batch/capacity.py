@@ -22,7 +22,7 @@ UTILISATION_MAX = 0.68
 # clusters.
 IDLE_NODE_CORES = 0.025
 IDLE_DRIVER_CORES = 0.08
-REQUEST_S = 0.0008  # in the load driver and the node that it contacts
+REQUEST_S = 0.0008  # in the load generator and the node that it contacts
 REQUEST_PER_NODE_S = 0.0006
 LEADERLESS_FACTOR = 1.35  # every node coordinates, so fewer requests share a message or a sync
 LIMITED_DRIVER_CORES = 0.2  # for nodes with a CPU share, whose requests come in large batches

@@ -201,7 +201,7 @@ class View:
     def _scheduled_start_times(self, operations: Iterable[Operation]) -> Iterator[int]:
         """Yield the scheduled start time of each operation, from which latency is measured.
 
-        In a read-modify-write, the load driver schedules the write only when the read has ended.
+        In a read-modify-write, the load generator schedules the write only when the read has ended.
         Measuring from there would hide every stall that the read absorbed (coordinated omission),
         so the write's time is moved back by the latency of its read.
         """

@@ -43,7 +43,7 @@ def assign_cores(nodes: Sequence[str], share: float, prefers_one_core: bool) -> 
 
 
 def can_keep_awake(cores: Sequence[int], usable_cores: float) -> bool:
-    """Return whether a CPU quota leaves room for busy loops on ``cores``, and for the load driver.
+    """Return whether a CPU quota leaves room for busy loops on ``cores`` and the load generator.
 
     The loops count against the quota despite their priority, and would get the nodes throttled.
     """

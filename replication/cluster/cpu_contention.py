@@ -62,7 +62,7 @@ def run_queue_wait_ns(pid: int) -> int | None:
 
 
 class CpuContentionMonitor:
-    """Measures CPU contention for the load driver (this process) and the nodes of a cluster."""
+    """Measures CPU contention for the load generator (this process) and the nodes of a cluster."""
 
     def __init__(
         self, nodes: Callable[[], Iterable[int]], helpers: Callable[[], Iterable[int]] = tuple

@@ -152,7 +152,7 @@ class _Coordinator:
                 self._finish(sender, message)
             case None if sender not in self.outcomes:
                 code, side = sender.driver.close(), sender.job.family.value
-                problem = f"the load driver of the {side} side exited with code {code}"
+                problem = f"the load generator of the {side} side exited with code {code}"
                 self._finish(sender, None if self.is_interrupted else ReplicationError(problem))
 
     def _followers(self, source: Assignment) -> list[Assignment]:

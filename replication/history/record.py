@@ -266,18 +266,18 @@ CPU_SHARE_MAX = 0.6
 
 @dataclass(slots=True)
 class DriverReport:
-    """How closely the load driver followed the schedule.
+    """How closely the load generator followed the schedule.
 
     The send lag is how late the driver began operations that were waiting for their scheduled time.
     Operations whose client was still busy with the previous one count as ``queued`` instead.
     """
 
     planned: int = 0  # operations in the plan
-    sent: int = 0  # operations that the load driver started
+    sent: int = 0  # operations that the load generator started
     send_lag_ns_p50: int = 0  # median delay from an operation's scheduled to its actual start
     send_lag_ns_p99: int = 0  # 99th percentile of the delay from scheduled to actual start
-    cpu_share: float = 0.0  # fraction of one core that the load driver used during the workload
-    generator_bound: bool = False  # whether the load driver, not the cluster, was the bottleneck
+    cpu_share: float = 0.0  # fraction of one core that the load generator used during the workload
+    generator_bound: bool = False  # whether the load generator, not the cluster, was the bottleneck
     clients: int = 0  # clients with a fixed schedule (open loop); 0: closed loop
     extra_clients: int = 0  # clients that were added because the planned ones were busy
     queued: int = 0  # operations that waited over 1 ms for their client's previous operation
@@ -304,10 +304,10 @@ class HostReport:
     address: str  # IP address on which its nodes listened
     cores: int  # cores that the nodes could use
     nodes: list[str]  # nodes that were placed on the machine
-    driver_round_trip_ns: int | None = None  # median round trip from the load driver
+    driver_round_trip_ns: int | None = None  # median round trip from the load generator
     peer_round_trip_ns: int | None = None  # median round trip to the farthest other machine
     clock_uncertainty_ns: int = 0  # bound on the error of the times of its nodes' events
-    wall_offset_ns: int = 0  # lead of its wall clock over the load driver's; nodes subtract it
+    wall_offset_ns: int = 0  # lead of its wall clock over the load generator's; nodes subtract it
     fdatasync_ns_p50: int | None = None  # median fdatasync latency of its disk
 
 
@@ -320,9 +320,9 @@ class MachineReport:
     """
 
     nodes_waited_share: float | None = None  # mean CPU wait fraction of nodes; real databases: None
-    driver_waited_share: float | None = None  # CPU wait fraction of the load driver and any proxy
+    driver_waited_share: float | None = None  # CPU wait fraction of the generator and any proxy
     others_share: float | None = None  # fraction of the usable CPU that other programs used
-    hosts: list[HostReport] = field(default_factory=list)  # empty: the load driver's machine
+    hosts: list[HostReport] = field(default_factory=list)  # empty: the load generator's machine
     failure: str = ""  # the loss of a machine, which ended the run and is not a result
     disk_stalled_share: float | None = None  # fraction of the workload in which the disk stalled
     concurrent_with: list[str] = field(default_factory=list)  # systems that ran at the same time
@@ -387,7 +387,7 @@ class History:
     simulated_disks: bool = False  # whether real nodes ran on FUSE disks, which sync instantly
     fdatasync_ns_p50: int | None = None  # median fdatasync latency of the disk, if measured
     fdatasync_ns_p99: int | None = None  # 99th percentile of the disk's fdatasync latency
-    driver: DriverReport = field(default_factory=DriverReport)  # statistics of the load driver
+    driver: DriverReport = field(default_factory=DriverReport)  # statistics of the load generator
     machine: MachineReport = field(default_factory=MachineReport)  # CPU contention during the run
     links: LinkTotals = field(default_factory=LinkTotals)  # traffic between nodes
     node_cpu_seconds: dict[str, float] = field(default_factory=dict)  # node -> CPU time used

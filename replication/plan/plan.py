@@ -267,7 +267,7 @@ class Plan:
                 planned.kind if planned.update is None else update_kind
             ]
             if (kind, level, replicas) == (planned.kind, None, 0):
-                return planned  # the common case: a copy would slow down the load driver
+                return planned  # the common case: a copy would slow down the load generator
             return replace(planned, kind=kind, consistency=level, replicas=replicas)
 
         for operation in operations:

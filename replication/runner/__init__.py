@@ -1,7 +1,7 @@
 """Executes a plan on any implementation of ``replication.system.System``.
 
     execute      one side of a run from start to end, or both sides with the same faults
-    load         the load driver: every client's operations, on time
+    load         the load generator: every client's operations, on time
     load_slices  a closed loop in slices, which two clusters run together or in turns
     preload      writes every key before the load
     nemesis      the faults of a plan, on schedule

@@ -1,4 +1,4 @@
-"""The load driver: runs the sessions of all clients, each a sequence of operations.
+"""The load generator: runs the sessions of all clients, each a sequence of operations.
 
 In an open loop an operation starts when it is due. If its client is busy, an extra client sends it
 (``extra_clients``); with a fixed number of clients, it waits. Latency always counts from the due
@@ -52,7 +52,7 @@ PrepareClient: TypeAlias = Callable[[PlannedClient, Iterator[PlannedOperation]],
 
 
 class LoadTarget(Protocol):
-    """The part of ``replication.system.System`` that the load driver needs."""
+    """The part of ``replication.system.System`` that the load generator needs."""
 
     @property
     def clock(self) -> Clock:

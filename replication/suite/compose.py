@@ -162,7 +162,7 @@ def warning_blocks(results: Results, notes: Iterable[Note]) -> Iterator[Block]:
 
 
 def _queueing_blocks(shown: Iterable[Series]) -> Iterator[Block]:
-    """Yield a warning if the figures of these series include waiting in the load driver."""
+    """Yield a warning if the figures of these series include waiting in the load generator."""
     if warning := queueing_warning((s.name, run.side) for s in shown for run in s.runs):
         yield Paragraph([Span(warning)], "warning")
 

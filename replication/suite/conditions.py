@@ -139,7 +139,7 @@ def _unusable_reason(series: Series, metric: str) -> str:
     is_rate = metric_unit(base_metric(metric)) is Unit.RATE
     for each in filter(None, (series, baseline)):
         if is_rate and any(is_driver_saturated(run.side) for run in each.measured):
-            return f"the load driver limited the throughput of {each.name}"
+            return f"the load generator limited the throughput of {each.name}"
     return ""
 
 

@@ -179,7 +179,9 @@ class Results:
         ]
         limited = sum(is_driver_saturated(run.side) for series in ran for run in series.measured)
         if limited:
-            doubts.append(f"The load driver limited the throughput in {pluralize(limited, 'run')}.")
+            doubts.append(
+                f"The load generator limited the throughput in {pluralize(limited, 'run')}."
+            )
         # A variant may guarantee nothing on purpose, but each side needs one that can be checked.
         for family in dict.fromkeys(series.family for series in ran):
             sides = [run.side for series in ran if series.family == family for run in series.runs]

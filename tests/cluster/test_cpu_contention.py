@@ -1,4 +1,4 @@
-"""Run-queue wait of the nodes and the load driver, and the CPU use of other processes."""
+"""Run-queue wait of the nodes and the load generator, and the CPU use of other processes."""
 
 import asyncio
 import os

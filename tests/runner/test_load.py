@@ -1,4 +1,4 @@
-"""The load driver, its timers and its client links, on a fake target."""
+"""The load generator, its timers and its client links, on a fake target."""
 
 import asyncio
 from collections.abc import Callable, Iterator

@@ -8,5 +8,5 @@
     system        such a cluster as a ``replication.system.System``
 
 Dask carries only process control and logs. Requests, replication and control calls go directly
-between the load driver and the nodes.
+between the load generator and the nodes.
 """

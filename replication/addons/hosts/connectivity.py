@@ -1,4 +1,4 @@
-"""Checks that the load driver and all machines can connect to each other, before any node starts.
+"""Checks that the load generator and all machines can connect to each other before nodes start.
 
 A firewall that admits only Dask's ports would otherwise look like a cluster that fails to serve.
 """

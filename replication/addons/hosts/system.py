@@ -36,7 +36,7 @@ class HostsSystem(ProcessSystem):
             if (nodes := spec.all_nodes[index :: len(workers)])
         ]
         super().__init__(spec, self._machines)
-        self._contention = CpuContentionMonitor(tuple)  # of the load driver alone
+        self._contention = CpuContentionMonitor(tuple)  # of the load generator alone
 
     async def start(self) -> None:
         await self._pool.start()

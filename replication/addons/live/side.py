@@ -122,7 +122,7 @@ class SimulatedClusterObserver:
     def run_until(self, until_ns: int) -> None:
         """Simulate up to ``until_ns``, then poll the cluster's state."""
         self._simulate_until(self._facts.zero_ns + until_ns)
-        # The load driver disables the garbage collector, but this run may last for hours.
+        # The load generator disables the garbage collector, but this run may last for hours.
         gc.enable()
         self._poll()
 

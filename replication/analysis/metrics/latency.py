@@ -172,7 +172,7 @@ def leader_regions(view: View) -> list[str]:
 
 
 def driver_lag_fraction(view: View) -> float | None:
-    """Return the fraction of the measured latency that is the load driver's own sending delay.
+    """Return the fraction of the measured latency that is the load generator's own sending delay.
 
     The fraction is computed for the median and for p99, and the larger one is returned. It is
     relative to reads or writes, whichever were faster. Return None if no operation completed.

@@ -1,4 +1,4 @@
-"""Notes on how far the results can be trusted: the machine, the load driver and the faults."""
+"""Notes on how far the results can be trusted: the machine, the load generator and the faults."""
 
 from collections.abc import Iterable, Iterator, Sequence
 
@@ -16,7 +16,7 @@ from replication.wording.amounts import (
 from replication.wording.notes import Note, Priority
 from replication.wording.phrases import join_names, pluralize
 
-LOAD = "load"  # the kind of note on a machine or a load driver that could not keep up
+LOAD = "load"  # the kind of note on a machine or a load generator that could not keep up
 LAG_SHARE_MAX = 0.1  # fraction of a latency below which the driver's lag changes no conclusion
 UNSENT_SHARE_MAX = 0.01
 QUEUED_SHARE_MAX = 0.01  # fewer waiting requests do not reach the 99th percentile
@@ -109,7 +109,7 @@ def self_reported_power_loss_warning(sides: Iterable[SideFindings]) -> str:
 def _describe_cpu_contention(machine: MachineReport) -> str:
     shares = {
         "The nodes": machine.nodes_waited_share,
-        "The load driver": machine.driver_waited_share,
+        "The load generator": machine.driver_waited_share,
     }
     waited = [
         f"{who} waited for a CPU core for {format_percentage(share)} of the workload "
@@ -150,7 +150,7 @@ def _describe_method(side: SideFindings) -> Iterator[str]:
 
 
 def is_driver_bottleneck(side: SideFindings) -> bool:
-    """Return whether the load driver was saturated, or late enough to distort the latencies."""
+    """Return whether the load generator was saturated, or late enough to distort the latencies."""
     is_late = side.lag_share is None or side.lag_share > LAG_SHARE_MAX
     return side.generator_bound and (side.driver.cpu_share > CPU_SHARE_MAX or is_late)
 
@@ -175,7 +175,7 @@ def _driver_notes(side: SideFindings) -> Iterator[Note]:
             else f"its lag is at most {share} of the median and p99 latency"
         )
         message = (
-            f"Generator-bound: the load driver started 1 % of operations more than "
+            f"Generator-bound: the load generator started 1 % of operations more than "
             f"{format_duration_ns(driver.send_lag_ns_p99)} late (limit "
             f"{format_exact_duration(SEND_LAG_NS_P99_MAX)}; median "
             f"{format_duration_ns(driver.send_lag_ns_p50)}) and used "
@@ -211,7 +211,7 @@ def queueing_warning(sides: Iterable[tuple[str, SideFindings]]) -> str:
 
 
 def _client_notes(side: SideFindings) -> Iterator[Note]:
-    """Yield a note if requests waited in the load driver because their client was busy."""
+    """Yield a note if requests waited in the load generator because their client was busy."""
     driver = side.driver
     if driver.queued:
         advice = "Set workload.initial_clients instead of workload.clients."

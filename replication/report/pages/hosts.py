@@ -12,19 +12,19 @@ from replication.wording.amounts import DASH, format_duration_ns, format_percent
 from replication.wording.phrases import pluralize
 
 _COLUMNS = (
-    *("Machine", "Cores", "Nodes", "Round trip from the load driver"),
+    *("Machine", "Cores", "Nodes", "Round trip from the load generator"),
     *("Round trip to the farthest machine", "Disk sync", "Clock uncertainty", "Wall clock offset"),
 )
 _METHOD = (
-    "Round trips are TCP handshakes. Operations are timed on the load driver's clock. Node events "
-    "are mapped to it with an offset that is measured before and after each run, and nodes "
+    "Round trips are TCP handshakes. Operations are timed on the load generator's clock. Node "
+    "events are mapped to it with an offset that is measured before and after each run, and nodes "
     "subtract the wall clock offset from their timestamps. With several runs, the uncertainty is "
     "the largest, and the other times are medians."
 )
 
 
 def is_driver_saturated(side: SideFindings) -> bool:
-    """Return whether the load driver's CPU limited a run."""
+    """Return whether the load generator's CPU limited a run."""
     if side.driver.limit_per_s is not None:
         return True
     return bool(side.machine.hosts) and side.driver.cpu_share > CPU_SHARE_MAX
@@ -62,11 +62,11 @@ def _describe_driver(runs: Sequence[SideFindings]) -> str:
         return f" in {count} of {len(runs)} runs" if len(runs) > 1 else ""
 
     if saturated := sum(map(is_driver_saturated, runs)):
-        return f"The load driver was a bottleneck{among(saturated)}; {used}."
+        return f"The load generator was a bottleneck{among(saturated)}; {used}."
     if late := sum(map(is_driver_bottleneck, runs)):
         delay = f"started requests late enough to affect the latencies{among(late)}"
-        return f"The load driver was not saturated ({used}), but {delay}."
-    return f"The load driver was not the bottleneck; {used}."
+        return f"The load generator was not saturated ({used}), but {delay}."
+    return f"The load generator was not the bottleneck; {used}."
 
 
 def host_blocks(sides: Sequence[SideFindings]) -> Iterator[Block]:

@@ -83,11 +83,11 @@ def test_the_report_states_machines_round_trips_uncertainty_and_bottleneck(folde
     assert describe_hosts(sides) == (
         "Real processes ran on 2 machines with 2 to 8 cores, up to 2 nodes on each. Round trips "
         "between them took 300 µs to 2.00 ms. The times of node events are accurate to 700 µs. The "
-        "load driver was a bottleneck in 1 of 2 runs; it used up to 90.0 % of a core."
+        "load generator was a bottleneck in 1 of 2 runs; it used up to 90.0 % of a core."
     )
     assert describe_hosts(sides[:1]).endswith("not the bottleneck; it used up to 10.0 % of a core.")
     never_loaded = replace(sides[0], driver=DriverReport())
-    assert "load driver" not in describe_hosts([never_loaded])
+    assert "load generator" not in describe_hosts([never_loaded])
     late = replace(sides[0], generator_bound=True, lag_share=0.5)
     assert describe_hosts([sides[0], late]).endswith("to affect the latencies in 1 of 2 runs.")
     assert "&lt;b&gt;vm1 (192.0.2.1)" in to_html(Document("t", [*host_blocks(sides)]))
@@ -102,7 +102,7 @@ def test_a_throughput_that_the_load_driver_limited_tests_no_claim(folder, driver
     condition = ["crash.leader.throughput > 1"]
     [evaluation] = evaluate(condition, results).evaluations
     assert bool(evaluation.outcomes) is is_tested
-    assert ("load driver" not in evaluation.untested_reason) is is_tested
+    assert ("load generator" not in evaluation.untested_reason) is is_tested
     assert (results.verdict == "valid") is is_tested
     assert evaluate(["crash.leader.lost-writes = 0"], results).truth is Truth.TRUE
 

@@ -265,7 +265,7 @@ def test_a_real_database_reports_only_driver_wait_and_other_programs() -> None:
     marks = collect_notes([run])
     assert not any("schedstat" in mark.text for mark in marks)
     phrase = next(mark.text for mark in marks if "too busy" in mark.text)
-    assert "The load driver waited for a CPU core for 38.5 % of the workload" in phrase
+    assert "The load generator waited for a CPU core for 38.5 % of the workload" in phrase
     assert "Other programs used 71.0 % of the CPU." in phrase
     assert "nodes" not in phrase
 

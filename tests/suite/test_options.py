@@ -43,6 +43,13 @@ def test_a_users_quorum_applies_to_every_cell_of_the_failover_tables():
         assert {case.setup["w"] for case in cases if case.family == "leaderless"} == {"3"}
 
 
+def test_a_row_in_which_no_write_succeeded_is_shown():
+    results = chosen_results("failover", overrides=["w=3"], leader="multi_leader")
+    [section] = [each for each in results.suite.section if each.of == ["partition"]]
+    labels = [row.label for row, _ in plan_grid(section.chart[0], results).rows]
+    assert "Dynamo, W=3 R=2" in labels
+
+
 def test_the_conflict_table_keeps_its_strategies_with_other_options():
     results = chosen_results("conflicts", overrides=["cluster.nodes=5"], leader="primary_backup")
     rows = grid_rows(results.suite.figure, results)

@@ -11,7 +11,7 @@ from replication.analysis.intervals import SAMPLES_MIN
 from replication.analysis.metrics.lookup import find_worst_run, format_metric, metric_value
 from replication.analysis.worst_run import WORST_RUN_NOTE, WorstRun
 from replication.checker.findings import Verdict, worst_verdict
-from replication.plan.metrics import Unit, metric_unit
+from replication.plan.metrics import PreferredDirection, Unit, find_metric, metric_unit
 from replication.report.charts import plot
 from replication.report.charts.requests import load_axis, request_legend, request_marks
 from replication.report.charts.svg import LinearScale
@@ -166,8 +166,12 @@ def _draws_requests(columns: Sequence[Column], rows: Sequence[Row]) -> bool:
 
 
 def _has_only_zeros(columns: Sequence[Column], row: Row) -> bool:
-    """Return whether a row is left out. One with its own metric or drawing never is."""
-    if row.metric or row.draw:
+    """Return whether a row is left out, because nothing happened in its runs.
+
+    One with its own metric or drawing never is. Nor is one in which no request succeeded.
+    """
+    metrics = filter(None, (find_metric(column.metric) for column in columns))
+    if row.metric or row.draw or any(m.better is PreferredDirection.MORE for m in metrics):
         return False
     return all(
         series is None or (column.draw != "guarantee" and is_zero(series, column.metric))

@@ -50,14 +50,14 @@ def edit(path: Path, old: str, new: str) -> None:
 
 def test_lock_format_tells_the_metric_definitions():
     """New definitions need a new lock format, and their predecessors in ``lab/legacy``."""
-    assert (FORMAT, METRIC_DEFINITIONS) == (7, 6)
+    assert (FORMAT, METRIC_DEFINITIONS) == (8, 6)
 
 
 @pytest.mark.parametrize("lab", LABS, ids=lambda lab: lab.name)
 def test_everything_that_a_built_in_lab_asks_for_is_reproduced(lab):
     for part in lab.all_parts():
         for question in part.question:
-            assert is_certainly_wrong(question, {question.name: "7"}, lab, FORMAT - 1), question
+            assert is_certainly_wrong(question, {question.name: "7"}, lab, 6), question
         for name in filter(None, (part.scenario, part.swarm)):
             for expectation in read_toml(lab.path(name)).get("expect", ()):
                 assert "check" in expectation or is_reproduced_metric(expectation["measure"]), name

@@ -6,8 +6,8 @@ from shutil import copy
 import pytest
 
 from replication.errors import ConfigError
-from replication.lab.answers import analyse_side
-from replication.lab.catalogue import LOCK, Task, read_task
+from replication.lab.answers import analyse_side, check_answer
+from replication.lab.catalogue import FORMAT, LOCK, Task, read_task
 from replication.lab.courses import find_lab
 from replication.plan.load import load_scenario
 from tests.support.released_runs import DIGESTS, digest
@@ -26,6 +26,7 @@ from tests.support.released_runs import DIGESTS, digest
     "sloppy-stale:strict leaderless 5 11",
     "leader-crash:blind-writes leaderless 6 11",
     "majority-lost:available leaderless 6 11",
+    "majority-lost:available leaderless 7 11",
 )
 @pytest.mark.parametrize("run", DIGESTS["labs"])
 def test_the_run_of_a_question_has_its_released_history(run: str) -> None:
@@ -36,13 +37,22 @@ def test_the_run_of_a_question_has_its_released_history(run: str) -> None:
     assert digest(history) == DIGESTS["labs"][run]
 
 
+@pytest.mark.long
+def test_the_outage_of_the_staggered_crashes_counts_only_for_an_earlier_lock() -> None:
+    lab = find_lab("10-choose")
+    (question,) = (each for part in lab.part for each in part.question if each.name == "raft-down")
+    answers = {"raft-down": "2.58 s"}  # as format 7 reported it
+    assert check_answer(question, answers, lab, 11, lock_format=7) is None
+    assert check_answer(question, answers, lab, 11, lock_format=FORMAT)
+
+
 @pytest.mark.parametrize("setting", ["workload.route=token-aware", "workload.transactions=0.5"])
 def test_what_the_earlier_client_lacks_is_refused(setting: str) -> None:
     with pytest.raises(ConfigError, match="lab_format"):
         load_scenario("steady", ["run.lab_format=4", setting])
 
 
-@pytest.mark.parametrize("number", [5, 6, 7])
+@pytest.mark.parametrize("number", [5, 6, 7, 8])
 def test_a_stored_lock_opens(number: int, tmp_path: Path) -> None:
     copy(Path(__file__).parents[1] / f"earlier/lab-{number}.lock", tmp_path / LOCK)
     assert read_task(tmp_path) == Task("01-one-crash", "eve", format=number)

@@ -22,7 +22,6 @@ from replication.analysis.metrics.staleness import (
 from replication.analysis.records.windows import DURING
 from replication.checker.view import View, end_ns
 from replication.history import History, Outcome
-from replication.lab.catalogue import FORMAT
 from replication.lab.legacy.convergence import with_earlier_convergence
 from replication.lab.legacy.outages import longest_outage, normal_latency_ns
 from replication.lab.legacy.windows import window_in_version_4, window_in_version_5
@@ -31,6 +30,7 @@ from replication.protocol import Family
 
 LAST_FORMAT_WITH_TOLERANCE = 2  # of ``lab.lock``
 LAST_FORMAT_BEFORE_VERSION_5 = 5  # of ``metric_definitions``; format 6 has version 5
+LAST_FORMAT_BEFORE_VERSION_6 = 6
 
 # Tolerances for the leaderless side; guide.md states them.
 OUTAGE_TOLERANCE_NS = 200_000_000
@@ -44,7 +44,7 @@ def analyse_as_released(history: History, release: int) -> SideFindings:
 
     That holds for the metrics in ``coverage`` and for convergence.
     """
-    if release == FORMAT:
+    if release > LAST_FORMAT_BEFORE_VERSION_6:
         return analyse(history)
     side, view = analyse(with_earlier_convergence(history)), View(history)
     has_version_5 = release > LAST_FORMAT_BEFORE_VERSION_5

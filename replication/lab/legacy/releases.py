@@ -27,11 +27,12 @@ from replication.protocol import Family, Instant, Membership
 from replication.runner.load import session_factory
 from replication.simulation.network import VirtualLink
 
-# A release is identified by the format of its ``lab.lock``. These four are reproduced exactly.
+# A release is identified by the format of its ``lab.lock``. These five are reproduced exactly.
 UNFITTED_RELEASE = 3
 FITTED_RELEASE = 4
 UNBOUNDED_TURNS_RELEASE = 5  # it has today's links, and today's routing in clients and Dynamo nodes
 FREE_FORWARDING_RELEASE = 6  # it also has today's CPU costs and turns
+STAGGERED_CRASHES_RELEASE = 7  # it differs from today's only in the scenario ``majority-lost``
 
 # Stating this cost selects all of ``replication.plan.hardware.UNFITTED_PROCESSOR``.
 _UNFITTED_COSTS = "simulation.processor.turn=100us"
@@ -42,12 +43,26 @@ _EARLIER_DEFAULTS = {
         ' us-west = { eu-west = "137ms" } }',
     ),
 }
+_EARLIER_MAJORITY_LOST = (
+    'workload.keys={ count = 40, pick = "zipfian" }',
+    'fault=[{ kind = "kill", target = "n1", at = "2s", for = "3.4s" },'
+    ' { kind = "kill", target = "n2", at = "2.8s", for = "3.2s" },'
+    ' { kind = "kill", target = "n3", at = "3.6s", for = "2.8s" }]',
+)
 _ZIPFIAN_YCSB_WORKLOADS = ("ycsb-a", "ycsb-b", "ycsb-c", "ycsb-f")
 
 
-def earlier_releases(lock_format: int) -> range:
-    """Return the earlier releases whose runs count for a lock; its student may have upgraded."""
-    return range(max(lock_format, UNFITTED_RELEASE), FREE_FORWARDING_RELEASE + 1)
+def earlier_releases(lock_format: int, scenario: str = "") -> range:
+    """Return the earlier releases whose runs count for a lock; its student may have upgraded.
+
+    A release that ran ``scenario`` as it runs today is left out.
+    """
+    last = STAGGERED_CRASHES_RELEASE if _is_majority_lost(scenario) else FREE_FORWARDING_RELEASE
+    return range(max(lock_format, UNFITTED_RELEASE), last + 1)
+
+
+def _is_majority_lost(scenario: str) -> bool:
+    return scenario.partition(":")[0] == "majority-lost"
 
 
 def with_rules_of_release(lab: Lab, task: Task) -> Lab:
@@ -69,6 +84,13 @@ def equivalent_release(scenario: str, release: int) -> int:
 
 def overrides_of_release(scenario: str, release: int) -> tuple[str, ...]:
     """Return the overrides that give ``scenario`` the settings that it had in ``release``."""
+    overrides = _simulator_overrides(scenario, release)
+    if _is_majority_lost(scenario) and release <= STAGGERED_CRASHES_RELEASE:
+        return (*overrides, *_EARLIER_MAJORITY_LOST)
+    return overrides
+
+
+def _simulator_overrides(scenario: str, release: int) -> tuple[str, ...]:
     if release > UNBOUNDED_TURNS_RELEASE:
         return ()
     # The planner reads this too: it determines the number of clients and the replica placement.

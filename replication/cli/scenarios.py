@@ -42,12 +42,23 @@ SUITE_QUESTIONS = {
     "conflicts": "What happens to concurrent writes to the same key?",
     "capacity": "Which rate does each design serve within a latency objective?",
 }
-# The scenarios that `replication scenarios` shows without --all, by topic.
+# The arguments of `replication simulate` that show each topic of a textbook.
+TEXTBOOK_TOPICS = {
+    "Steps of a failover": "leader-crash",
+    "Split brain": "split-brain",
+    "N/W/R quorums": "quorum-table",
+    "W = 1 against W = 3": "async-loses-writes:leaderless --set w=1,3",
+    "Sloppy quorums": "sloppy-stale",
+    "Hinted handoff": "hinted-handoff",
+    "Merkle trees": "outage-beyond-window",
+    "Gossip": "gossip-rounds",
+    "Multi-leader": "several-leaders-conflict",
+}
+# Further scenarios that `replication scenarios` shows without --all, by topic.
 FEATURED_SCENARIOS = {
-    "Failover": ("leader-crash", "async-loses-writes"),
-    "Network partitions": ("leader-partition", "split-brain"),
+    "Failover": ("async-loses-writes", "leader-partition"),
     "Conflicts": ("concurrent-writers", "split-writers", "shopping-cart"),
-    "Consistency": ("leader-pause", "quorum-table", "write-skew"),
+    "Consistency": ("leader-pause", "write-skew"),
     "Performance": ("steady", "wan-three-regions"),
 }
 
@@ -58,8 +69,8 @@ FEATURED_SCENARIOS = {
 def scenarios_command(show_all: bool, output: str) -> None:
     """List suites and scenarios, and the question that each answers.
 
-    By default it shows the suites, then a selection of scenarios by topic. JSON output always has
-    every scenario, and no suite.
+    By default it shows the suites, the scenario for each textbook topic, and a selection of the
+    others. JSON output always has every scenario, and no suite.
 
     \b
     $ replication scenarios
@@ -86,12 +97,14 @@ def scenarios_command(show_all: bool, output: str) -> None:
 
 
 def _format_featured_scenarios(questions: Mapping[str, str]) -> str:
-    """Return the suites and the featured scenarios by topic, wrapped to the terminal's width."""
+    """Return the suites, the topics and the featured scenarios, wrapped for the terminal."""
     featured = [name for names in FEATURED_SCENARIOS.values() for name in names]
-    width = max(map(len, featured))
+    width = max(map(len, [*featured, *TEXTBOOK_TOPICS]))
     formatter = click.HelpFormatter(max_width=120)
     with formatter.section("Suites (several scenarios, one report)"):
         formatter.write_dl([(name.ljust(width), text) for name, text in SUITE_QUESTIONS.items()])
+    with formatter.section("Textbook topics (run with `replication simulate`)"):
+        formatter.write_dl([(name.ljust(width), text) for name, text in TEXTBOOK_TOPICS.items()])
     for topic, names in FEATURED_SCENARIOS.items():
         with formatter.section(topic):
             formatter.write_dl([(name.ljust(width), questions[name]) for name in names])

@@ -15,7 +15,7 @@ from click.testing import CliRunner
 
 from replication.cli import HASH_SEED, ExitCode, LazyGroup, main, run
 from replication.cli.commands import COMMANDS, GROUPS
-from replication.cli.scenarios import FEATURED_SCENARIOS
+from replication.cli.scenarios import FEATURED_SCENARIOS, TEXTBOOK_TOPICS
 from replication.report.storage.run_directory import create, write_reports
 from tests.support.findings_sample import leader_crash
 
@@ -225,7 +225,8 @@ def test_scenarios_shows_a_selection_by_topic_unless_all_are_requested() -> None
     questions = {row["name"]: row["question"] for row in json.loads(as_json)}
     code, out, _ = invoke("scenarios")
     assert code == 0
-    _suites, *sections, footer = (" ".join(section.split()) for section in out.split("\n\n"))
+    _suites, topics, *sections, footer = (" ".join(part.split()) for part in out.split("\n\n"))
+    assert topics.endswith(" ".join(f"{name} {line}" for name, line in TEXTBOOK_TOPICS.items()))
     assert sections == [
         " ".join([f"{topic}:", *(f"{name} {questions[name]}" for name in names)])
         for topic, names in FEATURED_SCENARIOS.items()

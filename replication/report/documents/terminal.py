@@ -4,7 +4,7 @@ Every verdict is also given as text, so NO_COLOR and pipes lose no information. 
 interpreted as markup.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from io import StringIO
 
 import rich.table
@@ -40,6 +40,7 @@ from replication.wording.amounts import DASH
 WIDTH_MAX = 100  # longer lines are hard to follow across
 COLUMN_GAP = 2
 BARS = "▁▂▃▄▅▆▇█"
+_LABEL_WIDTH_MIN = 16  # with less room for the labels, a table is printed in parts
 _NUMBER_WIDTH_MIN = 16
 _STYLES = {"strong": "bold", "note": "dim", "held": "green", "failed": "red", "unclear": "yellow"}
 # Rich breaks lines at a no-break space too. This character is unprintable, so no text has it.
@@ -156,6 +157,51 @@ def _print_wrapped(console: Console, text: Text, first_indent: str = "", indent:
 def _print_table(console: Console, table: Table) -> None:
     width = min(console.width, WIDTH_MAX)
     heads, *rows = ([*map(_cell, row)] for row in (table.columns, *table.rows))
+    console.print()
+    _print_wrapped(console, Span(table.title, "strong"))
+    for part in _split_columns(console, table, [heads, *rows], width):
+        own_heads, *own_rows = ([row[index] for index in (0, *part)] for row in (heads, *rows))
+        if part and part[0] > 1:
+            console.print()
+        console.print(_lay_out(console, table, own_heads, own_rows, width), width=width)
+    _print_wrapped(console, Span(plain_text(table.note), "note"))
+    console.print()
+
+
+def _split_columns(
+    console: Console, table: Table, lines: Sequence[Sequence[rich.text.Text]], width: int
+) -> list[list[int]]:
+    """Divide the columns of numbers into parts that leave room for the labels of the rows."""
+    labels, *columns = zip(*lines, strict=True)
+    if table.content != "numbers":
+        return [[*range(1, len(columns) + 1)]]
+    room = width - min(max(console.measure(each).maximum for each in labels), _LABEL_WIDTH_MIN)
+    parts: list[list[int]] = [[]]
+    used = 0
+    for index, cells in enumerate(columns, 1):
+        needed = _least_width(console, cells) + COLUMN_GAP
+        if parts[-1] and used + needed > room:
+            parts.append([])
+            used = 0
+        parts[-1].append(index)
+        used += needed
+    return parts
+
+
+def _least_width(console: Console, cells: Sequence[rich.text.Text]) -> int:
+    """Return the width of a column of numbers at which no word and no short value is broken."""
+    longest_word = max(console.measure(cell).minimum for cell in cells)
+    longest_value = max(console.measure(cell).maximum for cell in cells[1:])
+    return max(longest_word, min(longest_value, _NUMBER_WIDTH_MIN))
+
+
+def _lay_out(
+    console: Console,
+    table: Table,
+    heads: Sequence[rich.text.Text],
+    rows: Sequence[Sequence[rich.text.Text]],
+    width: int,
+) -> rich.table.Table:
     printed = rich.table.Table(box=None, pad_edge=False, padding=(0, COLUMN_GAP, 0, 0))
     printed.add_column(heads[0], overflow="fold")
     # Headings and ranges wrap before the labels of the rows do.
@@ -163,21 +209,13 @@ def _print_table(console: Console, table: Table) -> None:
     room = (width - label_width) // max(len(heads) - 1, 1) - COLUMN_GAP
     for index, head in enumerate(heads[1:], 1):
         if table.content == "numbers":
-            longest_word = max(console.measure(row[index]).minimum for row in (heads, *rows))
-            values = min(
-                max(console.measure(row[index]).maximum for row in rows), _NUMBER_WIDTH_MIN
-            )
-            widest = max(room, longest_word, values)
+            widest = max(room, _least_width(console, [row[index] for row in (heads, *rows)]))
             printed.add_column(head, justify="right", max_width=widest, overflow="fold")
         else:
             printed.add_column(head, overflow="fold")
     for row in rows:
         printed.add_row(*row)
-    console.print()
-    _print_wrapped(console, Span(table.title, "strong"))
-    console.print(printed, width=width)
-    _print_wrapped(console, Span(plain_text(table.note), "note"))
-    console.print()
+    return printed
 
 
 def _cell(cell: Cell) -> rich.text.Text:

@@ -1,26 +1,24 @@
 """Three nodes under load, relative to an earlier commit and to etcd. It needs an idle machine.
 
-    uv run python -m tests.benchmarks.capacity 3887bec4                  # about 20 minutes
-    uv run python -m tests.benchmarks.capacity 3887bec4 --only cpu idle --rounds 5
+    uv run python -m tests.benchmarks.capacity 8971c842                  # about 15 minutes
+    uv run python -m tests.benchmarks.capacity 8971c842 --only stream unary etcd --systems raft
 
-capacity   the highest open-loop rate of puts with a p99 under 50 ms (``open_load.toml``)
-etcd       the same for etcd, which ``replication systems --get etcd`` installs, with its Go client
-unbatched  the same for Raft, on a bare stream with one operation in each message
+stream     the throughput of puts from the load generator, and its CPU time for each
+unary      the throughput with one call for each put, from a Go client
+etcd       that of etcd, which ``replication systems --get etcd`` installs, with its Go client
 cpu        the busiest node's CPU time per write, saturated by a closed loop
 idle       latencies at 70 requests per second
 overload   the throughput at two and five times the capacity, and the recovery afterwards
 forwarding the same for one key on seven Dynamo nodes, four of which forward their requests
 
-The commits take turns. For ``cpu`` they run at the same time, each node with a CPU share, because
-the speed of a virtual machine changes from second to second. Each figure is the median of the
-rounds, followed by their range. A ratio compares measurements of the same round.
+The speed of a virtual machine changes from second to second. So the first three parts take turns in
+short slices (``paired.py``), and for ``cpu`` the commits run at the same time with CPU shares. Each
+round has new clusters. A figure is the median of the rounds, followed by their range.
 """
 
 import argparse
 import json
-import os
 import subprocess
-import sys
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -28,23 +26,25 @@ from statistics import median
 from tempfile import TemporaryDirectory
 
 from tests.benchmarks.command_times import export_commit
-from tests.benchmarks.etcd_capacity import build_client, etcd_capacity
-from tests.benchmarks.open_load import FIRST_RATE
+from tests.benchmarks.paired import (
+    build_unary_client,
+    figures_of,
+    script_on,
+    started_clients,
+    take_turns,
+)
 from tests.support.paths import ROOT
 
-PARTS = ("capacity", "etcd", "unbatched", "cpu", "idle", "overload", "forwarding")
+FIRST_RATE = 1_000
+PAIRED_PARTS = ("stream", "unary", "etcd")
+PARTS = (*PAIRED_PARTS, "cpu", "idle", "overload", "forwarding")
 # By the factor of the overload: a node's share of a core at which the generator can offer that.
 OVERLOAD_SHARES = {2: 0.12, 5: 0.07}
 FORWARDING_SETTINGS = ("cluster.nodes=7", "workload.keys.count=1")
 
 
 def measure(sources, *words):
-    script = Path(__file__).with_name("open_load.py")
-    environment = {**os.environ, "PYTHONPATH": str(sources)}
-    environment.pop("PYTHONDONTWRITEBYTECODE", None)
-    # The nodes of earlier commits import from the working directory first.
-    command = [sys.executable, "-P", script, *words]
-    return json.loads(subprocess.check_output(command, cwd=sources, env=environment))
+    return json.loads(subprocess.check_output(**script_on(sources, "open_load.py", *words)))
 
 
 def summary(values, form):
@@ -60,21 +60,8 @@ class Benchmark:
         self.earlier, self.systems = earlier, systems
         self.values = defaultdict(lambda: defaultdict(list))  # by figure, then by sources
 
-    def last(self, figure, sources):
-        """Return the rate of the previous round, where the next search begins."""
-        return next(reversed(self.values[figure][sources]), 0) or FIRST_RATE
-
-    def run_round(self, number, parts, etcd_client):
+    def run_round(self, number, parts):
         order = (ROOT, self.earlier) if number % 2 else (self.earlier, ROOT)
-        searches = [("capacity", system) for system in self.systems] * ("capacity" in parts)
-        for part, system in searches + [("unbatched", "raft")] * ("unbatched" in parts):
-            for sources in order:
-                figure = f"{system}: {part}, puts/s"
-                rate = measure(sources, part, system, f"rate={self.last(figure, sources)}")
-                self.values[figure][sources].append(rate)
-        if "etcd" in parts:
-            rate = etcd_capacity(etcd_client, self.last("etcd", "etcd"))
-            self.values["etcd"]["etcd"].append(rate)
         for system in self.systems:
             if "cpu" in parts:
                 with ThreadPoolExecutor() as pool:
@@ -86,18 +73,26 @@ class Benchmark:
                     self.values[f"{system}: idle {name}, µs"][sources].append(1000 * latency_ms)
 
     def print_figures(self):
-        etcd = self.values.pop("etcd", {}).get("etcd")
         for figure, by_sources in self.values.items():
             now, before = by_sources[ROOT], by_sources[self.earlier]
             print(figure)
             print(f"  now {summary(now, ',.0f')}, before {summary(before, ',.0f')}")
             print(f"  ratio {ratios(now, before)}")
-            if "unbatched" in figure and (rates := self.values.get("raft: capacity, puts/s")):
-                print(f"  ratio to the earlier capacity {ratios(now, rates[self.earlier])}")
-            if etcd and "capacity" in figure:
-                print(f"  ratio to etcd {ratios(now, etcd)}")
-        if etcd:
-            print(f"etcd: capacity, puts/s\n  {summary(etcd, ',.0f')}")
+
+
+def print_paired(system, earlier, unary_client, options):
+    commits, by_label = [("now", ROOT), ("before", earlier)], defaultdict(list)
+    for number in range(options.rounds):
+        commits.reverse()
+        setup = commits, system, options.only, unary_client, options.in_flight
+        with started_clients(*setup) as clients:
+            slices = take_turns(clients, options.turns, number)
+        for label, value in figures_of(slices).items():
+            by_label[label].append(value)
+    print(f"{system}: {options.in_flight} puts in flight")
+    for label, values in sorted(by_label.items()):
+        if any(values):
+            print(f"  {label} {summary(values, '.2f' if ' / ' in label else ',.0f')}", flush=True)
 
 
 def peak_rate(system, settings, rate):
@@ -139,6 +134,8 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
     parser.add_argument("commit")
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--turns", type=int, default=25, help="of each paired round")
+    parser.add_argument("--in-flight", type=int, default=128, help="in the paired parts")
     parser.add_argument("--only", nargs="+", choices=PARTS, default=PARTS)
     parser.add_argument("--systems", nargs="+", default=["raft", "dynamo"])
     parser.add_argument("--factors", nargs="+", type=int, choices=OVERLOAD_SHARES, default=[2, 5])
@@ -148,10 +145,14 @@ def main():
         earlier = Path(name) / "earlier"
         earlier.mkdir()
         export_commit(options.commit, earlier)
-        client = build_client(Path(name) / "client") if "etcd" in options.only else None
+        needs_go = "unary" in options.only or "etcd" in options.only
+        client = build_unary_client(Path(name) / "client") if needs_go else None
+        if any(part in options.only for part in PAIRED_PARTS):
+            for system in options.systems:
+                print_paired(system, earlier, client, options)
         benchmark = Benchmark(earlier, options.systems)
         for number in range(options.rounds):
-            benchmark.run_round(number, options.only, client)
+            benchmark.run_round(number, options.only)
         benchmark.print_figures()
     cases = []
     if "overload" in options.only:

@@ -6,7 +6,6 @@ It prints one JSON value. It uses only what 3887bec4 has too, so it runs on eith
 Latency counts from the intended time. A request that failed or was never sent is infinitely slow.
 """
 
-import asyncio
 import json
 import math
 import sys
@@ -14,13 +13,11 @@ import tempfile
 import time
 from contextlib import contextmanager
 from pathlib import Path
-from random import Random
 from statistics import median
 from unittest.mock import patch
 
 import uvloop
 
-from replication.client.grpc_client import open_channel
 from replication.cluster.fork_servers import keeping_fork_servers
 from replication.cluster.processes import PlannedProcessSystem
 from replication.history import Outcome, Phase
@@ -29,8 +26,6 @@ from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.protocol import SECOND_NS, Family
 from replication.runner.execute import execute
-from replication.runner.load import garbage_collector_disabled
-from replication.v1 import storage_pb2, storage_pb2_grpc
 
 SCENARIO = str(Path(__file__).with_name("open_load.toml"))
 FAMILIES = {
@@ -39,9 +34,6 @@ FAMILIES = {
     "dynamo": Family.LEADERLESS,
     "epaxos": Family.LEADERLESS,
 }
-P99_MS_MAX = 50
-WARMUP_S, MEASURED_S = 0.5, 2.0  # as in the scenario
-FIRST_RATE, RATE_MIN, BISECTIONS = 1_000, 30, 3
 OVERLOAD_S, RECOVERY_S = 5, 2
 
 
@@ -109,90 +101,6 @@ async def step(system, settings, rate):
     }
 
 
-async def highest_rate(p99_ms_at, first_rate=FIRST_RATE):
-    """Return the highest rate with a p99 under the limit, to within 9 %.
-
-    A rate misses the limit only if it does so twice, since one stall of the machine is enough.
-    """
-
-    async def is_met(rate):
-        return await p99_ms_at(rate) < P99_MS_MAX or await p99_ms_at(rate) < P99_MS_MAX
-
-    low, high, rate = 0, math.inf, first_rate
-    while not (low and high < math.inf):
-        if rate < RATE_MIN:
-            return 0
-        if await is_met(rate):
-            low, rate = rate, 2 * rate
-        else:
-            high, rate = rate, rate / 2
-    for _ in range(BISECTIONS):
-        rate = math.sqrt(low * high)
-        low, high = (rate, high) if await is_met(rate) else (low, rate)
-    return round(low)
-
-
-async def capacity(system, settings, rate=FIRST_RATE):
-    """Return the capacity with the load generator. The search begins at ``rate``."""
-
-    async def p99_ms_at(rate):
-        return (await step(system, settings, rate))["p99"]
-
-    return await highest_rate(p99_ms_at, rate)
-
-
-async def unbatched_step(system, settings, rate):
-    """Return the p99 on a bare stream to the leader, with one operation in each message."""
-    plan, family = make(system, settings)
-    with tempfile.TemporaryDirectory() as folder:
-        cluster = PlannedProcessSystem(plan, family, Path(folder))
-        try:
-            await cluster.start()
-            leader = (await cluster.statuses(plan.nodes))["n1"].leader
-            async with open_channel(cluster.cluster.endpoints[leader]) as channel:
-                call = storage_pb2_grpc.StorageServiceStub(channel).Pipeline()
-                with garbage_collector_disabled():
-                    return percentile(await stream_puts(call, cluster.clock, rate), 0.99)
-        finally:
-            await cluster.stop()
-
-
-async def stream_puts(call, clock, rate):
-    rng, due_ns, offset_s = Random(1), [], 0.0
-    start_ns = clock.now_ns() + SECOND_NS // 10
-    while (offset_s := offset_s + rng.expovariate(rate)) < WARMUP_S + MEASURED_S:
-        due_ns.append(start_ns + int(offset_s * SECOND_NS))
-    latencies = [math.inf] * len(due_ns)
-
-    async def write():
-        for number, at_ns in enumerate(due_ns):
-            if at_ns > clock.now_ns():
-                await clock.sleep_until(at_ns)
-            request = storage_pb2.PipelineRequest()
-            put = request.operations.add(number=number, timeout_ms=1_000).put
-            put.key, put.value = f"k{rng.randrange(1_000):04}", bytes(64)
-            put.write_id.client_id, put.write_id.sequence = f"c{number % 1_000}", number + 1
-            await call.write(request)
-
-    async def read():
-        async for response in call:
-            for result in response.results:
-                if result.HasField("put"):
-                    latencies[result.number] = (clock.now_ns() - due_ns[result.number]) / 1e6
-
-    tasks = [asyncio.create_task(write()), asyncio.create_task(read())]
-    await clock.sleep_until(due_ns[-1] + 2 * P99_MS_MAX * 1_000_000)
-    for task in tasks:
-        task.cancel()
-    await asyncio.wait(tasks)
-    return latencies[int(WARMUP_S * rate) :]
-
-
-async def unbatched(system, settings, rate=FIRST_RATE):
-    """Return the capacity with one operation in each message."""
-    return await highest_rate(lambda rate: unbatched_step(system, settings, rate), rate)
-
-
 async def cpu(system, settings):
     """Return the microseconds of CPU time per write of saturated nodes, in descending order.
 
@@ -250,7 +158,7 @@ async def overload(system, settings, rate, later_rate):
     }
 
 
-MEASUREMENTS = {each.__name__: each for each in (step, capacity, unbatched, cpu, idle, overload)}
+MEASUREMENTS = {each.__name__: each for each in (step, cpu, idle, overload)}
 ARGUMENTS = ("rate", "later_rate")
 
 

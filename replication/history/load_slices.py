@@ -24,3 +24,5 @@ class SlicedLoad:
     generator_share: float = 0.0  # of one core, used by the load generator or else by its proxy
     node_cpu_s: dict[str, float] = field(default_factory=dict)  # node -> its CPU time
     node_sent_bytes: dict[str, float] = field(default_factory=dict)  # node -> bytes to other nodes
+    busiest_cpu_share: float | None = None  # the largest fraction of that CPU time on one node
+    busiest_sender_share: float | None = None  # the largest fraction of those bytes from one node

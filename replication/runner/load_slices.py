@@ -8,7 +8,7 @@ first, then the slices of the curve, and then the measured ones.
 """
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from math import ceil, inf
 
 from replication.history import History, Operation, Phase
@@ -87,6 +87,8 @@ class SliceRunner:
         after = await read_usage(self._system)
         record.node_cpu_s = dict(increases(before.node_cpu_s, after.node_cpu_s))
         record.node_sent_bytes = dict(increases(before.node_sent_bytes, after.node_sent_bytes))
+        record.busiest_cpu_share = _largest_share(record.node_cpu_s)
+        record.busiest_sender_share = _largest_share(record.node_sent_bytes)
         generator_s = max(self._measured_cpu_s, after.proxy_cpu_s - before.proxy_cpu_s)
         record.generator_share = round(generator_s / self._measured_s, 3)
         self._history.driver = self._driver.report(self._measured_cpu_s, self._measured_s)
@@ -119,6 +121,11 @@ class SliceRunner:
         if self._arrival.latency_ns is not None:
             wanted = round(last.throughput_per_s * self._arrival.latency_ns / SECOND_NS)
             self._in_flight = min(max(wanted, 1), len(self._plan.clients))
+
+
+def _largest_share(amounts: Mapping[str, float]) -> float | None:
+    total = sum(amounts.values())
+    return max(amounts.values()) / total if total else None
 
 
 def summarise_slice(

@@ -55,9 +55,10 @@ def test_the_curve_trades_latency_for_throughput_and_is_not_measured():
 
 def test_the_leader_has_the_largest_shares():
     _, side = simulate_slices()
-    for amounts in side.slices.node_cpu_s, side.slices.node_sent_bytes:
-        assert len(amounts) == 3
-        assert max(amounts.values()) > sum(amounts.values()) / 2
+    load = side.slices
+    assert len(load.node_cpu_s) == len(load.node_sent_bytes) == 3
+    assert load.busiest_cpu_share > 0.9
+    assert 0.5 < load.busiest_sender_share < 1
 
 
 def test_the_measured_slices_follow_the_failover_and_the_fault_lasts():

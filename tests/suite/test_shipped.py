@@ -29,8 +29,7 @@ COSTLY_REQUESTS = ["simulation.processor.request=100us"]
 # One key with one copy. Slow nodes keep the rates, and so the simulations, small.
 ONE_COORDINATOR = [
     *("workload.keys.count=1", "workload.clients=84", "n=1", "w=1", "r=1"),
-    *("simulation.processor.request=1ms", "workload.arrival.rate=25/s"),
-    "workload.arrival.spacing=constant",
+    "simulation.processor.request=1ms",
 ]
 # For the beginning of each claim, settings under which its verdict is another one.
 OTHER_VERDICT = {
@@ -189,9 +188,7 @@ def test_a_setting_changes_the_verdict(start, claims, tmp_path):
     claim = dict(zip(OTHER_VERDICT, claims, strict=True))[start]
     published = read_stored()["simulated_verdicts"][claim.text]
     needed = [r.case_id for text in claim.holds for r in parse_condition(text).references]
-    # By default, a capacity has too few repetitions for a verdict.
-    seeds = [1, 2, 3, 4, 5] if needed[0].startswith("scaling.") else [1]
-    results = run_suite(part_of_suite("comparison", needed), tmp_path, OTHER_VERDICT[start], seeds)
+    results = run_suite(part_of_suite("comparison", needed), tmp_path, OTHER_VERDICT[start], [1])
     outcome = judge_claim(claim.model_copy(update={"counter": []}), results).outcome
     assert outcome is (Outcome.HELD if "Did not hold" in published else Outcome.DID_NOT_HOLD)
 

@@ -1,6 +1,6 @@
-"""The pictures: the comparison's main figure, its capacity curves, and the live page.
+"""The pictures: the comparison's main figure, and the live page.
 
-``tests.support.published`` writes the first two. This takes the screenshot, and needs Chromium:
+``tests.support.published`` writes the first. This takes the screenshot, and needs Chromium:
 
     uv run --group test python -m tests.support.pictures
 """
@@ -9,15 +9,12 @@ import shutil
 from importlib.resources import files
 from textwrap import wrap
 from threading import Thread
-from xml.etree import ElementTree
 
 from replication.report.charts import svg
 from replication.report.charts.requests import legend_entries
 from tests.support.paths import ROOT
 
 FIGURE, LIVE_PAGE = ROOT / "docs/images/comparison.svg", ROOT / "docs/images/live.png"
-CURVE = ROOT / "docs/images/capacity.svg"
-CURVE_WIDTH, AXIS_WIDTH = 800, 64
 MARGIN, LABEL_WIDTH, VALUE_WIDTH, ROW_HEIGHT = 16, 190, 72, 58
 WIDTHS = {"requests": 176, "number": 98, "guarantee": 96}
 STYLE = """
@@ -64,31 +61,6 @@ def figure_svg(grid):
     for line in wrap(grid.caption, 160):
         parts.append(svg.text(line, MARGIN, top := top + 18, ""))
     return _as_file(parts, width, top + MARGIN, grid.title)
-
-
-def curve_svg(chart):
-    """Return the legend and the first panel of a capacity chart, the tail latency, as a file."""
-    legend, panel, *_ = ElementTree.fromstring(f"<div>{chart.html}</div>")
-    y_title, frame, x_title = panel
-    title = f"Writes: {y_title.text}"
-    parts = [svg.text(title, MARGIN, 28, "ink large")]
-    left, top = MARGIN, 40
-    for [swatch] in legend:
-        meaning, swatch.tail = swatch.tail, None
-        entry_width = 44 + svg.text_width(meaning, 13)
-        if left + entry_width > CURVE_WIDTH:
-            left, top = MARGIN, top + 20
-        swatch.attrib |= {"x": f"{left:.0f}", "y": str(top)}
-        parts.append(ElementTree.tostring(swatch, encoding="unicode"))
-        parts.append(svg.text(meaning, left + 28, top + 11, ""))
-        left += entry_width
-    top += 34
-    frame_width = CURVE_WIDTH - AXIS_WIDTH - 2 * MARGIN
-    frame.attrib |= {"x": str(MARGIN + AXIS_WIDTH), "y": str(top), "width": str(frame_width)}
-    parts.append(ElementTree.tostring(frame, encoding="unicode"))
-    top += float(frame.get("height")) + 38
-    parts.append(svg.text(x_title.text, CURVE_WIDTH - MARGIN - frame_width / 2, top, "middle"))
-    return _as_file(parts, CURVE_WIDTH, top + MARGIN, title)
 
 
 def _as_file(parts, width, height, title):

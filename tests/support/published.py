@@ -25,7 +25,7 @@ from replication.analysis.metrics.lookup import find_worst_run
 from replication.report.documents.model import Paragraph, plain_text
 from replication.report.documents.series import base_metric, estimate_metric, estimate_worst
 from replication.report.documents.terminal import print_blocks
-from replication.suite.charts import draw_chart, metrics_shown, plan_grid
+from replication.suite.charts import metrics_shown, plan_grid
 from replication.suite.claims import Outcome, judge_claim
 from replication.suite.execute import BUSY_WARNING
 from replication.suite.references import Reference, parse_reference, references_in
@@ -35,7 +35,7 @@ from replication.suite.text_grid import text_grid
 from tests.support.harness.suites import shipped_suite
 from tests.support.pages import table
 from tests.support.paths import ROOT
-from tests.support.pictures import CURVE, FIGURE, curve_svg, figure_svg
+from tests.support.pictures import FIGURE, figure_svg
 
 README, FIGURES, TUTORIAL = ROOT / "README.md", ROOT / "docs/figures.md", ROOT / "docs/start.md"
 STORED = ROOT / "docs/comparison.json"
@@ -69,7 +69,7 @@ SCALING = (
     ("Dynamo, one hot key", "limits.hot"),
     ("Dynamo, N = nodes", "limits.everywhere"),
 )
-SCALING_COLUMNS = "3.capacity", "7.capacity", "7.ratio.capacity", "3.write-p50", "7.write-p50"
+SCALING_COLUMNS = "3.throughput", "7.throughput", "7.ratio.throughput", "3.write-p50", "7.write-p50"
 
 
 def pool(executions):
@@ -114,7 +114,12 @@ def measurements(results):
             executions = {}
             for sample in sorted(figure.samples, key=lambda sample: sample.run.side.seed):
                 by_seed = executions.setdefault(sample.run.execution, {})
-                by_seed[sample.run.side.seed] = sample.value
+                # A sample may be one slice, and only its whole run is published.
+                series, run = results.series[reference.case_id], sample.run
+                value = sample.value
+                if run.slice is not None:
+                    value = series.value(replace(run, slice=None), reference.metric)
+                by_seed[run.side.seed] = value
             values[f"{reference.case_id}.{reference.metric}"] = [*executions.values()]
     return {
         "answer": [f"**{t.text}**{plain_text(rest)}" for t, *rest in conclusion_lines(results)],
@@ -130,16 +135,6 @@ def quick_lines(results):
     print_blocks(conclusions, Console(file=sentences, width=WIDTH, color_system=None))
     grid = text_grid(results.suite.figure, results, WIDTH)
     return [*map(plain_text, grid.lines), "", *sentences.getvalue().splitlines()]
-
-
-def pictures(results):
-    """Return the main figure, and the curves of the section on the write bottleneck."""
-    charts = (chart for section in results.suite.section for chart in section.chart)
-    [curves] = (chart for chart in charts if chart.kind == "capacity")
-    return {
-        FIGURE: figure_svg(plan_grid(results.suite.figure, results)),
-        CURVE: curve_svg(draw_chart(curves, results)),
-    }
 
 
 def verdicts(results):
@@ -258,8 +253,7 @@ def publish(executions, quick):
         results = pool(executions)
         stored["commands"] = [each.command for each in executions]
         stored |= measurements(results)
-        for path, text in pictures(results).items():
-            path.write_text(text, encoding="utf-8")
+        FIGURE.write_text(figure_svg(plan_grid(results.suite.figure, results)), encoding="utf-8")
     elif executions:
         stored["simulated_verdicts"] = verdicts(pool(executions))
     write_stored(stored)

@@ -15,12 +15,16 @@ def unused_override_notes(request: Request, cases: Sequence[Case]) -> list[Note]
     """Return a warning for the user's overrides that no experiment uses."""
     if not request.overrides:
         return []
+    families = {case.family for case in cases if case.scenario and not case.fixed_system}
     scenarios = []
     for case in cases:
         if case.scenario and not case.fixed_system:
             # A suite has settings for several systems, of which only the chosen ones run.
             unused = {}
             for path, reason in case.scenario.unused.items():
+                # A case lacks the user's system on the other side, whose own cases decide.
+                if path.family != case.family and path.family in families:
+                    continue
                 is_in_suite = _is_set_by(case.scenario.overrides, path)
                 choice = case.scenario.plan.backends.get(Family(path.family))
                 is_of_chosen = choice is not None and load_backend(choice.path).name == path.system

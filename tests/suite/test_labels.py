@@ -106,3 +106,8 @@ def test_a_setting_that_every_variant_replaces_is_reported(tmp_path, override, i
     variants = VARIANTS.replace('label = "{setup.quorums}, far"', "needs = { w = 1, r = 3 }")
     results = planned(tmp_path, [override], ["leaderless"], variants)
     assert [note.text.split()[0] for note in results.notes] == [override] * is_reported
+
+
+def test_a_setting_of_the_chosen_model_is_not_reported_as_unused(tmp_path):
+    results = planned(tmp_path, ["w=3"], leaderless="like:cassandra")
+    assert (results.cases["e.leaderless"].setup["w"], results.notes) == ("3", [])

@@ -19,7 +19,6 @@ from tests.support.harness.suites import shipped_suite
 
 pytestmark = pytest.mark.long
 SUITES = sorted(shipped_suites())
-NOT_YET_REVISED = {"comparison"}
 
 
 def headline_statements(suite):
@@ -33,7 +32,7 @@ def headline_statements(suite):
             yield finding, []
 
 
-@pytest.mark.parametrize("name", sorted({*SUITES} - NOT_YET_REVISED))
+@pytest.mark.parametrize("name", SUITES)
 def test_a_sentence_has_conditions_that_test_every_number_in_it(name):
     suite, problems = shipped_suite(name), []
     for statement, inherited in headline_statements(suite):

@@ -85,7 +85,7 @@ def test_the_slices_are_stored_with_the_history(tmp_path):
 
 
 def test_slices_replace_another_arrival_and_say_so():
-    plain = sliced_plan()
+    plain = sliced_plan(workload={"arrival": {"kind": "closed", "think": "0s"}})
     opened = sliced_plan(workload={"arrival": {"kind": "open", "rate": "10/s"}})
     assert replace(opened, scenario=plain.scenario) == plain
     assert not note_texts(plain.notes, "replaced-arrival")

@@ -36,7 +36,7 @@ def with_one_arrival(document: ScenarioDocument) -> tuple[ScenarioDocument, list
     if workload.arrival is not None and workload.arrival.kind == "steps":
         workload = workload.model_copy(update={"slices": None})
         return document.model_copy(update={"workload": workload}), [_REPLACED_SLICES]
-    given = workload.arrival.model_dump(exclude_none=True) if workload.arrival else {}
+    given = dict(workload.arrival) if workload.arrival else {}
     is_replaced = any(value and value != "closed" for value in given.values())
     workload = workload.model_copy(update={"arrival": _CLOSED})
     notes = [_REPLACED_ARRIVAL] if is_replaced else []

@@ -122,7 +122,8 @@ def _points(levels: Sequence[LoadSlice]) -> list[LoadPoint]:
     for each in levels:
         if each.p50_ns is not None:
             tail_ms = failed_ms if each.p99_ns is None else each.p99_ns / 1e6
-            points.append(LoadPoint(each.throughput_per_s, each.p50_ns / 1e6, tail_ms))
+            rate_per_s = float(f"{each.throughput_per_s:.3g}")  # it may label the axis
+            points.append(LoadPoint(rate_per_s, each.p50_ns / 1e6, tail_ms))
     return points
 
 

@@ -53,7 +53,7 @@ def test_the_headline_survives_its_control_run(name):
     assert run.answer
     for shown in ([run], [run, control]):
         text = reports.terminal(*shown, width=80)
-        assert "Height: slowest request" in text
+        assert "Height: slowest answer" in text
         assert all(len(line) <= 80 for line in text.splitlines() if "replication " not in line)
     assert not set("[]{}") & set(headline)
 

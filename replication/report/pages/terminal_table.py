@@ -78,7 +78,8 @@ def _variant_names(columns: rows.Columns, width: int) -> list[str]:
     """Return the name of each column; without its system if that is too long and not needed."""
     names = [column.name for column in columns]
     labels = [column.label or column.system for column in columns]
-    is_too_wide = max(map(cell_len, names)) > width // 3
+    has_one_system = len({column.system for column in columns}) == 1
+    is_too_wide = max(map(cell_len, names)) > width // (3 if has_one_system else 2)
     return labels if is_too_wide and len(set(labels)) == len(labels) else names
 
 

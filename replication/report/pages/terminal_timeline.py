@@ -1,7 +1,7 @@
 """Draws the requests of runs with faults as lines of text, and lists the steps of each failover.
 
 A character stands for the requests that were due in its interval. Its height is the latency of the
-slowest one, on a linear scale that all lines share.
+slowest one that was answered, on a linear scale that all lines share.
 """
 
 from collections import defaultdict
@@ -123,7 +123,7 @@ def _draw(lanes: Sequence[_Lane], width: int, prefix: str) -> tuple[list[Line], 
             else:
                 lines.append([Span(align_left(lane.name, indent) + bars)])
     peak = format_duration_ns(round(peak_ms * MILLISECOND_NS))
-    legend = f"{prefix}Height: slowest request ({BARS[-1]} {peak})."
+    legend = f"{prefix}Height: slowest answer ({BARS[-1]} {peak})."
     if SOME_FAILED in symbols:
         legend += f" {SOME_FAILED}: some requests failed."
     if ALL_FAILED in symbols:

@@ -86,7 +86,8 @@ def columns_of(all_runs: Sequence[RunFindings]) -> list[Column]:
     by_system = len(titles) == len(pairs) and all("=" in name for name in groups)
     columns = []
     for name, family in sorted(pairs, key=lambda pair: occurrences[pair[1]] == 1):
-        label = "" if by_system or occurrences[family] == 1 else name
+        is_named_after_system = name == groups[name][0].sides[family].title.lower()
+        label = "" if by_system or occurrences[family] == 1 or is_named_after_system else name
         own = [run for run in groups[name] if family in run.sides]
         columns.append(Column(name, series_of(own, family, label)))
         wanted = control_run_name(own[0].name)

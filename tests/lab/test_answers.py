@@ -91,7 +91,7 @@ def test_a_decimal_comma_is_not_a_thousands_separator(
 def test_no_message_contains_the_correct_answer(lock_format: int, monkeypatch) -> None:
     # Each earlier release costs two simulations, and no message comes from its runs.
     releases = [*answers.earlier_releases(lock_format)][:1]
-    monkeypatch.setattr(answers, "earlier_releases", lambda _: releases)
+    monkeypatch.setattr(answers, "earlier_releases", lambda *_: releases)
     lab, seed = LABS[0], 5
     for question in (question for part in lab.part for question in part.question):
         correct = answers.correct_answer(question, lab, seed)

@@ -17,6 +17,7 @@ from replication.report.pages.summary import first_metrics, named_metrics
 _LABEL_WIDTH_MIN = 28  # for the names of metrics; with less, they take three lines or more
 _HEADING_WIDTH_MIN = 9
 _METRICS_MIN = 4  # in a table of variants, if there is room for them
+_CONFIGURATIONS_MAX = 9  # of one system, below the table; the report has all
 _NUMBERED_FAULT = re.compile(r"(?<=\bfault) (?=\d)")
 
 
@@ -30,10 +31,10 @@ def metric_tables(
     metrics = [row for group in groups for row in group]
     if len(columns) <= 2 or _columns_width(columns, metrics) <= width - _LABEL_WIDTH_MIN:
         table = rows.metrics_table(columns, metrics, with_settings=False)
-        return [replace(table, note=_describe_settings(columns, len(columns)))]
+        return [replace(table, note=_describe_settings(columns))]
     tables = [*_tables_by_variant(run, columns, metrics, width)]
     if tables:
-        tables[-1] = replace(tables[-1], note=_describe_settings(columns, 1))
+        tables[-1] = replace(tables[-1], note=_describe_settings(columns))
     return tables
 
 
@@ -112,10 +113,13 @@ def _median(row: rows.Row, index: int) -> str:
     return plain_text([span for span in row.cells[index] if span.style != "note"])
 
 
-def _describe_settings(columns: rows.Columns, count_max: int) -> str:
-    """Return a sentence for each system whose variants have at most ``count_max`` settings."""
+def _describe_settings(columns: rows.Columns) -> str:
+    """Return a sentence for each system whose variants have few enough different settings."""
     settings: dict[str, dict[str, None]] = {}
     for column in columns:
         settings.setdefault(column.system, {})[column.runs[0].side.configuration] = None
-    listed = ((name, "; ".join(each)) for name, each in settings.items() if len(each) <= count_max)
-    return " ".join(f"{system}: {text}." for system, text in listed if text)
+    sentences = []
+    for system, configurations in settings.items():
+        if any(configurations) and len(configurations) <= _CONFIGURATIONS_MAX:
+            sentences.append(f"{system}: {'; '.join(configurations)}.")
+    return " ".join(sentences)

@@ -222,8 +222,16 @@ def test_a_hint_delay_shows_on_real_nodes(tmp_path):
     started_ns = max(event.time_ns for event in history.events if event.name == "node_started")
     assert report.converged_ns - started_ns > 1000 * MS
     # The node gets the writes at both edges of the fault, while it is being killed or polled.
-    missed = len(keys_written(history))
-    assert missed / 2 < report.differing_at_heal <= missed + 2
+    # It may also lack those that were still in flight at the healing, or whose outcome is unknown.
+    fault = history.faults[0]
+    overlapping = {
+        write.key
+        for write in history.operations
+        if write.kind.is_write and write.outcome is not Outcome.FAIL
+        if write.invoke_ns <= fault.healed_ns
+        if write.complete_ns is None or write.complete_ns > fault.injected_ns
+    }
+    assert len(keys_written(history)) / 2 < report.differing_at_heal <= len(overlapping) + 2
     delivered_ns = [event.time_ns for event in history.events if event.name == "hints_delivered"]
     assert report.converged_ns <= max(delivered_ns) + 200 * MS
 

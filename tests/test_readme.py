@@ -15,6 +15,12 @@ from tests.support.harness.suites import shipped_suite
 from tests.support.labs import LABS, read_solution
 from tests.support.paths import ROOT
 from tests.support.published import PUBLISH_QUICK, read_stored
+from tests.support.published_failover import (
+    FAILOVER_PICTURE,
+    SCENARIO,
+    failover_svg,
+    simulate_failover,
+)
 
 README = (ROOT / "README.md").read_text(encoding="utf-8")
 FENCED = re.findall(r"^```(\w*)\n(.*?)^```$", README, re.DOTALL | re.MULTILINE)
@@ -84,6 +90,13 @@ def test_the_client_prints_what_its_comment_says(
     finally:
         succeed(command("down"))
     assert capsys.readouterr().out == example("python").rpartition("# ")[2]
+
+
+@pytest.mark.long
+def test_the_picture_shows_the_run_of_its_command() -> None:
+    assert command(f"simulate {SCENARIO}").split()[2:] == [SCENARIO]
+    is_current = FAILOVER_PICTURE.read_text(encoding="utf-8") == failover_svg(simulate_failover())
+    assert is_current, "draw it again: uv run python -m tests.support.published_failover"
 
 
 def test_the_source_map_names_folders_that_exist() -> None:

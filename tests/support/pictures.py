@@ -60,10 +60,11 @@ def figure_svg(grid):
     top += 24
     for line in wrap(grid.caption, 160):
         parts.append(svg.text(line, MARGIN, top := top + 18, ""))
-    return _as_file(parts, width, top + MARGIN, grid.title)
+    return svg_file(parts, width, top + MARGIN, grid.title)
 
 
-def _as_file(parts, width, height, title):
+def svg_file(parts, width, height, title):
+    """Return a drawing as a file with the style of the reports."""
     style = (files("replication.report") / "templates/charts.css").read_text("utf-8") + STYLE
     background = svg.rect(0, 0, width, height, "paper")
     parts = [f"<style><![CDATA[{style}]]></style>", background, *parts]

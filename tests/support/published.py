@@ -3,11 +3,12 @@
     uv run python -m tests.support.published RUN... [--check]
 
 The README and ``docs/figures.md`` take their figures from ``docs/comparison.json``. This replaces
-that file's measurements, and the pictures, with the runs of one or more executions of
-`replication compare` with different seeds, some of which may have `--section`. An execution of
+that file's measurements, and the pictures, with the runs of five or more executions of
+`replication compare` with different seeds, and of any further ones with `--section`. It writes
+nothing if they contradict a line of the README's table of choices. An execution of
 `replication compare quick`, alone or among those, replaces the README's first table and its
-sentences. After `replication simulate` it replaces the simulated verdicts; with ``--check`` it
-fails if those differ from the published ones, whatever they are.
+sentences. After `replication simulate` it replaces the simulated verdicts and the picture of a
+failover; with ``--check`` it fails if the verdicts differ from the published ones.
 """
 
 import argparse
@@ -36,6 +37,8 @@ from tests.support.harness.suites import shipped_suite
 from tests.support.pages import table
 from tests.support.paths import ROOT
 from tests.support.pictures import FIGURE, figure_svg
+from tests.support.published_choices import MINORITY, choice_references, choices_table
+from tests.support.published_failover import write_failover_picture
 
 README, FIGURES, TUTORIAL = ROOT / "README.md", ROOT / "docs/figures.md", ROOT / "docs/start.md"
 STORED = ROOT / "docs/comparison.json"
@@ -43,7 +46,6 @@ WIDTH = 80  # of the terminal
 QUICK_COMMAND = "replication compare quick"
 PUBLISH_QUICK = f"uv run {QUICK_COMMAND} && uv run python -m tests.support.published runs/latest"
 ROLES = "measured", "simulated", "controls"
-MINORITY = "windows.during_minority_side.writes.ok_share"
 # A label, a metric, and the variants of Raft and of Dynamo.
 ROWS = (
     ("Read performance: latency of reading one copy, relative to a majority",
@@ -104,6 +106,7 @@ def published_references(results):
         yield from (reference for reference in quoted if not reference.is_setup)
     yield from (Reference(case, metric) for _, metric, *cases in ROWS for case in cases)
     yield from (parse_reference(case + end) for _, case in SCALING for end in SCALING_COLUMNS)
+    yield from choice_references()
 
 
 def measurements(results):
@@ -164,10 +167,11 @@ def stored_estimate(stored, reference):
 
 def write_stored(stored):
     """Write the stored results, with the runs of an execution on one line, and the pages."""
+    pages = render_pages(stored)
     text = json.dumps(stored, indent=1, ensure_ascii=False)
     text = re.sub(r'\{(\s+"\d+":[^}]*)\}', lambda runs: f"{{{' '.join(runs[1].split())}}}", text)
     STORED.write_text(text + "\n", encoding="utf-8")
-    for page, text in render_pages(stored).items():
+    for page, text in pages.items():
         page.write_text(text, encoding="utf-8")
 
 
@@ -185,9 +189,10 @@ def render_pages(stored):
     scaling = [[label, *(cell(case + end) for end in SCALING_COLUMNS)] for label, case in SCALING]
     wrap = textwrap.TextWrapper(120, "- ", "  ", break_on_hyphens=False).fill
     grid, sentences = "\n".join(stored["quick"]).split("\n\n")
-    readme = {"quick": ["```", grid, "```"], "answer": map(wrap, stored["answer"])}
+    readme = {"quick": ["```", grid, "```"], "choices": choices_table(stored["values"])}
     tutorial = {"sentences": ["```", sentences, "```"]}
     figures = {
+        "answer": map(wrap, stored["answer"]),
         "commands": ["```", *stored["commands"], "```"],
         "table": table(("", "Leader-based: Raft", "Leaderless: Dynamo"), [*rows, EXAMPLES]),
         "verdicts": table(
@@ -253,10 +258,14 @@ def publish(executions, quick):
         results = pool(executions)
         stored["commands"] = [each.command for each in executions]
         stored |= measurements(results)
+        write_stored(stored)
         FIGURE.write_text(figure_svg(plan_grid(results.suite.figure, results)), encoding="utf-8")
-    elif executions:
-        stored["simulated_verdicts"] = verdicts(pool(executions))
-    write_stored(stored)
+    else:
+        if executions:
+            stored["simulated_verdicts"] = verdicts(pool(executions))
+        write_stored(stored)
+    if executions:
+        write_failover_picture()
 
 
 def main():

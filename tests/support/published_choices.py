@@ -1,0 +1,217 @@
+"""The README's table of when to choose which design, from the stored executions of the comparison.
+
+Each figure has the range in which one more execution is expected to fall. Each line has conditions,
+in the syntax of a suite, and is not published unless every stored execution meets them.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from decimal import ROUND_CEILING, ROUND_FLOOR, Context, Decimal
+from itertools import product
+from math import exp, log, sqrt
+from statistics import mean, median, stdev
+
+from replication.plan.metrics import Unit, metric_unit, unit_ns
+from replication.plan.quantity import Quantity
+from replication.report.documents.formats import TIMES_SIGN
+from replication.report.documents.series import RATIO
+from replication.suite.references import Reference, parse_condition, parse_reference
+from replication.wording.amounts import MILLISECOND_NS
+from tests.support.pages import table
+
+# For each reference, the executions that have it, each with the value of its runs by seed.
+Values = Mapping[str, Sequence[Mapping[str, float]]]
+
+# Student's t for a two-sided 99 % interval, by the number of executions. The table has over a dozen
+# figures, so at 95 % about every second execution would miss one range.
+T_99 = {5: 4.604, 6: 4.032, 7: 3.707, 8: 3.499, 9: 3.355, 10: 3.250, 15: 2.977, 20: 2.861}
+EXECUTIONS_MIN = min(T_99)
+
+COMPARISON, QUICK = "replication compare", "replication compare quick"
+BOTTLENECK = "replication compare --section 'Write bottleneck'"
+MINORITY = "windows.during_minority_side.writes.ok_share"
+
+
+@dataclass(frozen=True)
+class Choice:
+    """One line: a requirement, the design that meets it, and a metric of Raft and of Dynamo."""
+
+    need: str
+    design: str
+    label: str
+    metric: str
+    cases: tuple[str, str]
+    command: str
+    # "{raft}" and "{dynamo}" stand for the two figures.
+    when: tuple[str, ...]
+
+    @property
+    def figures(self) -> list[str]:
+        return [f"{case}.{self.metric}" for case in self.cases]
+
+    @property
+    def conditions(self) -> list[str]:
+        raft, dynamo = self.figures
+        return [text.format(raft=raft, dynamo=dynamo) for text in self.when]
+
+
+CHOICES = (
+    Choice(
+        need="more write throughput from more nodes",
+        design="Dynamo",
+        label="throughput of 7 nodes, relative to 3",
+        metric="ratio.throughput",
+        cases=("scaling.leader7", "scaling.leaderless7"),
+        command=BOTTLENECK,
+        when=("{raft} < 1.5", "{dynamo} > 1.1", "{dynamo} > 1.1 * {raft}"),
+    ),
+    Choice(
+        need="… and linearizability",
+        design="sharded Raft, with a leader for each key range",
+        label="the same, with Raft sharded",
+        metric="ratio.throughput",
+        cases=("scaling.sharded7", "scaling.leaderless7"),
+        command=BOTTLENECK,
+        when=("{raft} >= 1.5",),
+    ),
+    Choice(
+        need="writes on both sides of a partition",
+        design="Dynamo with W=1",
+        label="writes acknowledged on the minority side",
+        metric=MINORITY,
+        cases=("partition.leader", "partition.one"),
+        command=QUICK,
+        when=("{raft} = 0", "{dynamo} > 50%"),
+    ),
+    Choice(
+        need="no stale reads in a partition",
+        design="Raft, or Dynamo with W=R=2",
+        label="stale reads; Dynamo with W=R=1",
+        metric="fault-stale-share",
+        cases=("partition.leader", "partition.one"),
+        command=QUICK,
+        when=("{raft} = 0", "partition.majority.fault-stale-share = 0", "{dynamo} > 0"),
+    ),
+    Choice(
+        need="fast writes from every region",
+        design="Dynamo",
+        label="median write from eu-west; leader in us-east",
+        metric="regions.2.writes.p50_ms",
+        cases=("wan.leader", "wan.leaderless"),
+        command=QUICK,
+        when=("{dynamo} < 0.9 * {raft}",),
+    ),
+    Choice(
+        need="no wait for a failover",
+        design="Dynamo",
+        label="disruption per client if the leader or a Dynamo node crashes",
+        metric="fault-client-downtime",
+        cases=("crash.leader", "crash.leaderless"),
+        command=COMPARISON,
+        when=("{dynamo} < 0.5 * {raft}",),
+    ),
+    Choice(
+        need="low latency despite a slow node",
+        design="Dynamo",
+        label="requests that stay over 50 ms if the leader or a Dynamo node is slow",
+        metric="fault-lasting-failed-or-slow",
+        cases=("slow.leader", "slow.leaderless"),
+        command=COMPARISON,
+        when=("{raft} > 50%", "{dynamo} < 10%"),
+    ),
+    Choice(
+        need="conditional writes, so that no update is lost",
+        design="Raft",
+        label="concurrent updates lost; Raft with compare-and-set",
+        metric="lost-elements-share",
+        cases=("writers.cas", "writers.lww"),
+        command=QUICK,
+        when=("{raft} = 0", "{dynamo} > 0"),
+    ),
+)
+
+
+def choice_references() -> Iterator[Reference]:
+    """Yield each result that the table shows or rests on."""
+    for choice in CHOICES:
+        yield from map(parse_reference, choice.figures)
+        for text in choice.conditions:
+            yield from parse_condition(text).references
+
+
+def expected_range(executions: Sequence[Sequence[float]]) -> tuple[float, float]:
+    """Return the 99 % prediction interval of an execution's median, widened to every stored run.
+
+    It assumes a log-normal distribution, or a normal one if a median is 0. The single runs show
+    the spread of a metric that has few possible values, whose medians may all be equal.
+    """
+    medians = [median(runs) for runs in executions]
+    is_positive = min(medians) > 0
+    samples = [log(value) for value in medians] if is_positive else medians
+    t = T_99[max(count for count in T_99 if count <= len(samples))]
+    margin = t * stdev(samples) * sqrt(1 + 1 / len(samples))
+    low, high = mean(samples) - margin, mean(samples) + margin
+    if is_positive:
+        low, high = exp(low), exp(high)
+    values = [value for runs in executions for value in runs]
+    return max(0, min(low, *values)), max(high, *values)
+
+
+def format_figure(metric: str, executions: Sequence[Sequence[float]]) -> str:
+    """Return the median with its expected range, which is rounded outward to two digits."""
+    low, high = expected_range(executions)
+    if metric.startswith(RATIO):
+        scale, unit = 1.0, TIMES_SIGN
+    elif metric_unit(metric) is Unit.SHARE:
+        scale, unit, high = 100, " %", min(high, 1)
+    else:
+        scale, unit = unit_ns(metric) / MILLISECOND_NS, " ms"
+
+    def rounded(value: float, rounding: str | None = None) -> str:
+        # Twelve digits drop the error of floating point, which would be rounded outward too.
+        exact = Decimal(f"{value * scale:.12g}")
+        number = Context(prec=2, rounding=rounding).plus(exact)
+        return f"{number:,.{max(0, 1 - number.adjusted())}f}" if number else "0"
+
+    middle = rounded(median(map(median, executions))) + unit
+    ends = rounded(low, ROUND_FLOOR), rounded(high, ROUND_CEILING)
+    return middle if ends[0] == ends[1] else f"{middle} ({ends[0]} to {ends[1]})"
+
+
+def _executions(values: Values, reference: Reference) -> list[list[float]]:
+    name = f"{reference.case_id}.{reference.metric}"
+    executions = [[*by_seed.values()] for by_seed in values.get(name, ())]
+    if len(executions) < EXECUTIONS_MIN:
+        problem = f"needs {EXECUTIONS_MIN} executions with {name}, but has {len(executions)}"
+        raise SystemExit(f"the README's table of choices {problem}; name more folders")
+    return executions
+
+
+def _holds_in_every_execution(text: str, values: Values) -> bool:
+    """Return whether a condition holds for the least favourable executions of its two sides."""
+
+    def quantities(side: Reference | Quantity) -> list[Quantity]:
+        if isinstance(side, Quantity):
+            return [side]
+        medians = map(median, _executions(values, side))
+        if side.metric.startswith(RATIO):
+            return [Quantity(value, side.unit) for value in medians]
+        return [Quantity.of(side.metric, value) for value in medians]
+
+    condition = parse_condition(text)
+    pairs = product(quantities(condition.left), quantities(condition.right))
+    return all(a.satisfies(condition.comparison, b, condition.factor) for a, b in pairs)
+
+
+def choices_table(values: Values) -> list[str]:
+    """Return the lines of the table; raise SystemExit if the results don't support one."""
+    rows = []
+    for choice in CHOICES:
+        for text in choice.conditions:
+            if not _holds_in_every_execution(text, values):
+                problem = f'the results do not support "{choice.need}: {choice.design}"'
+                raise SystemExit(f"{problem}, which needs {text}; change the line in {__file__}")
+        references = map(parse_reference, choice.figures)
+        figures = [format_figure(choice.metric, _executions(values, each)) for each in references]
+        rows.append([choice.need, choice.design, choice.label, *figures, f"`{choice.command}`"])
+    return [*table(("if you need", "choose", "metric", "Raft", "Dynamo", "command"), rows)]

@@ -57,9 +57,13 @@ def test_one_contrary_execution_stops_the_publication(text):
         choices_table({**VALUES, name: [*VALUES[name], {"99": contrary}]})
 
 
-def test_four_executions_are_not_published():
+def test_four_executions_are_not_published(monkeypatch, tmp_path):
+    values = {name: executions[:4] for name, executions in VALUES.items()}
+    stored = {**published.read_stored(), "values": values}
+    monkeypatch.setattr(published, "STORED", tmp_path / "comparison.json")
     with pytest.raises(SystemExit, match="needs 5 executions"):
-        choices_table({name: executions[:4] for name, executions in VALUES.items()})
+        published.write_stored(stored)
+    assert not published.STORED.exists()
 
 
 @pytest.mark.long

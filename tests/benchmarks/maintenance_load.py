@@ -4,12 +4,14 @@
 
 It prints one JSON object. It uses only what 8971c842 has too, so it runs on either commit.
 
-It writes every key, and then makes the nodes do their maintenance at that size. For Raft it
-overwrites every key, which causes snapshots. For Dynamo it overwrites a few large values until the
-store has been compacted. For Raft it then empties a follower, and deletes all keys.
+It writes every key, and on Raft overwrites every key, with enough writes in flight to saturate the
+nodes. It then overwrites a few large values, until the nodes have taken snapshots and compacted
+their stores at that size. For Raft it then empties a follower, and deletes all keys.
 
 Two figures show stalls. The slowest write includes its wait behind others in flight. The slowest
 status reply, of 50 a second from each node, also shows a stall of a node that no write waits for.
+Both are given for each load. A reply takes several turns, which are long on a saturated node, so
+the few large writes show a stall of the maintenance work more clearly.
 """
 
 import asyncio
@@ -21,7 +23,7 @@ import tempfile
 import time
 from collections import deque
 from contextlib import suppress
-from itertools import count, islice
+from itertools import count, cycle, islice
 from pathlib import Path
 from random import Random
 
@@ -38,7 +40,7 @@ SCENARIO = str(Path(__file__).with_name("open_load.toml"))
 FAMILIES = {"raft": Family.LEADER, "dynamo": Family.LEADERLESS}
 NODES = ("n1", "n2", "n3")
 VALUE_BYTES, IN_FLIGHT = 1000, 96
-LARGE_VALUE_BYTES, LARGE_IN_FLIGHT = 15_000, 12
+LARGE_KEYS, LARGE_VALUE_BYTES, LARGE_IN_FLIGHT = 100, 15_000, 12
 GARBAGE_FACTOR = 2.8  # times the data; enough for any store's threshold
 PROBE_GAP_S, STATUS_TIMEOUT_S = 0.02, 30
 SETTLED_S = 5  # without a change; longer than a store takes to count as idle
@@ -69,6 +71,15 @@ class Load:
             await self.statuses()
             self.slowest_status_s = max(self.slowest_status_s, time.perf_counter() - began_s)
             await asyncio.sleep(PROBE_GAP_S)
+
+    def take_stalls(self, load_name):
+        """Return the slowest answers since the last call."""
+        figures = {
+            f"slowest write, {load_name}, ms": self.slowest_write_s * 1000,
+            f"slowest status, {load_name}, ms": self.slowest_status_s * 1000,
+        }
+        self.slowest_status_s = self.slowest_write_s = 0
+        return figures
 
     async def write(self, keys, value_bytes, in_flight=IN_FLIGHT):
         """Write ``keys``, or delete them if ``value_bytes`` is None. Failed writes are repeated."""
@@ -170,10 +181,11 @@ async def measure(load, system, key_count, folder):
         await load.write(keys, VALUE_BYTES)
         figures["CPU per overwrite, µs"] = (load.cpu_s() - filled_s) / key_count * 1e6
         figures["peak memory / data, overwritten"] = load.peak_memory_bytes() / data_bytes
-    else:
-        writes = int(GARBAGE_FACTOR * data_bytes / LARGE_VALUE_BYTES)
-        large_keys = (f"large-{number % 100}" for number in count())
-        await load.write(islice(large_keys, writes), LARGE_VALUE_BYTES, LARGE_IN_FLIGHT)
+    figures |= load.take_stalls("saturated")
+    large_keys = [f"large-{number}" for number in range(LARGE_KEYS)]
+    writes = int(GARBAGE_FACTOR * data_bytes / LARGE_VALUE_BYTES)
+    await load.write(islice(cycle(large_keys), writes), LARGE_VALUE_BYTES, LARGE_IN_FLIGHT)
+    data_bytes += LARGE_KEYS * LARGE_VALUE_BYTES
 
     async def compacted_bytes():
         with suppress(FileNotFoundError):
@@ -182,14 +194,13 @@ async def measure(load, system, key_count, folder):
 
     await settled(compacted_bytes)
     probe.cancel()
-    figures["slowest write, ms"] = load.slowest_write_s * 1000
-    figures["slowest status reply, ms"] = load.slowest_status_s * 1000
+    figures |= load.take_stalls("few large")
     if system == "raft":
         figures["elections"] = await load.term() - term
         disk_bytes = await load.disk_bytes()
         sent_bytes = await load.rebuild_bytes(folder)
         figures["bytes of a rebuild / data"] = sent_bytes and sent_bytes / data_bytes
-        await load.write(keys, None)
+        await load.write(keys + large_keys, None)
         figures["disk / data, overwritten"] = max(disk_bytes) / data_bytes
         figures["disk / data, all deleted"] = max(await settled(load.disk_bytes)) / data_bytes
     return figures

@@ -24,6 +24,7 @@ ONE_CORE_SHARE_MAX = 0.36  # of one cluster, so that the other of a pair fits on
 # Linux accepts one unprivileged change of an autogroup per interval, on the whole machine.
 AUTOGROUP_INTERVAL_S = 0.1
 AUTOGROUP_ATTEMPTS = 10
+LOWEST_PRIORITY_NICE = 19
 
 
 def choose_cores(total_share: float) -> list[int]:
@@ -54,15 +55,19 @@ def can_keep_awake(cores: Sequence[int], usable_cores: float) -> bool:
 def cores_kept_awake(cores: Sequence[int]) -> Iterator[None]:
     """Run a busy loop at the lowest priority on each of ``cores``."""
     command = [sys.executable, "-I", "-S", __file__, *map(str, cores)]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, start_new_session=True):
-        yield
+    with subprocess.Popen(command, stdin=subprocess.PIPE, start_new_session=True) as loops:
+        try:
+            yield
+        finally:
+            # A process needs a core to exit. On a busy machine, the loops would wait for seconds.
+            _set_session_nice(loops.pid, 0)
 
 
-def _lower_session_priority() -> None:
-    """Give this session the lowest priority, if the kernel divides the CPU among sessions first."""
+def _set_session_nice(pid: int, nice: int) -> None:
+    """Set the priority of a process's session, if the kernel divides the CPU among sessions."""
     for _ in range(AUTOGROUP_ATTEMPTS):
         try:
-            Path("/proc/self/autogroup").write_text("19", encoding="ascii")
+            Path(f"/proc/{pid}/autogroup").write_text(str(nice), encoding="ascii")
         except BlockingIOError:
             time.sleep(AUTOGROUP_INTERVAL_S)
             continue
@@ -72,8 +77,8 @@ def _lower_session_priority() -> None:
 
 
 def _run_busy_loops(cores: Sequence[int]) -> None:
-    _lower_session_priority()
     parent, loops = os.getpid(), []
+    _set_session_nice(parent, LOWEST_PRIORITY_NICE)
     for core in cores:
         if pid := os.fork():
             loops.append(pid)

@@ -286,6 +286,14 @@ class UsageSource(Protocol):
 
 
 @runtime_checkable
+class CpuLimitedSystem(Protocol):
+    """A ``System`` on real processes that honours ``cluster.cpu_share``."""
+
+    async def lift_cpu_limits(self) -> None:
+        """Let the nodes that are up use a whole core. One that does not answer keeps its share."""
+
+
+@runtime_checkable
 class CoreSystem(Protocol):
     """A ``System`` whose nodes are cores. Listing their contents does not block them."""
 

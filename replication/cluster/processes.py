@@ -413,6 +413,11 @@ class ProcessSystem:
             await self.cluster.expect_failure(node, False)
         return DiskCounts(response.syncs_slowed, response.syncs_stalled)
 
+    async def lift_cpu_limits(self) -> None:
+        for node in filter(self.is_up, self._spec.all_nodes):
+            with suppress(ControlCallFailed):
+                await self._control.call(node, control_pb2.LiftCpuLimitRequest())
+
     # Monitoring.
 
     async def statuses(

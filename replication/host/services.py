@@ -460,6 +460,12 @@ class ControlService(control_pb2_grpc.ControlServiceServicer):
             refused_write=fault.refused_write,
         )
 
+    async def LiftCpuLimit(
+        self, _request: control_pb2.LiftCpuLimitRequest, _context: _Context
+    ) -> control_pb2.LiftCpuLimitResponse:
+        self._node.limit_cpu(1)
+        return control_pb2.LiftCpuLimitResponse()
+
     async def ListProbes(
         self, _request: control_pb2.ListProbesRequest, _context: _Context
     ) -> control_pb2.ListProbesResponse:

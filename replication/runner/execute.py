@@ -61,7 +61,7 @@ from replication.runner.nemesis import Nemesis
 from replication.runner.node_catch_up import measure_node_catch_up
 from replication.runner.preload import preload
 from replication.runner.substitutes import implementation
-from replication.system import CoreSystem, System, without_excluded
+from replication.system import CoreSystem, CpuLimitedSystem, System, without_excluded
 
 
 class Stage(StrEnum):
@@ -435,6 +435,9 @@ class SideRun:
         await self._finish_watching_catch_up()
         history.settle_end_ns = self._clock.now_ns()
         self._enter_stage(Stage.READING_BACK)
+        # Nothing is timed from here on, and with a small share it would take longer than the load.
+        if self._plan.cpu_share < 1 and isinstance(system, CpuLimitedSystem):
+            await system.lift_cpu_limits()
         await self._read_back()
         # Reading the keys back triggers read repair, so compare again. Replicas that had converged
         # get the full time limit again, since delayed writes of the load may have arrived.

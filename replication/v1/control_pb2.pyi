@@ -742,6 +742,36 @@ class SetDiskFaultResponse(_message.Message):
 Global___SetDiskFaultResponse: _TypeAlias = SetDiskFaultResponse  # noqa: Y015
 
 @_typing.final
+class LiftCpuLimitRequest(_message.Message):
+    DESCRIPTOR: _descriptor.Descriptor
+
+    def __init__(
+        self,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___LiftCpuLimitRequest: _TypeAlias = LiftCpuLimitRequest  # noqa: Y015
+
+@_typing.final
+class LiftCpuLimitResponse(_message.Message):
+    DESCRIPTOR: _descriptor.Descriptor
+
+    def __init__(
+        self,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___LiftCpuLimitResponse: _TypeAlias = LiftCpuLimitResponse  # noqa: Y015
+
+@_typing.final
 class ListProbesRequest(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 

@@ -69,6 +69,11 @@ class ControlServiceStub(object):
                 request_serializer=replication_dot_v1_dot_control__pb2.SetDiskFaultRequest.SerializeToString,
                 response_deserializer=replication_dot_v1_dot_control__pb2.SetDiskFaultResponse.FromString,
                 _registered_method=True)
+        self.LiftCpuLimit = channel.unary_unary(
+                '/replication.v1.ControlService/LiftCpuLimit',
+                request_serializer=replication_dot_v1_dot_control__pb2.LiftCpuLimitRequest.SerializeToString,
+                response_deserializer=replication_dot_v1_dot_control__pb2.LiftCpuLimitResponse.FromString,
+                _registered_method=True)
         self.ListProbes = channel.unary_unary(
                 '/replication.v1.ControlService/ListProbes',
                 request_serializer=replication_dot_v1_dot_control__pb2.ListProbesRequest.SerializeToString,
@@ -133,6 +138,13 @@ class ControlServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def LiftCpuLimit(self, request, context):
+        """Ends the limit of `cluster.cpu_share`, until the node restarts.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def ListProbes(self, request, context):
         """Lists the latest latency probes that this node received, if probes are enabled.
         """
@@ -184,6 +196,11 @@ def add_ControlServiceServicer_to_server(servicer, server):
                     servicer.SetDiskFault,
                     request_deserializer=replication_dot_v1_dot_control__pb2.SetDiskFaultRequest.FromString,
                     response_serializer=replication_dot_v1_dot_control__pb2.SetDiskFaultResponse.SerializeToString,
+            ),
+            'LiftCpuLimit': grpc.unary_unary_rpc_method_handler(
+                    servicer.LiftCpuLimit,
+                    request_deserializer=replication_dot_v1_dot_control__pb2.LiftCpuLimitRequest.FromString,
+                    response_serializer=replication_dot_v1_dot_control__pb2.LiftCpuLimitResponse.SerializeToString,
             ),
             'ListProbes': grpc.unary_unary_rpc_method_handler(
                     servicer.ListProbes,
@@ -385,6 +402,33 @@ class ControlService(object):
             '/replication.v1.ControlService/SetDiskFault',
             replication_dot_v1_dot_control__pb2.SetDiskFaultRequest.SerializeToString,
             replication_dot_v1_dot_control__pb2.SetDiskFaultResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def LiftCpuLimit(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/replication.v1.ControlService/LiftCpuLimit',
+            replication_dot_v1_dot_control__pb2.LiftCpuLimitRequest.SerializeToString,
+            replication_dot_v1_dot_control__pb2.LiftCpuLimitResponse.FromString,
             options,
             channel_credentials,
             insecure,

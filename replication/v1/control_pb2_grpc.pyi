@@ -48,6 +48,8 @@ class ControlServiceStub:
     """Injects a fault into the core's clocks; an empty request heals it."""
     SetDiskFault: _grpc.UnaryUnaryMultiCallable[_control_pb2.SetDiskFaultRequest, _control_pb2.SetDiskFaultResponse]
     """Makes the disk slow, stalled or full; an empty request heals it."""
+    LiftCpuLimit: _grpc.UnaryUnaryMultiCallable[_control_pb2.LiftCpuLimitRequest, _control_pb2.LiftCpuLimitResponse]
+    """Ends the limit of `cluster.cpu_share`, until the node restarts."""
     ListProbes: _grpc.UnaryUnaryMultiCallable[_control_pb2.ListProbesRequest, _control_pb2.ListProbesResponse]
     """Lists the latest latency probes that this node received, if probes are enabled."""
     LosePower: _grpc.UnaryUnaryMultiCallable[_control_pb2.LosePowerRequest, _control_pb2.LosePowerResponse]
@@ -71,6 +73,8 @@ class ControlServiceAsyncStub(ControlServiceStub):
     """Injects a fault into the core's clocks; an empty request heals it."""
     SetDiskFault: _aio.UnaryUnaryMultiCallable[_control_pb2.SetDiskFaultRequest, _control_pb2.SetDiskFaultResponse]  # type: ignore[assignment]
     """Makes the disk slow, stalled or full; an empty request heals it."""
+    LiftCpuLimit: _aio.UnaryUnaryMultiCallable[_control_pb2.LiftCpuLimitRequest, _control_pb2.LiftCpuLimitResponse]  # type: ignore[assignment]
+    """Ends the limit of `cluster.cpu_share`, until the node restarts."""
     ListProbes: _aio.UnaryUnaryMultiCallable[_control_pb2.ListProbesRequest, _control_pb2.ListProbesResponse]  # type: ignore[assignment]
     """Lists the latest latency probes that this node received, if probes are enabled."""
     LosePower: _aio.UnaryUnaryMultiCallable[_control_pb2.LosePowerRequest, _control_pb2.LosePowerResponse]  # type: ignore[assignment]
@@ -133,6 +137,14 @@ class ControlServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_control_pb2.SetDiskFaultResponse, _abc.Awaitable[_control_pb2.SetDiskFaultResponse]]:
         """Makes the disk slow, stalled or full; an empty request heals it."""
+
+    @_abc_1.abstractmethod
+    def LiftCpuLimit(
+        self,
+        request: _control_pb2.LiftCpuLimitRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_control_pb2.LiftCpuLimitResponse, _abc.Awaitable[_control_pb2.LiftCpuLimitResponse]]:
+        """Ends the limit of `cluster.cpu_share`, until the node restarts."""
 
     @_abc_1.abstractmethod
     def ListProbes(

@@ -1,5 +1,6 @@
 """``cluster.cpu_share`` and the simulator's CPU costs."""
 
+import asyncio
 import os
 from pathlib import Path
 from random import Random
@@ -7,13 +8,16 @@ from random import Random
 import pytest
 
 from replication import api
+from replication.cluster.control import ControlClient
 from replication.cluster.cpu_contention import process_tree
+from replication.cluster.processes import PlannedProcessSystem
 from replication.errors import ConfigError
 from replication.history.files import read_history
 from replication.node.cpu_limit import BURST_NS, CpuLimit
 from replication.plan.hardware import UNFITTED_PROCESSOR, ProcessorSettings
 from replication.protocol import CpuCosts, Family
-from replication.v1 import storage_pb2
+from replication.runner.execute import Stage, execute
+from replication.v1 import control_pb2, storage_pb2
 from tests.support.harness.host_cluster import eventually, run_on_one_node
 
 SMALL = ["run.duration=1500ms", "run.warmup=500ms", "workload.clients=30", "workload.keys.count=30"]
@@ -47,6 +51,17 @@ def test_a_timer_does_not_overtake_messages_that_wait_for_the_share(tmp_path):
         node.on_clock_changed()  # arms the timer
         await eventually(lambda: len(waiting) >= 3, "the timer keeps firing")
         assert set(waiting) == {0}
+
+    run_on_one_node(tmp_path, scenario)
+
+
+def test_a_node_without_its_limit_never_waits(tmp_path):
+    async def scenario(nodes, client):
+        node, proof = nodes.processes["n1"].node, await client.proof()
+        node.limit_cpu(0.01)
+        await eventually(lambda: node.turns.cpu_wait_s() > 0, "polling uses up the share")
+        await client.control.LiftCpuLimit(control_pb2.LiftCpuLimitRequest(), metadata=proof)
+        assert node.turns.cpu_wait_s() == 0
 
     run_on_one_node(tmp_path, scenario)
 
@@ -112,6 +127,30 @@ def test_saturated_real_nodes_stay_within_their_share_and_leave_no_process(tmp_p
     # The start of a node is not limited. Without any limit, a node would use over 0.4 of a core.
     assert max(history.node_cpu_seconds.values()) < 0.15 + 0.05 * elapsed_s
     assert {*process_tree(os.getpid())} <= before
+
+
+@pytest.mark.long
+@pytest.mark.processes
+def test_the_share_ends_after_the_convergence_and_before_the_final_reads(tmp_path, monkeypatch):
+    steps, call = [], ControlClient.call
+
+    async def record_call(client, node, request, *arguments):
+        if isinstance(request, control_pb2.LiftCpuLimitRequest):
+            steps.append(node)
+        return await call(client, node, request, *arguments)
+
+    def record_stage(progress):
+        if progress.stage not in steps:
+            steps.append(progress.stage)
+
+    async def run():
+        plan = api.load_scenario("write-throughput:3-nodes", SMALL).plan
+        system = PlannedProcessSystem(plan, Family.LEADER, tmp_path)
+        return await execute(plan, Family.LEADER, system, on_progress=record_stage)
+
+    monkeypatch.setattr(ControlClient, "call", record_call)
+    assert not asyncio.run(run()).history.problems
+    assert steps[2:-1] == [Stage.SETTLING, Stage.READING_BACK, "n1", "n2", "n3", Stage.STOPPING]
 
 
 @pytest.mark.long

@@ -35,6 +35,9 @@ NODES = "cluster.nodes="
 WHOLE_CORE = "cluster.cpu_share=100%"
 # A node with a whole core refuses a request that has waited for 75 ms.
 WHOLE_CORE_LATENCY = "workload.slices.latency=30ms"
+_SEARCH_SETTINGS = [
+    f".workload.arrival.{key}" for key in ("bound", "percentile", "rate", "rate_max")
+]
 
 
 @dataclass(frozen=True, slots=True)
@@ -350,8 +353,16 @@ def _plan_case(
     )
     case = _choose_execution(case, plan, experiment, variant, request)
     if case.runs and case.repetitions == 0 and len(request.seeds) < 2:
+        if plan.steps and _sets_search(request):
+            return replace(case, repetitions=1)
         return replace(case, simulate=False, measure=False, unavailable=NEEDS_SEEDS)
     return case
+
+
+def _sets_search(request: Request) -> bool:
+    """Return whether the user sets the objective or the rates of a search for the capacity."""
+    keys = (override.partition("=")[0].strip() for override in request.overrides)
+    return any(path.endswith(f".{key}") for key in keys for path in _SEARCH_SETTINGS)
 
 
 def _needs_with_chosen_copies(

@@ -72,7 +72,15 @@ def _load_included(name: str, including: Path, problems: Problems) -> Suite:
         problems.add("include", f'"{name}" includes a suite itself, expected one that does not')
     problems.raise_if_any()
     assert path is not None
-    return load_suite(path)
+    included = load_suite(path)
+    if not is_shipped(path):
+        return included
+    # A built-in suite skips some experiments to save time, but the including one may need them.
+    experiments = [
+        each.model_copy(update={"repetitions": None}) if each.repetitions == 0 else each
+        for each in included.experiment
+    ]
+    return included.model_copy(update={"experiment": experiments})
 
 
 def suite_of_scenarios(names: Sequence[str], control: bool) -> Suite:

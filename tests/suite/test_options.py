@@ -3,8 +3,9 @@
 import pytest
 
 from replication.suite.charts import grid_rows, plan_grid
+from replication.suite.load import load_suite
 from tests.support.harness.sentences import chosen_results, printed_sentences
-from tests.support.harness.suites import part_of_suite, run_suite, shipped_suite
+from tests.support.harness.suites import part_of_suite, plan_suite, run_suite, shipped_suite
 
 pytestmark = pytest.mark.long
 
@@ -69,3 +70,29 @@ def test_raft_acknowledges_no_write_when_the_majority_of_five_is_lost(tmp_path):
     series = run_suite(suite, tmp_path, ["cluster.nodes=5"], [3]).series["majority.leader"]
     assert len(series.runs[0].side.faults[0].nodes) == 3
     assert series.figure("fault-writes-acknowledged").shown.value < 0.05
+
+
+def searches_of(cases):
+    return {case.experiment for case in cases if case.runs and case.scenario.plan.steps}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("override", "expected"),
+    [
+        ("workload.value_bytes=10", {"writes"}),
+        ("workload.arrival.bound=20ms", {"writes", "mixed", "degraded"}),
+        ("rate=100/s", {"writes", "mixed", "degraded"}),
+    ],
+)
+def test_a_users_own_objective_runs_every_search(override, expected):
+    cases = plan_suite(shipped_suite("capacity"), [override])
+    assert searches_of(cases) == expected
+    assert all(case.repetitions != 0 for case in cases if case.runs)
+
+
+@pytest.mark.long
+def test_a_suite_that_includes_the_capacity_has_every_search(tmp_path):
+    path = tmp_path / "mine.toml"
+    path.write_text('suite = 1\ninclude = "capacity"\n', encoding="utf-8")
+    assert searches_of(plan_suite(load_suite(path))) == {"writes", "mixed", "degraded"}

@@ -61,7 +61,8 @@ def test_suite_has_a_row_and_a_curve_for_each_workload(tmp_path):
     assert result.stdout.count("/s") >= 6
     assert result.stdout.count("\N{MULTIPLICATION SIGN}") >= 3
     assert page.count("answered requests per second") == 6  # two panels for each workload
-    assert page.count("objective: 70") == 1
+    assert page.count("objective: 70") == 3
+    assert " ".join(result.stdout.split()).lower().count("the highest rate") == 3
 
 
 @pytest.mark.long

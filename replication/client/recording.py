@@ -6,12 +6,10 @@ from collections.abc import MutableMapping
 from replication.client.requests import (
     EMPTY_CONTEXT,
     CausalContext,
-    KnownKeyState,
     build_request,
     complete_operation_from_reads,
     context_after_response,
-    format_write_id,
-    known_key_state_after_operation,
+    known_values,
     record_response,
     superseded_write_ids,
 )
@@ -22,14 +20,17 @@ from replication.plan.model import PlannedOperation
 from replication.protocol import Family, NodeId, StorageRequest, StorageResponse
 from replication.v1 import storage_pb2
 
+# Looking up the member of an enum costs as much as two function calls.
+_OK, _UNKNOWN = Outcome.OK, Outcome.UNKNOWN
+
 
 class Recorder:
     """Records one client's operations, one at a time, and remembers what the client has read."""
 
     def __init__(self, family: Family) -> None:
-        self._family = family
+        self._sends_replicas = family is Family.LEADERLESS  # an explicit R or W
         self.contexts: MutableMapping[str, CausalContext] = {}  # for the next write of each key
-        self._key_states: dict[str, KnownKeyState] = {}  # by key: as last read or written
+        self._last_successes: dict[str, Operation] = {}  # by key
         self._sent_context = EMPTY_CONTEXT  # of the request in progress
         self._other_operations: list[Operation] = []  # of the same transaction
 
@@ -46,7 +47,7 @@ class Recorder:
         )
         if not (planned.also or planned.stays_open):
             context = self._sent_context.context
-            return operation, problem or build_request(planned, self._family, context)
+            return operation, problem or build_request(planned, operation.replicas_asked, context)
         parts, self._other_operations = [planned], []
         for part_index, part in enumerate(planned.also, index + 1):
             other, part, refusal = self._build_operation(
@@ -71,50 +72,42 @@ class Recorder:
         Returns the record, the planned operation with the values that depend on earlier reads
         filled in, and an error if such a read is missing or ambiguous (otherwise None).
         """
-        known = self._key_states.get(planned.key)
-        other_key = self._key_states.get(planned.beside) if planned.beside is not None else None
-        planned, problem = complete_operation_from_reads(
-            planned,
-            None if known is None else known.values,
-            None if other_key is None else other_key.values,
-        )
-        is_write = planned.kind.is_write
-        carries = is_write and planned.with_context
-        self._sent_context = (
-            self.contexts.get(planned.key, EMPTY_CONTEXT) if carries else EMPTY_CONTEXT
-        )
+        key, kind = planned.key, planned.kind
+        last, problem = self._last_successes.get(key), None
+        if planned.update is not None or planned.expects_last:
+            other = None if planned.beside is None else self._last_successes.get(planned.beside)
+            planned, problem = complete_operation_from_reads(
+                planned, known_values(last), known_values(other)
+            )
+        # Keyword arguments would double the time that this takes.
         operation = Operation(
-            index=index,
-            client=planned.client,
-            kind=planned.kind,
-            key=planned.key,
-            phase=phase,
-            intended_ns=intended_ns,
-            invoke_ns=now_ns,
-            complete_ns=None,
-            outcome=Outcome.UNKNOWN,
-            value=planned.value,
-            expected=planned.expected,
-            write_id=format_write_id(planned) if is_write else None,
-            update=planned.update.value if planned.applied and planned.update else None,
-            transaction=planned.transaction,
-            based_on=superseded_write_ids(planned, self._sent_context, known),
-            consistency=planned.consistency,
-            replicas_asked=planned.replicas if self._family is Family.LEADERLESS else 0,
-            attempts=0,
+            index, planned.client, kind, key, phase, intended_ns, now_ns, None, _UNKNOWN
         )
+        operation.value, operation.expected = planned.value, planned.expected
+        operation.transaction, operation.consistency = planned.transaction, planned.consistency
+        operation.attempts = 0
+        if self._sends_replicas:
+            operation.replicas_asked = planned.replicas
+        if planned.applied and planned.update:
+            operation.update = planned.update.value
+        self._sent_context = EMPTY_CONTEXT
+        if kind.is_write:
+            operation.write_id = f"{planned.client}:{planned.sequence}"
+            if planned.with_context:
+                self._sent_context = self.contexts.get(key, EMPTY_CONTEXT)
+        operation.based_on = superseded_write_ids(planned, self._sent_context, last)
         return operation, planned, problem
 
     def record_success(
         self, now_ns: int, operation: Operation, node: NodeId, response: StorageResponse
     ) -> None:
         """Complete ``operation`` with the response from ``node``."""
-        operation.outcome = Outcome.OK
+        operation.outcome = _OK
         operation.complete_ns = now_ns
         record_response(operation, response, node)
         if (carried := context_after_response(operation, response, self._sent_context)) is not None:
             self.contexts[operation.key] = carried
-        if isinstance(response, storage_pb2.TransactResponse):
+        if type(response) is storage_pb2.TransactResponse:
             parts = (operation, *self._other_operations)
             record_reads(parts, response)
             copy_outcome(operation, self._other_operations)
@@ -124,8 +117,8 @@ class Recorder:
                 self.contexts[part.key] = (
                     context_after_response(part, read, self._sent_context) or EMPTY_CONTEXT
                 )
-                self._key_states[part.key] = known_key_state_after_operation(part)
-        self._key_states[operation.key] = known_key_state_after_operation(operation)
+                self._last_successes[part.key] = part
+        self._last_successes[operation.key] = operation
 
     def record_failure(
         self,
@@ -136,7 +129,7 @@ class Recorder:
         may_have_applied: bool,
     ) -> None:
         """End ``operation`` with its last error. An abandoned one has no ``complete_ns``."""
-        operation.outcome = Outcome.UNKNOWN if may_have_applied else Outcome.FAIL
+        operation.outcome = _UNKNOWN if may_have_applied else Outcome.FAIL
         operation.complete_ns = complete_ns
         if error is not None:
             operation.error, operation.message = error.reason, error.message
@@ -149,7 +142,7 @@ class Recorder:
         copy_outcome(operation, self._other_operations)
         if operation.kind is OperationKind.GET:
             for part in (operation, *self._other_operations):
-                self._key_states.pop(part.key, None)
+                self._last_successes.pop(part.key, None)
 
     def pop_other_transaction_operations(self) -> list[Operation]:
         """Take the operations of the last transaction, other than its first."""

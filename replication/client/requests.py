@@ -17,7 +17,7 @@ from replication.history import Operation, OperationKind, SeenVersion
 from replication.plan.model import PlannedOperation, Update
 from replication.plan.pairs import next_on_call_value
 from replication.plan.transfers import apply_balance_change
-from replication.protocol import Family, StorageRequest, StorageResponse, level_name
+from replication.protocol import StorageRequest, StorageResponse, level_name
 from replication.v1 import storage_pb2
 
 # A carried context may cover more ids than are listed: older ones are reachable through the
@@ -26,6 +26,11 @@ COVERED_IDS_MAX = 64
 
 _LEVELS = {level_name(value): value for value in storage_pb2.Consistency.values()}
 
+# Looking up the member of an enum costs as much as two function calls.
+_PUT = OperationKind.PUT
+_DELETE = OperationKind.DELETE
+_COMPARE_AND_SET = OperationKind.COMPARE_AND_SET
+
 _UPDATES = {
     Update.COUNT: storage_pb2.UPDATE_INCREMENT,
     Update.ADD: storage_pb2.UPDATE_ADD,
@@ -33,16 +38,15 @@ _UPDATES = {
 }
 
 
-# These classes are treated as immutable but are not frozen: every operation creates one of each,
-# and frozen dataclasses take twice as long to construct.
-
-
 @dataclass(slots=True)
 class CausalContext:
-    """A client's causal context for one key, and the write ids it is known to cover."""
+    """A client's causal context for one key, and the write ids it is known to cover.
+
+    Treat it as immutable. It is not frozen, because that would double its construction time.
+    """
 
     context: bytes
-    covers: tuple[str, ...]  # "client:sequence", oldest first
+    covers: tuple[str, ...]  # "client:sequence", oldest first, each only once
 
 
 EMPTY_CONTEXT = CausalContext(b"", ())
@@ -53,39 +57,37 @@ def parse_consistency(name: str | None) -> storage_pb2.Consistency.ValueType:
     return storage_pb2.CONSISTENCY_UNSPECIFIED if name is None else _LEVELS[name]
 
 
-def format_write_id(planned: PlannedOperation) -> str:
-    """Return the id of a planned write as "client:sequence", the form used in the history."""
-    return f"{planned.client}:{planned.sequence}"
-
-
-def build_request(planned: PlannedOperation, family: Family, context: bytes) -> StorageRequest:
-    """Return the request for ``planned``. R and W are sent only to leaderless clusters."""
-    consistency = parse_consistency(planned.consistency)
-    replicas = planned.replicas if family is Family.LEADERLESS else 0
-    if planned.kind is OperationKind.GET:
-        return storage_pb2.GetRequest(key=planned.key, consistency=consistency, r=replicas)
-    # Setting fields takes half as long as passing them to the constructor.
-    request: storage_pb2.PutRequest | storage_pb2.DeleteRequest | storage_pb2.CompareAndSetRequest
-    if planned.kind is OperationKind.PUT:
+def build_request(planned: PlannedOperation, replicas: int, context: bytes) -> StorageRequest:
+    """Return the request for ``planned``, with ``replicas`` as its R or W."""
+    # Setting a field takes half as long as passing it to the constructor, and defaults are skipped.
+    request: StorageRequest
+    if planned.kind is _PUT:
         request = storage_pb2.PutRequest()
         request.value = (planned.value or "").encode()
-        request.context, request.w = context, replicas
+        if context or replicas:
+            request.context, request.w = context, replicas
         if planned.update is not None and planned.applied:
             request.update = _UPDATES[planned.update]
-    elif planned.kind is OperationKind.DELETE:
+    elif not planned.kind.is_write:
+        request = storage_pb2.GetRequest()
+        request.r = replicas
+    elif planned.kind is _DELETE:
         request = storage_pb2.DeleteRequest(context=context, w=replicas)
     else:
         expected = None if planned.expected is None else planned.expected.encode()
         value = (planned.value or "").encode()
         request = storage_pb2.CompareAndSetRequest(expected=expected, value=value)
-    request.key, request.consistency = planned.key, consistency
-    write_id = request.write_id
-    write_id.client_id, write_id.sequence = planned.client, planned.sequence
+    request.key = planned.key
+    if planned.consistency is not None:
+        request.consistency = parse_consistency(planned.consistency)
+    if type(request) is not storage_pb2.GetRequest:
+        write_id = request.write_id
+        write_id.client_id, write_id.sequence = planned.client, planned.sequence
     return request
 
 
 _WITH_DOT = storage_pb2.PutResponse, storage_pb2.DeleteResponse
-_WITH_CONTEXT = storage_pb2.GetResponse, storage_pb2.PutResponse, storage_pb2.DeleteResponse
+_WITH_CONTEXT = storage_pb2.PutResponse, storage_pb2.GetResponse, storage_pb2.DeleteResponse
 
 
 def record_response(operation: Operation, response: StorageResponse, contacted_node: str) -> None:
@@ -99,7 +101,7 @@ def record_response(operation: Operation, response: StorageResponse, contacted_n
         operation.replicas.append(replica.node)
         if replica.fallback:
             operation.fallbacks.append(replica.node)
-    if isinstance(response, storage_pb2.GetResponse):
+    if type(response) is storage_pb2.GetResponse:
         operation.seen = [to_seen_version(version) for version in response.versions[:]]
     elif isinstance(response, _WITH_DOT) and response.HasField("dot"):
         operation.dot = format_dot(response.dot)
@@ -120,54 +122,52 @@ def context_after_response(
     """
     if not isinstance(response, _WITH_CONTEXT):
         return None
-    if not response.context:
+    context = response.context
+    if not context:
         return EMPTY_CONTEXT
-    if isinstance(response, storage_pb2.GetResponse):
-        return CausalContext(
-            response.context, tuple(version.write_id for version in operation.seen)
-        )
+    if type(response) is storage_pb2.GetResponse:
+        write_ids = [version.write_id for version in operation.seen]
+        return CausalContext(context, tuple(dict.fromkeys(write_ids)))
     assert operation.write_id is not None, "a write has an id"
     covers = (*carried.covers, operation.write_id)
-    return CausalContext(response.context, covers[-COVERED_IDS_MAX:])
+    return CausalContext(context, covers[-COVERED_IDS_MAX:])
 
 
-@dataclass(slots=True)
-class KnownKeyState:
-    """The values of a key as a client last read or wrote them, with the ids of their writes."""
+def known_values(last: Operation | None) -> tuple[str, ...] | None:
+    """Return the values that a client knows from its ``last`` successful operation on a key."""
+    if last is None:
+        return None
+    if not last.kind.is_write:
+        return tuple([version.value or "" for version in last.live])
+    return () if last.kind is _DELETE else (last.value or "",)
 
-    values: tuple[str, ...]
-    write_ids: tuple[str, ...]
 
-
-def known_key_state_after_operation(operation: Operation) -> KnownKeyState:
-    """Return the values and write ids that the client knows after a successful operation."""
-    if operation.kind is OperationKind.GET:
-        live = [version.value or "" for version in operation.seen if not version.tombstone]
-        return KnownKeyState(tuple(live), tuple([version.write_id for version in operation.seen]))
-    assert operation.write_id is not None, "a write has an id"
-    values = () if operation.kind is OperationKind.DELETE else (operation.value or "",)
-    return KnownKeyState(values, (operation.write_id,))
+def _known_write_ids(last: Operation) -> list[str]:
+    if last.write_id is not None:
+        return [last.write_id]
+    return [version.write_id for version in last.seen]
 
 
 def superseded_write_ids(
-    planned: PlannedOperation, carried: CausalContext, known: KnownKeyState | None
+    planned: PlannedOperation, carried: CausalContext, last: Operation | None
 ) -> list[str]:
     """Return the ids of the earlier writes that the write ``planned`` knowingly replaces.
 
-    These include the writes covered by ``carried``, the causal context sent with it.
+    These include the writes covered by ``carried``, the causal context sent with it. ``last`` is
+    the client's last successful operation on the key.
 
     A read-modify-write also replaces the writes that the client has read, whether or not the store
     returns contexts. A compare-and-set that expects the value its client knows replaces the write
     of that value, if it takes effect.
     """
-    write_ids = carried.covers
-    if known is not None:
-        expected = () if planned.expected is None else (planned.expected,)
-        updates = planned.update is not None and not planned.applied
-        swaps = planned.kind is OperationKind.COMPARE_AND_SET and known.values == expected
-        if updates or swaps:
-            write_ids = (*write_ids, *known.write_ids)
-    return list(dict.fromkeys(write_ids) if len(write_ids) > 1 else write_ids)
+    if last is not None:
+        replaces_last = planned.update is not None and not planned.applied
+        if not replaces_last and planned.kind is _COMPARE_AND_SET:
+            expected = () if planned.expected is None else (planned.expected,)
+            replaces_last = known_values(last) == expected
+        if replaces_last:
+            return list(dict.fromkeys([*carried.covers, *_known_write_ids(last)]))
+    return [*carried.covers]
 
 
 def to_seen_version(version: storage_pb2.Version) -> SeenVersion:
@@ -211,9 +211,7 @@ def complete_operation_from_reads(
         kept = _with_room_for_item(planned, values) if planned.items_max else values
         value = apply_update(planned.update, kept, planned.value or "", other_key_values or ())
         planned = replace(planned, value=value, expects_last=True)
-    if planned.expects_last and (
-        planned.kind is OperationKind.COMPARE_AND_SET or planned.is_precondition
-    ):
+    if planned.expects_last and (planned.kind is _COMPARE_AND_SET or planned.is_precondition):
         if values is not None and len(values) > 1:
             return planned, NothingRead("the preceding read returned siblings")
         if values is not None:

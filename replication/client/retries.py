@@ -46,9 +46,6 @@ class Call:
     """One request, from its first attempt until it succeeds or fails."""
 
     # Most calls end with their first attempt, and never change these defaults.
-    attempts = 0
-    redirects = 0
-    resends = 0  # after an unknown outcome
     error: OperationError | None = None
     error_node: NodeId | None = None
     may_have_applied = False  # whether an attempt of this write has had an unknown outcome
@@ -56,7 +53,6 @@ class Call:
     _failed_in_round: tuple[NodeId, ...] = ()
     _was_sent_in_round = False
     _node_after_pause: NodeId | None = None
-    _transaction_client = ""
     _pauses = 0
     _overloads = 0
     _timeouts = 0
@@ -69,12 +65,12 @@ class Call:
         self._request = request
         self._deadline_ns = deadline_ns
         self._resends_max = resends_max
-        if isinstance(request, storage_pb2.TransactRequest):
+        if type(request) is storage_pb2.TransactRequest:
             keys = (*request_keys(request), *(check.key for check in request.checks))
             self._key, self._is_write = min(keys, default=""), not request.reads
         else:
             self._key = request.key
-            self._is_write = not isinstance(request, storage_pb2.GetRequest)
+            self._is_write = type(request) is not storage_pb2.GetRequest
             if router.ring:
                 request.ring_version = router.ring.version
         self._at_home = router.begin_operation(request.consistency, is_write=self._is_write)
@@ -82,6 +78,9 @@ class Call:
         self._is_outstanding = False
         self.first_node = self.node = ""  # of the first and of the latest attempt
         self.attempt_start_ns = 0
+        self.attempts = self.redirects = 0
+        self.resends = 0  # after an unknown outcome
+        self._transaction_client = ""
 
     def keep_transaction_open(self, client: str, read_node: NodeId) -> None:
         """Make this a part of an interactive transaction, whose writes go to ``read_node``."""

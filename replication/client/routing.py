@@ -181,8 +181,8 @@ class Router:
         """Update the leaders after ``node`` has served a request."""
         leader = self.leaders.range_starting_at(served.first_key)
         # Followers may serve reads too, so a read does not show which node leads.
-        if (is_write or leader.node is None) and served.term >= leader.term:
-            leader.update(now_ns, node, served.term)
+        if (is_write or leader.node is None) and (term := served.term) >= leader.term:
+            leader.update(now_ns, node, term)
         if leader.node == node:
             leader.is_confirmed = True
 

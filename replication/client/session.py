@@ -120,9 +120,11 @@ class Session:
         call = self._call
         if isinstance(result, OperationError):
             return call.on_error(now_ns, result) or self._give_up(now_ns)
+        # Protobuf would create this object again at each access, unless it is referenced.
+        served = result.served
         call.on_response(now_ns, result)
         self._last_latency_ns = now_ns - call.attempt_start_ns
-        operation = self._end_call(result.served.node or call.node)
+        operation = self._end_call(served.node or call.node)
         self.recorder.record_success(now_ns, operation, call.node, result)
         return FinishedOperation(operation, 0)
 

@@ -20,11 +20,11 @@ from functools import partial
 from itertools import cycle
 from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
-from replication.client.attempts import Attempt, AttemptSink, Wait
+from replication.client.attempts import Attempt, AttemptSink
 from replication.client.conflict_retries import RetryingOperations
 from replication.client.locations import Locations
 from replication.client.routing import Topology
-from replication.client.session import Session, Step
+from replication.client.session import FinishedOperation, Session, Step
 from replication.compat import old_names
 from replication.errors import OperationError, Unreachable
 from replication.history import (
@@ -79,7 +79,7 @@ class LoadWindow:
 
     def phase_at(self, intended_ns: int) -> Phase:
         """Return the phase of an operation that was scheduled to start at ``intended_ns``."""
-        warm_up = self.phase is Phase.LOAD and intended_ns < self.measure_start_ns
+        warm_up = intended_ns < self.measure_start_ns and self.phase is Phase.LOAD
         return Phase.WARMUP if warm_up else self.phase
 
 
@@ -366,9 +366,8 @@ class _Client:
         self._run_steps(self._session.on_timeout, self._clock.now_ns())
 
     def _schedule_timeout_check(self, when_ns: int) -> None:
-        if self._timeout_check_ns is None or self._timeout_check_ns > when_ns:
-            self._timeout_check_ns = when_ns
-            self._clock.at(when_ns, partial(self._check_deadline, when_ns))
+        self._timeout_check_ns = when_ns
+        self._clock.at(when_ns, partial(self._check_deadline, when_ns))
 
     def _resume(self) -> None:
         self._run_steps(self._session.resume, self._clock.now_ns())
@@ -380,28 +379,34 @@ class _Client:
         try:
             step = first_step(*arguments)
             while step is not None:
-                step = self._run_step(step)
+                if isinstance(step, FinishedOperation):
+                    self._record(step.operation)
+                    step = self._on_finished(step)
+                elif isinstance(step, Attempt):
+                    step = self._submit(step)
+                else:
+                    self._clock.at(step.until_ns, self._resume)
+                    return
         except Exception as error:
             # Called by the loop or by a stream, where an error would be lost.
             self._driver.fail(error)
 
-    def _run_step(self, step: Step) -> Step | None:
-        """Perform one step of the session, and return the next step or None to wait."""
-        if isinstance(step, Attempt):
-            self._attempt = step
-            if self._connection.submit(step):
-                self._schedule_timeout_check(step.deadline_ns)
-                return None
+    def _submit(self, attempt: Attempt) -> Step | None:
+        """Send ``attempt``, and return None to wait, or the next step if it was not sent."""
+        self._attempt = attempt
+        if not self._connection.submit(attempt):
             self._attempt = None
-            return self._session.on_result(self._clock.now_ns(), Unreachable(step.node))
-        if isinstance(step, Wait):
-            self._clock.at(step.until_ns, self._resume)
-            return None
-        self._record(step.operation)
-        self._idle_since_ns = step.operation.complete_ns or 0
-        pause_ns = self._retries.schedule_retry(step.operation) if self._retries else None
+            return self._session.on_result(self._clock.now_ns(), Unreachable(attempt.node))
+        if self._timeout_check_ns is None or self._timeout_check_ns > attempt.deadline_ns:
+            self._schedule_timeout_check(attempt.deadline_ns)
+        return None
+
+    def _on_finished(self, finished: FinishedOperation) -> Step | None:
+        """Return the first step of the next operation, or None to wait."""
+        self._idle_since_ns = finished.operation.complete_ns or 0
+        pause_ns = self._retries.schedule_retry(finished.operation) if self._retries else None
         if pause_ns is None:
-            pause_ns = max(step.backoff_ns, self._session.client.think_ns)
+            pause_ns = max(finished.backoff_ns, self._session.client.think_ns)
         return self._start_next_operation(pause_ns)
 
     def _record(self, operation: Operation) -> None:
@@ -497,12 +502,9 @@ class _RotatingClient(_Client):
         now_ns = self._clock.now_ns()
         self._run_steps(self._begin_operation, next(self._planned), now_ns, now_ns)
 
-    def _run_step(self, step: Step) -> Step | None:
-        if isinstance(step, Attempt | Wait):
-            return super()._run_step(step)
-        self._record(step.operation)
+    def _on_finished(self, finished: FinishedOperation) -> Step | None:
         self.is_running = False
-        self.on_idle(step.operation, step.backoff_ns)
+        self.on_idle(finished.operation, finished.backoff_ns)
         return None
 
 

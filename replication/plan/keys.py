@@ -57,6 +57,8 @@ class KeySpace:
         match self.pick:
             case KeyDistribution.UNIFORM:
                 return int(draw * self.count)
+            case KeyDistribution.OWN:
+                return client % self.count
             case KeyDistribution.ZIPFIAN | KeyDistribution.LATEST:
                 return zipfian_rank(draw, self.count, self.theta)
             case KeyDistribution.SCRAMBLED_ZIPFIAN:
@@ -64,8 +66,6 @@ class KeySpace:
                 return (_hash_rank(rank) - _HASH_OF_FIRST_RANK) % self.count
             case KeyDistribution.HOTSPOT:
                 return self._hotspot_rank(draw)
-            case KeyDistribution.OWN:
-                return client % self.count
 
     def _hotspot_rank(self, draw: float) -> int:
         hot = max(1, round(self.count * self.hot_keys))
@@ -77,6 +77,7 @@ class KeySpace:
         return min(hot + int(position * (self.count - hot)), self.count - 1)
 
 
+@lru_cache(maxsize=16_384)  # the operations on a key then share one string
 def key_name(rank: int) -> str:
     """Return the name of the key with the zero-based ``rank``, such as "k0001" for rank 0."""
     return f"k{rank + 1:04d}"

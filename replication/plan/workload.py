@@ -151,25 +151,23 @@ class GeneratedWorkload:
         In a closed-loop workload, the iterator never ends.
         """
         name, sequence = f"c{client + 1}", 0
+        reads_first = self.reads_before_each_write
+        put, compare_and_set = OperationKind.PUT, OperationKind.COMPARE_AND_SET
         for due_ns, kind, key in self._arrivals_with_keys(seed, client, duration_ns):
-            updates = self.reads_before_each_write and kind.is_write
+            updates = reads_first and kind.is_write
             if updates:
                 sequence += 1
                 yield PlannedOperation(name, sequence, due_ns, OperationKind.GET, key)
             sequence += 1
-            with_value = kind in (OperationKind.PUT, OperationKind.COMPARE_AND_SET)
-            yield PlannedOperation(
-                client=name,
-                sequence=sequence,
-                due_ns=None if updates else due_ns,
-                kind=kind,
-                key=key,
-                value=self.written_value(name, sequence) if with_value else None,
-                with_context=self.with_context,
-                update=self._update_for_write(kind) if updates else None,
-                expects_last=kind is OperationKind.COMPARE_AND_SET,
-                items_max=self.items_max,
-            )
+            # Keyword arguments would double the time that this takes.
+            planned = PlannedOperation(name, sequence, due_ns, kind, key)
+            planned.with_context, planned.items_max = self.with_context, self.items_max
+            if kind is put or kind is compare_and_set:
+                planned.value = self.written_value(name, sequence)
+                planned.expects_last = kind is compare_and_set
+            if updates:
+                planned.due_ns, planned.update = None, self._update_for_write(kind)
+            yield planned
 
     def _arrivals(
         self, seed: int, client: int, duration_ns: int
@@ -242,12 +240,10 @@ class GeneratedWorkload:
 
     def written_value(self, client: str, sequence: int) -> str:
         """Return the value to write or add: "1" for a counter, otherwise text with the write id."""
-        match self.update:
-            case Update.COUNT:
-                return "1"
-            case Update.ADD | Update.APPEND:
-                return f"{client}-{sequence}"
-        return f"{client}-{sequence}".ljust(self.value_bytes, ".")
+        text = f"{client}-{sequence}"
+        if self.update is None or self.update not in (Update.COUNT, Update.ADD, Update.APPEND):
+            return text.ljust(self.value_bytes, ".")
+        return "1" if self.update is Update.COUNT else text
 
 
 @lru_cache(maxsize=4)
@@ -300,7 +296,7 @@ def due_times_ns(
 
 def _choose_weighted_index(cumulative: Sequence[float], draw: float) -> int:
     """Return an index chosen by ``cumulative`` weights, given a random ``draw`` from 0 to 1."""
-    return min(bisect_right(cumulative, draw * cumulative[-1]), len(cumulative) - 1)
+    return bisect_right(cumulative, draw * cumulative[-1], 0, len(cumulative) - 1)
 
 
 @dataclass(frozen=True, slots=True)

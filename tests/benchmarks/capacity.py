@@ -5,13 +5,14 @@
 
 stream     the throughput of puts from the load generator, and its CPU time for each
 unary      the throughput with one call for each put, from a Go client
+echo       the same from a grpc.aio server that does no work, which is the limit for unary calls
 etcd       that of etcd, which ``replication systems --get etcd`` installs, with its Go client
 cpu        the busiest node's CPU time per write, saturated by a closed loop
 idle       latencies at 70 requests per second
 overload   the throughput at two and five times the capacity, and the recovery afterwards
 forwarding the same for one key on seven Dynamo nodes, four of which forward their requests
 
-The speed of a virtual machine changes from second to second. So the first three parts take turns in
+The speed of a virtual machine changes from second to second. So the first four parts take turns in
 short slices (``paired.py``), and for ``cpu`` the commits run at the same time with CPU shares. Each
 round has new clusters. A figure is the median of the rounds, followed by their range.
 """
@@ -36,7 +37,7 @@ from tests.benchmarks.paired import (
 from tests.support.paths import ROOT
 
 FIRST_RATE = 1_000
-PAIRED_PARTS = ("stream", "unary", "etcd")
+PAIRED_PARTS = ("stream", "unary", "echo", "etcd")
 PARTS = (*PAIRED_PARTS, "cpu", "idle", "overload", "forwarding")
 # By the factor of the overload: a node's share of a core at which the generator can offer that.
 OVERLOAD_SHARES = {2: 0.12, 5: 0.07}
@@ -145,7 +146,7 @@ def main():
         earlier = Path(name) / "earlier"
         earlier.mkdir()
         export_commit(options.commit, earlier)
-        needs_go = "unary" in options.only or "etcd" in options.only
+        needs_go = any(part in options.only for part in ("unary", "echo", "etcd"))
         client = build_unary_client(Path(name) / "client") if needs_go else None
         if any(part in options.only for part in PAIRED_PARTS):
             for system in options.systems:

@@ -2,7 +2,8 @@
 
 Run as ``python tests/benchmarks/echo.py`` it serves on a free loopback port, prints the port, and
 ends when its standard input closes. ``tests/benchmarks/throughput.py`` measures every embedded
-cluster as a ratio to it, in the same run.
+cluster as a ratio to it, in the same run. With ``--prefetch`` it accepts calls in batches, as a
+node does. ``capacity.py`` measures that as the limit which grpc.aio sets for a node's unary calls.
 """
 
 import asyncio
@@ -15,6 +16,7 @@ import uvloop
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
+from replication.host.server import make_server
 from replication.v1 import storage_pb2, storage_pb2_grpc
 
 
@@ -45,7 +47,7 @@ class Echo(storage_pb2_grpc.StorageServiceServicer):
 
 
 async def serve() -> None:
-    server = grpc.aio.server()
+    server = make_server((), ()) if "--prefetch" in sys.argv else grpc.aio.server()
     storage_pb2_grpc.add_StorageServiceServicer_to_server(Echo(), server)
     port = server.add_insecure_port("127.0.0.1:0")
     await server.start()

@@ -25,12 +25,14 @@ THROUGHPUT_RATIOS = {
     "unary, now / before": ("unary now", "unary before"),
     "stream / etcd": ("stream now", "etcd"),
     "unary / etcd": ("unary now", "etcd"),
+    "unary / echo": ("unary now", "echo"),
+    "echo / etcd": ("echo", "etcd"),
 }
 
 
 def build_unary_client(folder):
     if shutil.which("go") is None:
-        raise SystemExit("unary and etcd need Go 1.25 or later; or leave them out with --only")
+        raise SystemExit("unary, echo and etcd need Go 1.25 or later; or omit them with --only")
     folder.mkdir()
     shutil.copy(Path(__file__).parent / "unary_load/main.go", folder)
     for command in ("mod", "init", "unary_load"), ("get", ETCD_CLIENT), ("mod", "tidy"), ("build",):
@@ -84,6 +86,10 @@ def started_clients(commits, system, parts, unary_client, in_flight):
             if "unary" in parts:
                 command = [unary_client, "storage", stream.greeting["endpoint"], str(in_flight)]
                 clients[f"unary {name}"] = start(args=command)
+        if "echo" in parts:
+            port = start(**script_on(ROOT, "echo.py", "--prefetch")).greeting
+            command = [unary_client, "storage", f"127.0.0.1:{port}", str(in_flight)]
+            clients["echo"] = start(args=command)
         if "etcd" in parts:
             command = [sys.executable, "-m", "tests.benchmarks.etcd_load", unary_client]
             clients["etcd"] = start(args=[*isolation_prefix(), *command, str(in_flight)], cwd=ROOT)

@@ -109,6 +109,7 @@ class AnswerPrinter:
         notes = [note for note in suite_notes(results) if note.kind not in self.announced]
         for chart in self._charts[-1:]:
             notes += (Note("control", text) for text in control_notes(chart, results))
+        findings += _capacity_limits(results, notes)
         ending = [*repeat_blocks(results), *_caveats(results, notes), *_footer(results, page)]
         # On a small screen the main figure follows the text, which would push it out of view.
         ends_with_grid = False
@@ -130,9 +131,11 @@ class AnswerPrinter:
 
 def answer_blocks(results: Results) -> list[Block]:
     """Return the warnings, the conclusions, the main tables and the claims that did not hold."""
+    notes = suite_notes(results)
     return [
-        *_caveats(results, suite_notes(results)),
+        *_caveats(results, notes),
         *_findings(results, results.suite.main_charts),
+        *_capacity_limits(results, notes),
     ]
 
 
@@ -148,14 +151,18 @@ def _caveats(results: Results, notes: Sequence[Note]) -> Iterator[Block]:
         more = f"The report has {len(warnings) - _WARNINGS_MAX} more warnings."
         warnings[_WARNINGS_MAX:] = [Paragraph(more, "warning")]
     yield from warnings
-    figure = results.suite.figure
-    if figure is None or figure.metric in (CAPACITY, THROUGHPUT):
-        limits = [note.text for note in notes if note.kind == CAPACITY_LIMIT]
-        yield from [Bullets(limits)] if limits else ()
     if place := describe_hosts(results.measured_sides()):
         yield Paragraph([Span(place, "note")])
     if skipped := skipped_sections(results):
         yield Paragraph(f"Not run (see the report): {'; '.join(s.title for s in skipped)}")
+
+
+def _capacity_limits(results: Results, notes: Sequence[Note]) -> list[Block]:
+    """Return what limited each side, if the suite is mainly about that."""
+    figure = results.suite.figure
+    is_shown = figure is None or figure.metric in (CAPACITY, THROUGHPUT)
+    limits = [note.text for note in notes if note.kind == CAPACITY_LIMIT]
+    return [Bullets(limits)] if is_shown and limits else []
 
 
 def _findings(results: Results, charts: Sequence[ChartTable]) -> Iterator[Block]:

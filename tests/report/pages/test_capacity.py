@@ -62,7 +62,9 @@ def test_suite_has_a_row_and_a_curve_for_each_workload(tmp_path):
     assert result.stdout.count("\N{MULTIPLICATION SIGN}") >= 3
     assert page.count("answered requests per second") == 6  # two panels for each workload
     assert page.count("objective: 70") == 3
-    assert " ".join(result.stdout.split()).lower().count("the highest rate") == 3
+    printed = " ".join(result.stdout.split())
+    assert printed.count("/s on Raft, and at least 60") == 3
+    assert printed.index("Raft was limited by") < printed.index("Repeat more")
 
 
 @pytest.mark.long

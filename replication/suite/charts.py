@@ -20,6 +20,7 @@ from replication.suite.text import fill_text
 
 _SETUP_REFERENCE = re.compile(r"\{[^{}]*\.setup\.[^{}]*\}")
 _OWN_SETTINGS_GROUP = "With the system's own settings"
+_NOT_RUN_GROUP = "Not run"
 
 
 def draw_chart(chart: ChartTable, results: Results) -> Chart | None:
@@ -100,12 +101,16 @@ def grid_rows(chart: ChartTable, results: Results) -> list[tuple[RowTable, Row]]
     """Return each row of a grid as the suite file describes it, and with its series."""
     listed = planned_rows(chart, results)
     chosen = [_setups(row, results) for row in listed if not _is_fixed(row, results)]
-    return [
+    rows = [
         (row, _row(row, chart, results))
         for row in listed
         # A row that always shows one system would repeat the row of the user's choice.
         if not (_is_fixed(row, results) and _setups(row, results) in filter(None, chosen))
     ]
+    if any(row.has_planned_group for row in listed):
+        groups = [row.group for _, row in rows]
+        rows.sort(key=lambda pair: (pair[1].group == _NOT_RUN_GROUP, groups.index(pair[1].group)))
+    return rows
 
 
 def _is_fixed(row: RowTable, results: Results) -> bool:
@@ -132,12 +137,22 @@ def _row(row: RowTable, chart: ChartTable, results: Results) -> Row:
                 all_series[position] = replace(results.series[case_id], measured=[], simulated=[])
     elif "{leader" in row.label and (is_generic or len(settings) > 1):
         label, note = present[0].system, " or ".join(sorted(settings))
-    group = row.group if _groups_apply(results) else ""
-    if _needs_groups(chart):
-        group = _OWN_SETTINGS_GROUP if is_generic else row.group
+    group = _row_group(row, chart, results, is_generic=is_generic)
     return Row(
         label, all_series, note, group, row.metric, row.draw, row.random_node, row.other_setup
     )
+
+
+def _row_group(row: RowTable, chart: ChartTable, results: Results, *, is_generic: bool) -> str:
+    """Return a row's heading. A literal one is left out if it may not fit the user's choices."""
+    if not row.has_planned_group and not _needs_groups(chart):
+        return row.group if _groups_apply(results) else ""
+    if is_generic:
+        return _OWN_SETTINGS_GROUP
+    if row.has_planned_group:
+        has_plan = any(results.cases[case_id].setup for case_id in row.of if case_id)
+        return plain_label(row.group, results) if has_plan else _NOT_RUN_GROUP
+    return row.group
 
 
 def row_note(row: RowTable, results: Results) -> str:

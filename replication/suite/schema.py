@@ -162,6 +162,11 @@ class RowTable(Section):
         return ".setup." in self.note or bool(OWN_SETUP.search(self.note))
 
     @property
+    def has_planned_group(self) -> bool:
+        """Whether the group has references, so that the plan decides where the row belongs."""
+        return ".setup." in self.group or bool(OWN_SETUP.search(self.group))
+
+    @property
     def own_facts(self) -> list[str]:
         """The names of the facts that the label quotes as ``{setup.NAME}``."""
         return OWN_SETUP.findall(self.label)
@@ -172,7 +177,8 @@ class RowTable(Section):
         def qualify(text: str) -> str:
             return OWN_SETUP.sub(lambda match: f"{{{case_id}.setup.{match[1]}}}", text)
 
-        return self.model_copy(update={"label": qualify(self.label), "note": qualify(self.note)})
+        texts = {"label": self.label, "note": self.note, "group": self.group}
+        return self.model_copy(update={name: qualify(text) for name, text in texts.items()})
 
     def case_ids(self, column_count: int) -> list[str]:
         """Return the variant of each cell; "" for a cell without one."""
@@ -212,6 +218,8 @@ class ChartTable(Section):
         for written in self.row:
             row = written.with_setup_of(next(filter(None, written.of), ""))
             labels += [row.label, row.note] if row.quotes_setup else [row.label]
+            if row.has_planned_group:
+                labels.append(row.group)
         return labels
 
 

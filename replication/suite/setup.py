@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from itertools import combinations
 
 from replication.backends.registry import ATTACH, load_backend
+from replication.history import OperationKind
 from replication.plan.model import FaultKind
 from replication.plan.plan import Plan
 from replication.plan.redundancy import redundancy
@@ -20,7 +21,7 @@ SETUP_NAMES = (
     "system", "nodes", "copies", "quorums", "conflicts", "cpu-share", "regions", "election-timeout",
     "clients", "keys", "rate", "value-bytes", "items", "think", "retries", "timeout",
     "fault-duration", "fault-size", "objective", "w", "r", "slice-length", "slice-load",
-    "region-1", "region-2", "region-3", "placement", "round-trips",
+    "region-1", "region-2", "region-3", "placement", "round-trips", "strategy",
 )  # fmt: skip
 
 
@@ -33,6 +34,7 @@ def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
         "system": backend.title,
         "quorums": _quorum_sizes(promises),
         "conflicts": _conflict_strategy(promises),
+        "strategy": _update_strategy(plan, family, promises),
         "cpu-share": f"{100 * plan.cpu_share:g} %",
         **_region_facts(plan),
     }
@@ -126,3 +128,12 @@ def _conflict_strategy(promises: Promises) -> str:
     if promises.one_order or promises.has_leader:
         return "ordered writes" if promises.durable else "rollback"
     return "last-write-wins"
+
+
+def _update_strategy(plan: Plan, family: Family, promises: Promises) -> str:
+    """Return a heading for what happens to concurrent updates, given the clients and the store."""
+    if family in plan.updates_applied:
+        return "The store applies the update"
+    if plan.update_kinds.get(family) is OperationKind.COMPARE_AND_SET:
+        return "Compare-and-set (refuse)"
+    return "Siblings (keep both)" if promises.keeps_siblings else "Overwrite (last-write-wins)"

@@ -1,5 +1,7 @@
 """The failover and conflict reports stay true with other systems, quorums and sizes."""
 
+from itertools import groupby
+
 import pytest
 
 from replication.suite.charts import grid_rows, plan_grid
@@ -53,9 +55,26 @@ def test_a_row_in_which_no_write_succeeded_is_shown():
 
 def test_the_conflict_table_keeps_its_strategies_with_other_options():
     results = chosen_results("conflicts", overrides=["cluster.nodes=5"], leader="primary_backup")
-    rows = grid_rows(results.suite.figure, results)
-    assert [row.group for _, row in rows] == [written.group for written, _ in rows]
-    assert len({(row.group, row.label) for _, row in rows}) == len(rows)
+    rows = [row for row, _ in plan_grid(results.suite.figure, results).rows]
+    assert [(group, len([*own])) for group, own in groupby(row.group for row in rows)] == [
+        ("Overwrite (last-write-wins)", 3),
+        ("Compare-and-set (refuse)", 2),
+        ("Siblings (keep both)", 2),
+        ("The store applies the update", 1),  # primary-backup has no atomic update
+    ]
+    assert len({(row.group, row.label) for row in rows}) == len(rows)
+
+
+@pytest.mark.parametrize(("versions", "strategy"), [("dvv", "Siblings"), ("hlc", "Overwrite")])
+def test_plain_puts_are_listed_under_the_strategy_of_their_store(versions, strategy):
+    overrides = [f"leader.multi_leader.versions={versions}"]
+    results = chosen_results("conflicts", overrides=overrides, leader="multi_leader")
+    rows = [row for _, row in grid_rows(results.suite.figure, results)]
+    [put] = [row for row in rows if row.label == "Multi-leader, plain put"]
+    assert put.group.startswith(strategy)
+    headings = [group for group, _ in groupby(row.group for row in rows)]
+    assert len(headings) == len({*headings})
+    assert headings[-1] == "Not run"  # it has neither compare-and-set nor atomic updates
 
 
 def test_a_system_without_settings_has_one_row_in_the_conflict_table():

@@ -13,7 +13,7 @@ from replication.suite.results import start_results
 from tests.support import published
 from tests.support.harness.sentences import chosen_results, printed_sentences
 from tests.support.harness.small_suite import invoke
-from tests.support.harness.suites import shipped_suite
+from tests.support.harness.suites import part_of_suite, run_suite, shipped_suite
 
 pytestmark = pytest.mark.long
 REGIONS = 'cluster.regions=["Tokyo","Seoul","Singapore"]'
@@ -43,6 +43,27 @@ def test_the_headings_follow_the_settings_and_no_sentence_is_about_majorities():
     results = chosen_results("quick", default=1, overrides=["w=1", "r=1", "versions=dvv"])
     assert headings(results)[1] == ("Dynamo W=R=1", "siblings")
     assert not any("majorit" in sentence for sentence in printed_sentences(results))
+
+
+@pytest.mark.parametrize("lost_with_a_leader", [0, 0.29])
+def test_lost_updates_are_not_called_the_price_of_one_design(lost_with_a_leader):
+    amounts = {"writers.put.lost-elements-share": lost_with_a_leader}
+    amounts |= {"writers.lww.lost-elements-share": 0.29, "writers.siblings.sibling-sets": 5}
+    sentences = printed_sentences(chosen_results("quick", amounts))
+    on_updates = [text for text in sentences if "updates" in text and "lost" in text]
+    assert ["both designs" in text for text in on_updates] == [True] * bool(lost_with_a_leader)
+
+
+@pytest.mark.parametrize(("w", "has_failures"), [(3, True), (1, False)])
+def test_a_crash_without_an_outage_is_stated_with_its_failed_writes(w, has_failures, tmp_path):
+    suite = part_of_suite("quick", ["crash.leaderless"])
+    overrides = ["cluster.nodes=5", f"w={w}"] if has_failures else [f"w={w}"]
+    runs = run_suite(suite, tmp_path, overrides, [1]).series["crash.leaderless"]
+    results = chosen_results("quick", overrides=overrides)
+    results.series["crash.leaderless"] = runs
+    [sentence] = [text for text in printed_sentences(results) if "no write outage" in text]
+    failed = round(runs.figure("unserved-writes").shown.value)
+    assert (f"But {failed} of 69 writes failed." in sentence) is has_failures
 
 
 def test_the_labels_and_notes_name_the_regions_that_ran():

@@ -395,6 +395,13 @@ def _describe_possible_outage(name: str, possible: float) -> str:
     )
 
 
+def _rules_out_limits(expectation: Expectation, possible: float) -> bool:
+    """Return whether an outage between 0 and ``possible`` is below all of the expected limits."""
+    limits = expectation.below, expectation.above, expectation.equals
+    is_bounded = not isinstance(possible, LowerBound)
+    return is_bounded and all(possible < limit for limit in limits if limit is not None)
+
+
 def _upper_bound(side: SideFindings, name: str) -> float | None:
     """Return a value that a metric does not exceed, if the run gives no more than bounds for it."""
     at_most_ns = side.convergence.at_most_ns
@@ -408,9 +415,11 @@ def _evaluate_metric(expectation: Expectation, side: SideFindings) -> tuple[Verd
     if side.machine.failure:
         return Verdict.UNKNOWN, "a machine was lost during the run"
     value, possible = metric_value(side, name), longest_possible_outage(side, name)
-    if value is None and possible:
-        return Verdict.UNKNOWN, f"not measured: {_describe_possible_outage(name, possible)}"
     at_most, prefix = _upper_bound(side, name), ""
+    if value is None and possible:
+        if not _rules_out_limits(expectation, possible):
+            return Verdict.UNKNOWN, f"not measured: {_describe_possible_outage(name, possible)}"
+        at_most = possible
     if at_most is not None and (value is None or _is_within_bounds(expectation, value) is None):
         # Only a limit that is outside of the interval is decided.
         least = value or 0

@@ -375,6 +375,8 @@ def _record_outages(view: View, case: _FaultContext, report: Failover) -> None:
             setattr(report, f"{kind}_longest_possible_ns", found.longest_possible_ns)
             if found.is_open:
                 report.lower_bounds.append(name)
+            if found.has_no_bound:
+                report.lower_bounds.append(f"{kind}_longest_possible_ns")
 
 
 def _mark_cut_off_steps(

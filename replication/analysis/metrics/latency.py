@@ -307,6 +307,8 @@ def _read_and_write_availability(
             group.outage_start_ns = found.longest.start_ns if found.longest else None
             group.outage_resolution_ns = found.resolution_ns
             group.lower_bounds = ["longest_outage_ns"] if found.is_open else []
+            if found.has_no_bound:
+                group.lower_bounds.append("longest_possible_ns")
     return results
 
 

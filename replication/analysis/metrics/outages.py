@@ -20,10 +20,11 @@ were waiting already, it begins with the last served one. If the workload ends f
 
 A run cannot rule out an outage in a gap without a proof, or in an *unobserved* interval: a fault,
 an overlap of faults, a failover or an outage of the other kind, in which no request was served.
+Such an outage may have lasted until the next served request.
 """
 
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from itertools import combinations_with_replacement
 
 import numpy as np
@@ -50,6 +51,7 @@ class Outage:
     start_ns: int
     end_ns: int
     is_open: bool = False  # it had not ended when the workload did
+    served_ns: int = 0  # of an unobserved interval: when service was next seen
 
     @property
     def duration_ns(self) -> int:
@@ -80,7 +82,14 @@ class Outages:
     def longest_possible_ns(self) -> int:
         """The longest outage that the run does not rule out."""
         possible = (*self.proven, *self.unproven, *self.unobserved)
-        return max((outage.duration_ns for outage in possible), default=0)
+        return max((max(o.end_ns, o.served_ns) - o.start_ns for o in possible), default=0)
+
+    @property
+    def has_no_bound(self) -> bool:
+        """Whether the run gives neither the longest outage nor a limit for it."""
+        return self.longest_ns is None and any(
+            outage.is_open for outage in (*self.unproven, *self.unobserved)
+        )
 
     @property
     def is_open(self) -> bool:
@@ -197,9 +206,9 @@ class _OutageDetector:
             unserved = waiting[self._deadline[waiting] >= begin_ns]
             is_backlog = len(unserved) < len(waiting)
             start_ns = begin_ns if is_backlog else self._gap_start_ns(begin_ns, int(unserved[0]))
-            gap = Outage(start_ns, end_ns)
+            gap = Outage(start_ns, end_ns, is_open=ends_with_load and end_ns > last_served_ns)
             if self._is_outage(gap, waiting, unserved, total):
-                proven.append(replace(gap, is_open=ends_with_load and end_ns > last_served_ns))
+                proven.append(gap)
             elif gap.duration_ns >= RESOLUTION_NS_MIN and self._has_failed_or_slow(unserved):
                 unproven.append(gap)
         return proven, unproven
@@ -215,7 +224,10 @@ class _OutageDetector:
                 end_ns - start_ns >= RESOLUTION_NS_MIN
                 and not (self._served[inside] & in_time).any()
             ):
-                yield Outage(start_ns, end_ns)
+                # An outage can outlast its cause, so only the next served request limits it.
+                later = self._complete[self._served & (self._due >= start_ns)]
+                served_ns = int(later.min(initial=self._end_ns))
+                yield Outage(start_ns, end_ns, served_ns >= self._end_ns, served_ns)
 
     def _intervals_without_service(self) -> Iterator[tuple[int, int]]:
         """Yield the intervals between served requests that are long, or contain an election."""

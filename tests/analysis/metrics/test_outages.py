@@ -6,12 +6,13 @@ import pytest
 
 from replication import api
 from replication.analysis.analyse import analyse, judge
-from replication.analysis.headline.harms import request_harms_outside_headline
+from replication.analysis.headline.harms import describe_failures, request_harms_outside_headline
 from replication.analysis.headline.template import build_headline
 from replication.analysis.metrics.lookup import metric_value
 from replication.analysis.metrics.service import normal_latency_ns
 from replication.checker.findings import Verdict
 from replication.checker.view import View
+from replication.history import Phase
 from replication.plan.model import Expectation
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
@@ -95,6 +96,22 @@ def test_a_closed_loop_has_an_outage_while_all_its_clients_are_blocked():
         script.write("c1", "k", due, due + 1)
     script.write("c1", "k", 300, 699, outcome=UNKNOWN)
     assert write_availability(script).longest_outage_ns == 401 * MS
+
+
+@pytest.mark.parametrize(
+    ("warmup_ms", "total", "period"), [(0, 100, "the whole run"), (200, 80, "since the warm-up")]
+)
+def test_a_count_of_failures_says_if_it_omits_the_warm_up(warmup_ms, total, period):
+    script = Script(register=False, load_ms=1_000)
+    script.history.measure_start_ns += warmup_ms * MS
+    script.fault("pause", ["n1"], 400, 600)
+    for due in range(0, 1_000, 10):
+        phase = Phase.WARMUP if due < warmup_ms else Phase.LOAD
+        outcome = UNKNOWN if due == 500 else OK
+        script.write("c1", f"k{due}", due, due + 1, outcome=outcome, phase=phase)
+    text = describe_failures(analyse(script.history), ["write"])
+    assert text.startswith(f"1 of {total} writes")
+    assert text.endswith(period)
 
 
 def test_a_side_without_an_outage_says_so_instead_of_giving_zero():
@@ -197,6 +214,21 @@ def test_a_failover_during_which_no_write_was_due_is_not_denied(name):
     assert metric_value(side, name) is None
     assert limit_verdict(side, name, 100) is Verdict.UNKNOWN
     assert "no write outage" not in build_headline(OUTAGE, {"leader": side})
+
+
+@pytest.mark.parametrize("name", ["write-outage", "failover-write-outage"])
+def test_the_next_served_write_limits_an_outage_that_no_write_observed(name):
+    """The failover takes from 2,000 to 2,340 ms, but service is only seen again at 2,700 ms."""
+    side = analyse(failover_script([500, 2_700, 3_500]).history)
+    assert limit_verdict(side, name, 500) is Verdict.UNKNOWN
+    assert limit_verdict(side, name, 750) is Verdict.VALID
+
+
+@pytest.mark.parametrize("name", ["write-outage", "failover-write-outage"])
+def test_an_unobserved_outage_has_no_limit_if_no_write_follows_it(name):
+    side = analyse(failover_script([500, 1_500]).history)
+    assert metric_value(side, name) is None
+    assert limit_verdict(side, name, 60_000) is Verdict.UNKNOWN
 
 
 def test_a_read_that_needs_no_leader_does_not_wait_for_the_election():

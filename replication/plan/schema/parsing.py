@@ -5,7 +5,9 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from copy import deepcopy
 from datetime import date, time
+from functools import reduce
 from math import isfinite
+from operator import getitem
 from typing import Any, TypeVar
 
 from pydantic import ValidationError
@@ -23,6 +25,7 @@ from replication.plan.validation.problems import (
     format_path,
     unknown_key_error,
 )
+from replication.wording.phrases import pluralize
 from replication.wording.suggestions import closest_name
 
 T = TypeVar("T", bound=Section)
@@ -36,6 +39,11 @@ _EXPECTED_TYPE_NAMES = {
     "dict_type": "a table",
     "model_type": "a table",
     "list_type": "a list",
+}
+_BOUND_ERRORS = ("greater_than", "greater_than_equal", "less_than", "less_than_equal")
+_NAME_RULES = {
+    "^[a-z0-9][a-z0-9-]*$": 'lower-case letters and digits, with "-" after the first',
+    "^[A-Za-z0-9_-]+$": 'letters, digits, "-" and "_"',
 }
 
 
@@ -73,6 +81,9 @@ def read_table(kind: type[T], raw: Mapping[str, Any], here: Problems) -> T:
             place = _error_path(tables, detail["loc"])
             if detail["type"] == "missing":
                 place = (*place, detail["loc"][-1])
+            if detail["type"] in _BOUND_ERRORS:
+                # pydantic has the parsed value, such as 0 for "0s".
+                detail["input"] = reduce(getitem, place, tables)
             _report_validation_error(kind, place, detail, here)
             _remove_invalid_value(valid, place, is_table=detail["type"] == "model_type")
         reported = True
@@ -149,9 +160,22 @@ def _validation_message(kind: str, context: Mapping[str, Any], value: object) ->
             hint = did_you_mean(value, expected.split('"')[1::2]) if isinstance(value, str) else ""
             return f"{given} is unknown{hint or f', expected {expected}'}"
         case "greater_than_equal":
-            return f"{given} is too small, expected {_format_limit(context['ge'])} or more"
+            return f"{given} is too small, expected {_format_limit(context['ge'], value)} or more"
         case "less_than_equal":
-            return f"{given} is too large, expected at most {_format_limit(context['le'])}"
+            return f"{given} is too large, expected at most {_format_limit(context['le'], value)}"
+        case "greater_than":
+            return f"{given} is too small, expected more than {_format_limit(context['gt'], value)}"
+        case "less_than":
+            return f"{given} is too large, expected less than {_format_limit(context['lt'], value)}"
+        case "too_short":
+            return (
+                f"{given} is too short, expected at least {_format_length(context['min_length'])}"
+            )
+        case "too_long":
+            return f"{given} is too long, expected at most {_format_length(context['max_length'])}"
+        case "string_pattern_mismatch":
+            expected = _NAME_RULES.get(context["pattern"], f"the pattern {context['pattern']}")
+            return f"{given} is not a valid name, expected {expected}"
         case "string_too_short":
             return "the value is empty, expected text"
         case "missing":
@@ -167,8 +191,15 @@ def _validation_message(kind: str, context: Mapping[str, Any], value: object) ->
     return f"{it}{form}, expected {expected}"
 
 
-def _format_limit(value: float) -> str:
-    return f"{value:g}" if isinstance(value, float) else str(value)
+def _format_limit(limit: float, value: object) -> str:
+    """Return a bound; as a percentage if the user wrote ``value`` as one."""
+    if isinstance(value, str) and value.rstrip().endswith("%"):
+        return f"{100 * limit:g}%"
+    return f"{limit:g}" if isinstance(limit, float) else str(limit)
+
+
+def _format_length(count: int) -> str:
+    return pluralize(count, "element")
 
 
 def _report_unknown_key(kind: type[Section], place: Path, here: Problems) -> None:

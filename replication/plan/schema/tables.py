@@ -14,6 +14,7 @@ from pydantic import (
     Discriminator,
     Field,
     PlainSerializer,
+    StringConstraints,
     Tag,
 )
 
@@ -62,6 +63,7 @@ CpuShare: TypeAlias = Annotated[
     float, Field(ge=CPU_SHARE_MIN, le=1), BeforeValidator(parse_fraction)
 ]
 NonEmptyText: TypeAlias = Annotated[str, Field(min_length=1)]
+TargetText: TypeAlias = Annotated[str, StringConstraints(strip_whitespace=True, min_length=1)]
 
 
 def value_type_name(value: object) -> str:
@@ -373,8 +375,8 @@ class MomentTable(Section):
 class TargetTable(Section):
     """``fault.target`` with a separate target for each side."""
 
-    leader: NonEmptyText | None = None
-    leaderless: NonEmptyText | None = None
+    leader: TargetText | None = None
+    leaderless: TargetText | None = None
 
 
 class FaultTable(Section):
@@ -397,8 +399,8 @@ class FaultTable(Section):
     side: Family | None = schema_field(None, "inject it only on this side", "leader")
     target: (
         Annotated[
-            Annotated[NonEmptyText, Tag("text")]
-            | Annotated[list[NonEmptyText], Tag("a list"), Field(min_length=1)]
+            Annotated[TargetText, Tag("text")]
+            | Annotated[list[TargetText], Tag("a list"), Field(min_length=1)]
             | Annotated[TargetTable, Tag("a table")],
             by_value_type,
         ]

@@ -1,7 +1,10 @@
 """Each error in a fault or expectation is reported in one line, with its location."""
 
+import tomllib
+
 import pytest
 
+from replication.plan.scenario import read_scenario
 from tests.support.scenarios import VALID_SCENARIO, validation_errors
 
 FAULT = '[[fault]]\nkind = "kill"\nat = "2s"\ntarget = "n1"\n'
@@ -283,3 +286,12 @@ def test_membership_changes_are_validated_in_time_order() -> None:
         VALID_SCENARIO + "[cluster]\nspares = 1\n" + joins + joins.replace("2s", "3s")
     )
     assert found == "fault[2].kind: other faults use all spare nodes (cluster.spares = 1)"
+
+
+@pytest.mark.parametrize("target", ['"majority "', '[" n1", "n2"]', '" leader"'])
+def test_spaces_around_a_target_are_ignored(target: str) -> None:
+    plans = [
+        read_scenario(tomllib.loads(VALID_SCENARIO + FAULT.replace('"n1"', text)), "x", "x").plan
+        for text in (target, target.replace(" ", ""))
+    ]
+    assert plans[0].faults == plans[1].faults

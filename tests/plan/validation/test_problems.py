@@ -80,6 +80,23 @@ FORM = [
     ),
     (replaced('"1s"', '"1s"\nseed = "x"'), 'run.seed: "x" is text, expected a whole number'),
     (replaced('"1s"', '"1s"\nseed = 1.5'), "run.seed: 1.5 is a number, expected a whole number"),
+    (
+        VALID_SCENARIO + 'slices = { length = "0s" }',
+        'workload.slices.length: "0s" is too small, expected more than 0',
+    ),
+    (
+        VALID_SCENARIO + '[cluster]\ncpu_share = "0.1%"',
+        'cluster.cpu_share: "0.1%" is too small, expected 1% or more',
+    ),
+    (
+        VALID_SCENARIO + "[swarm]\nnodes = []",
+        "swarm.nodes: [] is too short, expected at least 1 element",
+    ),
+    (
+        VALID_SCENARIO + '[[variant]]\nname = "W 1"\nset = []',
+        'variant[1].name: "W 1" is not a valid name, expected lower-case letters and digits, '
+        'with "-" after the first',
+    ),
     (replaced('"1s"', '"1s"\nseed = -1'), "run.seed: -1 is too small, expected 0 or more"),
     (
         replaced('"1s"', "2020-01-01"),

@@ -353,7 +353,7 @@ class DynamoSettings:
     def summary(self, members: int) -> list[str]:
         phrases = [str(self.quorum), Versions(self.versions).summary]
         if self.quorum == Quorum.SLOPPY and (self.pr or self.pw):
-            phrases[0] += f" (PR={self.pr} PW={self.pw})"
+            phrases[0] += f" (PR={self.pr} PW={self.pw} must not be fallback nodes)"
         if self.resolve != Resolve.SIBLINGS:
             phrases.append(f"resolved by {self.resolve}")
         return phrases

@@ -156,7 +156,7 @@ def compose_markdown(document: Document, *, full: bool) -> str:
 def warning_blocks(results: Results, notes: Iterable[Note]) -> Iterator[Block]:
     """Yield each violated guarantee with a link to its run, then the warnings among ``notes``."""
     for series, run in results.violations():
-        text = f"{series.name} violated one of its own guarantees: "
+        text = f"{series.full_name} violated one of its own guarantees: "
         yield Paragraph([Span(text), Span(run.command, "code", run.href)], "warning")
     yield from note_paragraphs(notes, Priority.WARNING)
 

@@ -172,7 +172,7 @@ class Results:
         """Return a sentence for each reason why the suite's verdict is inconclusive."""
         ran = [series for series in self.series.values() if series.runs]
         doubts = [
-            f"A run of {series.name} is inconclusive: {run.side.inconclusive_reason}."
+            f"A run of {series.full_name} is inconclusive: {run.side.inconclusive_reason}."
             for series in ran
             for run in series.runs
             if run.side.unserved or run.side.has_unreliable_timing

@@ -35,7 +35,11 @@ RAFT, DYNAMO = "election timeout 300-600 ms", "N=3 R=2 W=2, strict, siblings"
         ("leader", ["cluster.leader=postgresql", "copies=0"], "async, failover after 1 s"),
         ("leader", ["cluster.leader=redis"], "async, fsync everysec, failover after 1.5 s"),
         pytest.param("leaderless", [], DYNAMO, id="dynamo"),
-        ("leaderless", ["quorum=sloppy", "pw=1"], "N=3 R=2 W=2, sloppy (PR=0 PW=1), siblings"),
+        (
+            "leaderless",
+            ["quorum=sloppy", "pw=1"],
+            "N=3 R=2 W=2, sloppy (PR=0 PW=1 must not be fallback nodes), siblings",
+        ),
         ("leaderless", ["workload.replicas={get=1}"], "N=3 R=1 W=2, strict, siblings"),
         ("leaderless", ["cluster.leaderless=like:cassandra", 'consistency.leaderless={put="all"}'],
          "N=3 R=1 W=3, strict, LWW"),

@@ -25,7 +25,7 @@ from replication.report.documents.tables import series_by_column, series_by_row
 from replication.report.pages.failover_report import phases_chart
 from replication.report.storage.run_directory import read_findings
 from replication.suite.charts import plan_grid
-from replication.suite.compose import compose
+from replication.suite.compose import compose, warning_blocks
 from replication.suite.conditions import Truth, evaluate
 from replication.suite.results import read_results
 from replication.suite.schema import ChartTable
@@ -256,6 +256,14 @@ def test_a_system_that_could_not_be_checked_is_named(finished):
     for run in results.series["crash.w2"].runs:
         run.side.verdict = Verdict.UNKNOWN
     assert results.doubts() == ["Dynamo could not be checked: no check reached a verdict."]
+
+
+def test_a_sentence_about_a_variant_sets_its_label_apart(finished):
+    results = read_results(finished[1])
+    series = results.series["crash.w2"]
+    series.runs[0].side.verdict = Verdict.VIOLATED
+    [warning] = warning_blocks(results, [])
+    assert plain_text(warning.line).startswith(f"Dynamo ({series.label}) violated")
 
 
 @pytest.mark.parametrize("command", ["explain", "check"])

@@ -80,7 +80,8 @@ def find_harms(side: SideFindings, named: Set[str] = frozenset()) -> list[Harm]:
     if side.problems:
         losses = [h for h in _data_harms(side, frozenset()) if h.severity is Severity.DATA_LOSS]
         return [*_violated_checks(side), *losses]
-    harms = [*_violations(side), *_data_harms(side, named), *_conflicts(side, named)]
+    harms = [*_violations(side), *_split_brains(side, named)]
+    harms += [*_data_harms(side, named), *_conflicts(side, named)]
     if not side.has_unreliable_timing:
         harms += [*_outages(side, named), *_failures(side), *_slowdowns(side)]
     return sorted(harms, key=lambda harm: (harm.is_minor, harm.severity))
@@ -211,6 +212,16 @@ def _violations(side: SideFindings) -> Iterator[Harm]:
     ):
         phrase = f"had not converged ({finding.summary}; {convergence.SETTLE_ADVICE})"
         yield Harm(Severity.GUARANTEE, "divergence", phrase, differing, ("differing-at-end",))
+
+
+def _split_brains(side: SideFindings, named: Set[str]) -> Iterator[Harm]:
+    """Yield the most split brains of any run: a leader is meant to be the only one."""
+    metric = "split-brains"
+    counts = [_count(run, metric) for run in runs_of(side)]
+    if any(counts) and metric not in named:
+        amount = "a split brain" if max(counts) == 1 else pluralize(max(counts), "split brain")
+        phrase = with_frequency(f"had {amount}", sum(map(bool, counts)), len(counts))
+        yield Harm(Severity.GUARANTEE, metric, phrase, max(counts), (metric,))
 
 
 def _data_harms(side: SideFindings, named: Set[str]) -> Iterator[Harm]:

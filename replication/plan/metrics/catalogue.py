@@ -173,7 +173,7 @@ METRICS: tuple[Metric, ...] = (
                "conflicts.lww_discarded_count", is_primary=True, counts_anomalies=True,
                denominator=_OF_ACKNOWLEDGED,
                phrase=CountPhrase("discarded {} by last-write-wins", "write"),
-               absence=Absence("discarded writes", cause=Cause.CONTENTION)),
+               absence=Absence("discarded writes", check="conflicts", cause=Cause.CONTENTION)),
         Metric("vanished-writes", "acknowledged writes lost before a writer had read them",
                "conflicts.vanished_count", operation=WRITE, counts_anomalies=True,
                denominator=_OF_ACKNOWLEDGED),

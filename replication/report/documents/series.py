@@ -278,6 +278,11 @@ class Series:
         return f"{self.system}, {self.label}" if self.label else self.system
 
     @property
+    def full_name(self) -> str:
+        """The name for a sentence, "Dynamo (one)", where a label alone reads as a plain word."""
+        return f"{self.system} ({self.label})" if self.label else self.system
+
+    @property
     def runs(self) -> list[Run]:
         """The runs that reports take their values from: the measured ones, if there are any."""
         return self.measured or self.simulated

@@ -79,7 +79,7 @@ def source_note(all_series: Iterable[Series]) -> str:
     for source, _ in Counter(s.runs[0].provenance for s in ran.values()).most_common():
         others = {s.system for s in ran.values() if s.runs[0].provenance != source}
         names = dict.fromkeys(
-            series.name if series.system in others else series.system
+            series.full_name if series.system in others else series.system
             for series in ran.values()
             if series.runs[0].provenance == source
         )

@@ -188,11 +188,13 @@ def _split_columns(
     return parts
 
 
-def _least_width(console: Console, cells: Sequence[rich.text.Text]) -> int:
+def _least_width(
+    console: Console, cells: Sequence[rich.text.Text], value_width_max: int = _NUMBER_WIDTH_MIN
+) -> int:
     """Return the width of a column of numbers at which no word and no short value is broken."""
     longest_word = max(console.measure(cell).minimum for cell in cells)
     longest_value = max(console.measure(cell).maximum for cell in cells[1:])
-    return max(longest_word, min(longest_value, _NUMBER_WIDTH_MIN))
+    return max(longest_word, min(longest_value, value_width_max))
 
 
 def _lay_out(
@@ -207,9 +209,12 @@ def _lay_out(
     # Headings and ranges wrap before the labels of the rows do.
     label_width = max(console.measure(row[0]).maximum for row in rows)
     room = (width - label_width) // max(len(heads) - 1, 1) - COLUMN_GAP
-    for index, head in enumerate(heads[1:], 1):
+    columns = [*zip(heads, *rows, strict=True)][1:]
+    unbroken = [_least_width(console, cells, value_width_max=width) for cells in columns]
+    values_fit = label_width + sum(unbroken) + COLUMN_GAP * len(columns) <= width
+    for head, cells, needed in zip(heads[1:], columns, unbroken, strict=True):
         if table.content == "numbers":
-            widest = max(room, _least_width(console, [row[index] for row in (heads, *rows)]))
+            widest = max(room, needed if values_fit else _least_width(console, cells))
             printed.add_column(head, justify="right", max_width=widest, overflow="fold")
         else:
             printed.add_column(head, overflow="fold")

@@ -8,7 +8,7 @@ from replication.analysis.metrics.control import headline_metrics
 from replication.analysis.metrics.lookup import combine_seeds
 from replication.plan import client_policy
 from replication.plan.metrics import MetricGroup
-from replication.report.pages.variants import columns_of, full_name
+from replication.report.pages.variants import columns_of
 from replication.wording.notes import Note, Priority, distinct_notes
 
 CAUSE = "cause"  # the kind of note on why requests were slow or failed
@@ -38,7 +38,7 @@ def request_notes(runs: Sequence[RunFindings]) -> Iterator[Note]:
         for harm in request_harms_outside_headline(combine_seeds(column.sides)):
             is_detail = has_variants and (harm.is_minor or runs[0].measures)
             priority = Priority.DETAIL if is_detail else Priority.EXPLANATION
-            text = f"{full_name(column.series)} {harm.phrase}."
+            text = f"{column.series.full_name} {harm.phrase}."
             yield Note("affected-requests", text, priority, column.series.family)
 
 

@@ -59,17 +59,13 @@ def _explain_losses(run: RunFindings, side: SideFindings) -> Iterator[tuple[str,
         and (side.family == Family.LEADER or _COUNTS_DISCARDED.search(_quoted_metrics(run)))
         and conflicts.dropped_by_timestamp > len(side.nodes) * counted
     ):
-        dropped = pluralize(conflicts.dropped_by_timestamp, "conflicting version")
         # Only read-modify-write workloads have a count of lost updates.
         rule = _DISCARDED_PUTS if conflicts.lost_update_count is None else _DISCARDED_UPDATES
-        yield (
-            "dropped-versions",
-            f"The nodes of {side.title} dropped {dropped} by last-write-wins. {rule}",
-        )
+        yield "dropped-versions", f"{side.title} had more conflicts than discarded writes. {rule}"
 
 
 def _explain_durations(run: RunFindings, side: SideFindings) -> Iterator[tuple[str, str]]:
-    if any(group.lower_bounds for group in side.availability.values()):
+    if any("longest_outage_ns" in group.lower_bounds for group in side.availability.values()):
         has_end = all((f.healed_ns or side.load_end_ns) < side.load_end_ns for f in side.faults)
         advice = "raise run.duration" + ("" if has_end else ", or give the fault an end")
         yield "unfinished-outage", f"The run ended during an outage. To see the recovery, {advice}."

@@ -31,11 +31,12 @@ _LEASES = (
 
 
 def scope_warnings(runs: Sequence[RunFindings]) -> list[Note]:
-    """Return the warnings for a scenario without an answer template."""
+    """Return the warnings on the scenario's question and on its first metric."""
     sides = [side for run in runs for side in run.sides.values() if not side.problems]
-    if not sides or runs[0].answer_form:
+    if not sides:
         return []
-    warnings = [*_unmodelled_products(runs[0], sides)]
+    # An answer template says what the scenario is about, but cannot make a zero a guarantee.
+    warnings = [] if runs[0].answer_form else [*_unmodelled_products(runs[0], sides)]
     if runs[0].measures and (metric := find_metric(runs[0].measures[0])):
         warnings += _anomaly_not_excluded(metric, runs)
     return distinct_notes(warnings)

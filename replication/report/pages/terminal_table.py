@@ -114,12 +114,18 @@ def _median(row: rows.Row, index: int) -> str:
 
 
 def _describe_settings(columns: rows.Columns) -> str:
-    """Return a sentence for each system whose variants have few enough different settings."""
-    settings: dict[str, dict[str, None]] = {}
+    """Return the settings of each system, with the variants that have them if those differ."""
+    settings: dict[str, dict[str, list[str]]] = {}
     for column in columns:
-        settings.setdefault(column.system, {})[column.runs[0].side.configuration] = None
+        own = settings.setdefault(column.system, {})
+        own.setdefault(column.runs[0].side.configuration, []).append(column.label)
     sentences = []
     for system, configurations in settings.items():
-        if any(configurations) and len(configurations) <= _CONFIGURATIONS_MAX:
-            sentences.append(f"{system}: {'; '.join(configurations)}.")
+        if len(configurations) > _CONFIGURATIONS_MAX:
+            continue
+        for configuration, labels in configurations.items():
+            variants = ", ".join(filter(None, labels)) if len(configurations) > 1 else ""
+            name = f"{system} ({variants})" if variants else system
+            if configuration:
+                sentences.append(f"{name}: {configuration}.")
     return " ".join(sentences)

@@ -6,7 +6,7 @@ slowest one that was answered, on a linear scale that all lines share.
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from math import ceil
 
 from rich.cells import cell_len
@@ -22,7 +22,7 @@ from replication.report.documents.formats import sanitize_prose
 from replication.report.documents.model import Block, Drawing, Line, Paragraph, Span
 from replication.report.documents.series import Series
 from replication.report.documents.terminal import BARS, COLUMN_GAP
-from replication.report.pages.variants import columns_of, full_name
+from replication.report.pages.variants import columns_of
 from replication.wording.amounts import MILLISECOND_NS, SECOND_NS, format_duration_ns
 from replication.wording.phrases import join_names, pluralize
 
@@ -31,6 +31,7 @@ _WIDTH_MIN = 20  # of a line, without its name
 _REQUESTS_PER_INTERVAL_MIN = 6  # on average; with fewer, many intervals would be empty by chance
 _INTERVALS_MIN = 10
 _SHARED_AXIS_TOLERANCE = 0.03  # of the run's length
+_SHARED_AXIS_FRACTION_MIN = 0.5  # that a shorter run must fill
 _FAULTS_MAX = 5  # that are described
 _OTHER_FAULT_CHARACTERS_MAX = 60
 _FAILOVERS_MAX = 3  # of one run
@@ -42,6 +43,7 @@ class _Lane:
 
     series: Series
     variant: str
+    axis_end_ns: int = 0  # the end of the longest run that shares its axis
 
     @property
     def name(self) -> str:
@@ -73,7 +75,8 @@ class _Lane:
 
     def position(self, at_ns: int, count: int) -> int:
         """Return the one of ``count`` equal intervals that has this time, or the nearest one."""
-        index = (at_ns - self.start_ns) * count // max(self.end_ns - self.start_ns, 1)
+        length_ns = max(self.end_ns, self.axis_end_ns) - self.start_ns
+        index = (at_ns - self.start_ns) * count // max(length_ns, 1)
         return min(max(index, 0), count - 1)
 
 
@@ -112,7 +115,7 @@ def _draw(lanes: Sequence[_Lane], width: int, prefix: str) -> tuple[list[Line], 
         axis, described = _draw_axis(group, length)
         lines.append([Span(" " * indent + axis)])
         if len(groups) > 1:
-            names = join_names([full_name(lane.series) for lane in group])
+            names = join_names([lane.series.full_name for lane in group])
             described = [f"{names}: {text}" for text in described]
         faults += described
         for lane in group:
@@ -142,7 +145,7 @@ def _peak_latency_ms(lanes: Sequence[_Lane]) -> float:
 
 
 def _group_by_axis(lanes: Sequence[_Lane]) -> list[list[_Lane]]:
-    """Group the runs that have the same length, and the same faults at about the same times."""
+    """Group the runs that have a similar length, and the same faults at about the same times."""
     groups: list[list[_Lane]] = []
     for lane in lanes:
         group = next((group for group in groups if _have_same_axis(group[0], lane)), None)
@@ -150,16 +153,22 @@ def _group_by_axis(lanes: Sequence[_Lane]) -> list[list[_Lane]]:
             groups.append([lane])
         else:
             group.append(lane)
+    for group in groups:
+        end_ns = max(lane.end_ns for lane in group)
+        group[:] = [replace(lane, axis_end_ns=end_ns) for lane in group]
     return groups
 
 
 def _have_same_axis(first: _Lane, second: _Lane) -> bool:
     if [fault.number for fault in first.faults] != [fault.number for fault in second.faults]:
         return False
-    pairs = [(first.start_ns, second.start_ns), (first.end_ns, second.end_ns)]
+    shorter_ns, longer_ns = sorted([first.end_ns, second.end_ns])
+    if shorter_ns < _SHARED_AXIS_FRACTION_MIN * longer_ns:
+        return False
+    pairs = [(first.start_ns, second.start_ns)]
     for ours, theirs in zip(first.faults, second.faults, strict=True):
         pairs.append((first.injected_ns(ours), second.injected_ns(theirs)))
-        if not ours.momentary:
+        if _has_end(first, ours) or _has_end(second, theirs):
             pairs.append((first.healed_ns(ours), second.healed_ns(theirs)))
     return all(abs(a - b) <= _SHARED_AXIS_TOLERANCE * first.end_ns for a, b in pairs)
 
@@ -207,7 +216,7 @@ def _draw_axis(group: Sequence[_Lane], length: int) -> tuple[str, list[str]]:
         described = [f"Fault {f.number}, {text}." for f, text in zip(faults, texts, strict=True)]
         if hidden := described[_FAULTS_MAX:]:
             described[_FAULTS_MAX:] = [f"The report has {pluralize(len(hidden), 'more fault')}."]
-    start, end = _format_seconds(lane.start_ns), _format_seconds(lane.end_ns)
+    start, end = _format_seconds(lane.start_ns), _format_seconds(lane.axis_end_ns)
     if len(start) < min(columns):
         axis = start + axis[len(start) :]
     if cell_len(axis) + len(end) < length:
@@ -241,7 +250,7 @@ def _describe_fault(group: Sequence[_Lane], index: int) -> str:
     """Describe a fault once. If it differed between the runs, say which ones had it."""
     names: dict[str, list[str]] = {}
     for lane in group:
-        names.setdefault(_fault_words(lane, group, index), []).append(full_name(lane.series))
+        names.setdefault(_fault_words(lane, group, index), []).append(lane.series.full_name)
     if len(names) == 1:
         return next(iter(names))
     first, *others = (f"{words} with {join_names(own)}" for words, own in names.items())
@@ -278,7 +287,7 @@ def _failover_lines(lanes: Sequence[_Lane]) -> Iterator[Span]:
         for fault, steps in replaced[:_FAILOVERS_MAX]:
             subject = f"{lane.name}'s failover"
             if lane.series.label:
-                subject = f"Failover of {full_name(lane.series)}"
+                subject = f"Failover of {lane.series.full_name}"
             cause = f" in fault {fault}" if len(lane.side.faults) > 1 else ""
             yield Span(f"{subject}{cause}: {steps}")
         if hidden := replaced[_FAILOVERS_MAX:]:

@@ -148,18 +148,13 @@ def _describe_together(run: RunFindings, columns: Sequence[Column]) -> str:
 
     Of several metrics, the first has its range given only if there is no harm to state.
     """
-    names = [full_name(column.series) for column in columns]
+    names = [column.series.full_name for column in columns]
     by_kind = _harms_by_kind(run, columns, names)
     sentences = [*_describe_worst_harms(by_kind, names)]
     metrics = headline_metrics(run.answer_form, run.measures)
     if len(metrics) == 1 or not sentences:
         sentences += _describe_ranges(metrics[:1], columns, names)
     return _sanitize_headline(" ".join(sentences))
-
-
-def full_name(series: Series) -> str:
-    """Return a name such as "Dynamo (one)". In a sentence, a label alone reads as a plain word."""
-    return f"{series.system} ({series.label})" if series.label else series.system
 
 
 def _harms_by_kind(
@@ -189,11 +184,13 @@ def _describe_worst_harms(
     by_kind: Sequence[Sequence[tuple[Harm, str]]], names: Sequence[str]
 ) -> Iterator[str]:
     """Yield the worst case of each kind of harm, and who else lost data or violated a guarantee."""
+    subject = ""  # of the previous sentence, if that names no other column
     for cases in by_kind:
         harm, name = max(cases, key=lambda case: case[0].size)
         others = [other for _, other in cases if other != name]
+        previous, subject = subject, "" if others else name
         if not others:
-            yield f"{name} {harm.phrase}."
+            yield f"{'It' if name == previous else name} {harm.phrase}."
         elif harm.severity > Severity.DATA_LOSS:
             yield f"At worst, {name} {harm.phrase}."
         else:

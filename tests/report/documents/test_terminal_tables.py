@@ -15,3 +15,9 @@ def test_a_table_with_too_many_columns_is_printed_in_parts(count):
     assert max(map(len, text.splitlines())) <= 80
     assert set(text.split()) == {*label.split(), *heads, *values}
     assert text.count("acknowledged") == 1 + (count - 1) // 5
+
+
+def test_a_long_value_takes_the_room_that_other_columns_leave():
+    row = ["Writes discarded by last-write-wins", "115 ms", "149 ms (42 % refused)"]
+    text = blocks_to_text([Table(["", "Raft", "Dynamo"], [row], content="numbers")], 80)
+    assert "149 ms (42 % refused)" in text

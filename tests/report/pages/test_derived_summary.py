@@ -311,6 +311,12 @@ STALE = 'measures = ["stale-reads"]\n'
             STALE + "leaderless.dynamo = { r = 2, w = 1 }",
             "no guarantee of Dynamo rules",
         ),
+        (
+            "leaderless",
+            STALE + 'answer = "[{system}: {stale-reads}]."\nleaderless.dynamo = { r = 2, w = 1 }',
+            "no guarantee of Dynamo rules",
+        ),
+        ("leaderless", 'measures = ["lww-discarded"]', None),  # siblings rule them out
         ("leaderless", 'measures = ["time-travels"]', "There were no non-monotonic reads"),
         ("leaderless", 'measures = ["sibling-sets"]', "Fewer keys or a higher rate"),
         ("leaderless", STALE + "leaderless.dynamo = { r = 3, w = 3 }", None),

@@ -11,6 +11,7 @@ from rich.console import Console
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import ExpectationResult, RunFindings, Verdict
 from replication.analysis.headline.template import build_headline
+from replication.analysis.records.service import SplitBrain
 from replication.plan.faults import describe_disk_fault
 from replication.plan.metrics import metric_label
 from replication.plan.model import DiskEffect, DiskFault
@@ -90,6 +91,24 @@ def test_data_loss_is_in_the_headline_of_many_variants_even_if_the_table_has_it(
         side.conflicts.lost_count = lost
     expected = "Raft (v02) lost 58 of 551 acknowledged writes. Raft (v05) also lost data."
     assert expected in words(reports.terminal(*runs))
+
+
+@pytest.mark.parametrize("count", [1, 7])
+@pytest.mark.parametrize("template", ["", "[{system} sent {messages}]."])
+def test_a_split_brain_is_in_the_headline(count: int, template: str) -> None:
+    runs = [replace(run, answer_form=template) for run in variants(count, ("leader",))]
+    side = runs[0].sides["leader"]
+    side.split_brains = [SplitBrain("n1", 1, "n2", 2, 0, 1, 5, 5, 0, [])]
+    runs[0].answer = build_headline(template, runs[0].sides)
+    headline = reports.terminal(*runs).partition("\n\n")[0]
+    assert "had a split brain" in words(headline)
+
+
+def test_settings_that_differ_name_their_variants() -> None:
+    runs = variants(3, ("leader",))
+    for run, configuration in zip(runs, ["async", "async", "one leader per key"], strict=True):
+        run.sides["leader"].configuration = configuration
+    assert tables(runs)[-1].note == "Raft (v00, v01): async. Raft (v02): one leader per key."
 
 
 def test_many_variants_have_their_longest_outage_in_the_headline_and_no_shorter_one() -> None:

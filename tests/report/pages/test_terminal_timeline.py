@@ -104,6 +104,19 @@ def test_variants_with_faults_at_other_times_have_their_own_axis():
     assert ["1 s: " in axes[0], "2 s: " in axes[1]] == [True, True]
 
 
+@pytest.mark.parametrize(("end_ms", "axes"), [(3_500, 1), (2_000, 2)])
+def test_a_run_that_ended_a_little_earlier_shares_the_axis(end_ms, axes):
+    run = crash()
+    short = run.sides["leader"]
+    short.load_end_ns = end_ms * MS
+    short.latency_points = [point for point in short.latency_points if point.at_ns < end_ms * MS]
+    lines = draw(run, width=88)
+    assert sum("1 s: " in line for line in lines) == axes
+    if axes == 1:
+        assert lines[0].endswith("4 s")
+        assert [len(line.rstrip()) for line in lines[1:3]] == [68, 88]
+
+
 def test_a_run_without_an_injected_fault_has_no_timeline():
     run = crash()
     for side in run.sides.values():

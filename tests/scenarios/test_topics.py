@@ -1,5 +1,7 @@
 """The commands that ``replication scenarios`` lists for the topics of a textbook."""
 
+from itertools import pairwise
+
 import pytest
 
 from replication.analysis.metrics.lookup import metric_value
@@ -62,3 +64,9 @@ def test_merkle_trees_send_far_less_than_the_snapshot_of_all_keys() -> None:
     (run,) = shipped_runs.simulate("outage-beyond-window:anti-entropy", seeds=[3])
     snapshot = metric_value(run.sides["leader"], "snapshot-bytes")
     assert 0 < metric_value(run.sides["leaderless"], "catch-up-sent") < snapshot / 3
+
+
+def test_the_variants_of_hinted_handoff_change_one_setting_at_a_time() -> None:
+    tables = [run.scenario.plan.scenario for run in planned_runs("Hinted handoff")]
+    for one, other in pairwise(table["leaderless"]["dynamo"] for table in tables):
+        assert sum(one[key] != other[key] for key in one) == 1

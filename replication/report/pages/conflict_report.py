@@ -2,7 +2,10 @@
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from itertools import zip_longest
 
+from replication.analysis.findings import SideFindings
+from replication.analysis.records.data import KeyEvent
 from replication.report.charts import series_timelines
 from replication.report.charts.metric_charts import LOSS_METRICS, bar_chart
 from replication.report.documents.formats import format_time
@@ -111,14 +114,15 @@ def key_history_blocks(series: Series) -> Iterator[Block]:
         yield Heading(f"{series.name}: the key {history.key}", 3)
         source = Span(f"{run.provenance}, seed {run.side.seed}", "note", run.href, run.command)
         yield Paragraph([Span(f"{history.outcome} "), Span("(", "note"), source, Span(")", "note")])
-        rows: list[list[Cell]] = [
-            [
-                format_time(event.at_ns, run.side.load_start_ns).replace(" ", "\N{NBSP}"),
-                event.description,
-                [[Span(value, "code")] for value in event.values],
-                [[Span(version, "code")] for version in event.versions],
-            ]
-            for event in history.events
-        ]
+        rows = [row for event in history.events for row in _event_rows(event, run.side)]
         yield Table(["Time", "Event", "Value", history.version_kind], rows)
         return
+
+
+def _event_rows(event: KeyEvent, side: SideFindings) -> Iterator[list[Cell]]:
+    """Yield a row for each sibling, so that a value stays next to its version if they wrap."""
+    at = format_time(event.at_ns, side.load_start_ns).replace(" ", "\N{NBSP}")
+    description = event.description
+    for pair in [*zip_longest(event.values, event.versions, fillvalue="")] or [("", "")]:
+        yield [at, description, *(Span(text, "code") if text else "" for text in pair)]
+        at = description = ""

@@ -5,9 +5,14 @@ import re
 import pytest
 
 from replication.analysis.metrics.lookup import metric_value
+from replication.analysis.records.data import KeyEvent, KeyHistory
+from replication.report.documents.model import plain_text
+from replication.report.documents.series import Run, Series
 from replication.report.pages import conflict_report
+from replication.report.pages.explanations import explain_figures
 from replication.report.storage.run_directory import read_findings
 from replication.suite.results import read_results
+from tests.support import findings_sample
 from tests.support.harness.small_suite import findings_only, invoke
 from tests.support.paths import TESTS
 
@@ -77,3 +82,24 @@ def test_findings_of_earlier_releases_lack_the_metrics_instead_of_showing_zero(r
     for side in read_findings(TESTS / "earlier" / release / "run").sides.values():
         for metric in ("refused-conflicts", "other-write-failures", "updates-completed"):
             assert metric_value(side, metric) is None
+
+
+def test_each_sibling_has_a_row_with_its_version():
+    side = findings_sample.leader_crash().sides["leaderless"]
+    events = [KeyEvent(0, "c1 reads.", ["a", "b"], ["{n1:1}", "{n2:1}"]), KeyEvent(0, "It heals.")]
+    side.conflicts.example = KeyHistory("k", "Kept.", "Version vector", events)
+    runs = Series("leaderless", "Dynamo", "", simulated=[Run(side, "", "")])
+    *_, table = conflict_report.key_history_blocks(runs)
+    assert [[*map(plain_text, row[1:])] for row in table.rows] == [
+        ["c1 reads.", "a", "{n1:1}"],
+        ["", "b", "{n2:1}"],
+        ["It heals.", "", ""],
+    ]
+
+
+def test_the_note_on_discarded_writes_has_no_second_count():
+    run = findings_sample.leader_crash()
+    conflicts = run.sides["leader"].conflicts
+    conflicts.lww_discarded_count, conflicts.dropped_by_timestamp = 31, 1_725
+    [note] = [note for note in explain_figures([run]) if note.kind == "dropped-versions"]
+    assert not re.search(r"\d", note.text)

@@ -73,7 +73,7 @@ def read_table(kind: type[T], raw: Mapping[str, Any], here: Problems) -> T:
             return kind.model_validate_json(json.dumps(valid))
         except ValidationError as error:
             details = error.errors(include_url=False)
-        tables = deepcopy(valid)
+        tables: Any = deepcopy(valid)
         for detail in details:
             if reported:  # Pruning made the rest of this table invalid, so remove it too.
                 valid.pop(str(detail["loc"][0]), None)

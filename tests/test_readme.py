@@ -121,8 +121,15 @@ def test_the_published_conclusions_have_the_current_wording_of_the_comparison() 
 
 def test_the_published_table_has_the_current_rows_and_sentences_of_the_quick_suite() -> None:
     quick, printed = shipped_suite("quick"), " ".join(" ".join(read_stored()["quick"]).split())
-    expected = [row.label for row in quick.figure.row] + [quick.figure.caption]
+    advice = f"publish the table again, on an idle machine: {PUBLISH_QUICK}"
+    # One expression for all texts would backtrack for minutes if the last one differs.
+    for text in (*(row.label for row in quick.figure.row), quick.figure.caption):
+        found = re.search(pattern(text), printed)
+        assert found, advice
+        printed = printed[found.end() :]
+    sentences = ""
     for conclusion in quick.conclusion:
-        expected += [f"{conclusion.topic} {conclusion.text}", *(c.text for c in conclusion.clause)]
-    is_current = re.search(".*".join(map(pattern, expected)) + "$", printed) is not None
-    assert is_current, f"publish the table again, on an idle machine: {PUBLISH_QUICK}"
+        sentences += " " + pattern(f"{conclusion.topic} {conclusion.text}")
+        sentences += "".join(f"( {pattern(clause.text)})?" for clause in conclusion.clause)
+    is_current = re.fullmatch(sentences, printed) is not None
+    assert is_current, advice

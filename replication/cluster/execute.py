@@ -112,5 +112,8 @@ async def execute_side(
     machine.concurrent_with, machine.earlier_runs = [*concurrent_with], earlier_runs
     if concurrent_with:
         machine.others_share = None  # it would count the other clusters
+    if plan.steps and plan.cpu_share == 1 and machine.has_cpu_to_itself:
+        # A search is meant to saturate the machine, so waiting for its own processes is a result.
+        machine.nodes_waited_share = machine.driver_waited_share = None
     save_histories([history], folder)
     return SideResult(history, side.resolved_faults)

@@ -290,6 +290,7 @@ class DriverReport:
 # Measured with busy loops competing with 101 runs: up to 25 % no run lost an operation; above 45 %
 # most did, and latencies were ten times those of an idle machine, where nodes wait about 15 %.
 WAITED_SHARE_MAX = 0.25
+IDLE_OTHERS_SHARE_MAX = 0.1  # on an idle machine, the kernel and its daemons use about 2 %
 # A sync that takes this long is a stall: a rotating disk needs about a tenth of it.
 DISK_STALL_NS_MIN = 150_000_000
 # Requests during a stall count as slow, so longer stalls add over five points to that percentage.
@@ -336,6 +337,11 @@ class MachineReport:
     @property
     def has_disk_stalled(self) -> bool:
         return (self.disk_stalled_share or 0.0) > DISK_STALLED_SHARE_MAX
+
+    @property
+    def has_cpu_to_itself(self) -> bool:
+        """Whether other programs are known to have used hardly any CPU."""
+        return self.others_share is not None and self.others_share <= IDLE_OTHERS_SHARE_MAX
 
     @property
     def too_busy(self) -> bool:

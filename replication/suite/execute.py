@@ -167,13 +167,26 @@ class Execution:
             delete_cluster_data(self._folder)
         if self._has_lost_machine:
             return
-        replaceable = (run for run in self._measurements if self._case(run).simulate)
-        if all(str(run.key) in self._results.finished for run in replaceable):
-            self._skip([*self._fallbacks])
-            self._store()
+        self._skip(self._needless_fallbacks())
         self._fallbacks = set()
+        self._store()
         on_progress(self._progress())
         execute(self._simulations)
+
+    def _needless_fallbacks(self) -> list[PlannedRun]:
+        """Return the fallbacks that neither replace a measurement nor share a chart with one.
+
+        A load in slices is compared only within its experiment, and takes minutes to simulate.
+        """
+        incomplete = {
+            self._case(run).experiment
+            for run in self._measurements
+            if self._case(run).simulate and str(run.key) not in self._results.finished
+        }
+        if not incomplete:
+            return [*self._fallbacks]
+        in_slices = (run for run in self._fallbacks if run.scenario.plan.slices)
+        return [run for run in in_slices if self._case(run).experiment not in incomplete]
 
     def _served_cases(self, run: PlannedRun) -> list[Case]:
         case = self._case(run)

@@ -7,12 +7,14 @@ import sys
 
 import pytest
 
+from replication import api
 from replication.cluster.cpu_contention import (
     CpuContentionMonitor,
     CpuWaitTracker,
     process_cpu_s,
     process_tree,
 )
+from replication.history import MachineReport
 
 BURN = "import time\nwhile time.process_time() < 0.1: pass\nprint(flush=True)\ninput()"
 
@@ -63,3 +65,18 @@ def test_a_cancelled_measurement_is_still_reported() -> None:
     assert report.nodes_waited_share is None
     assert report.others_share is not None
     assert 0 <= report.others_share <= 1
+
+
+@pytest.mark.long
+@pytest.mark.processes
+@pytest.mark.parametrize(("others_share", "is_busy"), [(0.02, False), (0.5, True)])
+def test_the_waits_of_a_search_count_only_if_other_programs_use_the_cpu(
+    tmp_path, monkeypatch, others_share, is_busy
+):
+    report = MachineReport(0.9, 0.9, others_share)
+    monkeypatch.setattr(CpuContentionMonitor, "report", lambda _: report)
+    monkeypatch.setattr("replication.cluster.execute.stalled_fraction", lambda *_: 0)
+    settings = ["expect=[]", "cluster.nodes=3", "run.duration=200ms", "run.warmup=0s"]
+    settings.append('workload.arrival={kind="steps",rate="150/s",rate_max="151/s",bound="900ms"}')
+    findings = api.run(api.load_scenario("steady", settings), ["leader"], 1, tmp_path)
+    assert findings.sides["leader"].machine.too_busy is is_busy

@@ -128,3 +128,20 @@ def test_a_pair_with_cpu_shares_is_simulated_only_if_it_cannot_be_measured(
     assert [*map(len, started)] == ([2, 1] if is_busy else [2])
     assert (len(series.measured), len(series.simulated)) == ((0, 1) if is_busy else (1, 0))
     assert series.figure("ratio.throughput").median.value > 0
+
+
+@pytest.mark.long
+def test_measured_slices_are_not_simulated_because_a_later_run_was_too_busy(
+    suite_file, monkeypatch
+):
+    slices = '"workload.slices={in_flight=1}", "run.duration=600ms", "run.warmup=100ms"'
+    later = '[[experiment]]\nname = "crash"\nscenario = "crash.toml"\n'
+    suite_file.write_text(PAIR.replace('"cluster.cpu_share=0.1"', slices) + later)
+
+    def load(side):
+        side.machine.nodes_waited_share = float(side.slices is None)
+
+    compare(suite_file, monkeypatch, load)
+    series = read_results(suite_file.parent / "runs/latest").series
+    assert (len(series["size.five"].measured), len(series["size.five"].simulated)) == (1, 0)
+    assert (len(series["crash.leader"].measured), len(series["crash.leader"].simulated)) == (0, 1)

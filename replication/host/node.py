@@ -192,7 +192,6 @@ class HostNode:
     def limit_cpu(self, share: float) -> None:
         """From now on, delay turns so that the process uses at most ``share`` of one core."""
         self._requests.cpu_share = share
-        self.turns.cpu_limit = None
         if share < 1:
             self.turns.cpu_limit = CpuLimit(share, monotonic_ns(), process_time_ns())
 

@@ -463,7 +463,8 @@ class ControlService(control_pb2_grpc.ControlServiceServicer):
     async def LiftCpuLimit(
         self, _request: control_pb2.LiftCpuLimitRequest, _context: _Context
     ) -> control_pb2.LiftCpuLimitResponse:
-        self._node.limit_cpu(1)
+        # The queueing limit stays, because clients keep more requests in flight for such a node.
+        self._node.turns.cpu_limit = None
         return control_pb2.LiftCpuLimitResponse()
 
     async def ListProbes(

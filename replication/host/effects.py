@@ -223,4 +223,6 @@ class DiskThread:
         if self._store.compact_step():
             self.compactions += 1
             return None
+        if self._store.is_compaction_behind:
+            return 0
         return monotonic_ns() + COMPACTION_PAUSE_FACTOR * (thread_time_ns() - cpu_ns)

@@ -231,6 +231,10 @@ class Store:
         garbage_bytes = self.stored_bytes - self._live_bytes
         return self._compaction is None and garbage_bytes >= garbage_bytes_min
 
+    @property
+    def is_compaction_behind(self) -> bool:
+        return self._compaction is not None and self._compaction.is_behind
+
     def begin_compaction(self) -> None:
         """Create a new log, which ``compact_step`` fills while commits continue."""
         assert self._compaction is None, "one compaction at a time"

@@ -24,6 +24,8 @@ from replication.host.store_format import (
 
 # Written between two syncs of the log: about a millisecond of work.
 COMPACTION_STEP_BYTES = 256 * 1024
+# The backlog from commits is spread over about this many steps.
+BACKLOG_STEPS = 8
 # Encoding a record takes as long as copying this many bytes.
 _RECORD_COST_BYTES = 256
 # Commits wait while the new log is synced, so no sync may have more than this to write.
@@ -50,25 +52,29 @@ class Compaction:
         self.synced_bytes = 0
         self.moved_extents: list[tuple[Extent, int]] = []  # with their offsets in the new log
         self._tail: deque[Payload] = deque()  # the commits made since it began
-        self._committed_bytes = 0
-        self._matched_bytes = 0  # of those, the bytes that earlier steps have made up for
+        # Each commit adds twice its size, so that no load outruns the copy.
+        self._backlog_bytes = 0
         live = [(name, numbers[name], space) for name, space in spaces.items()]
         self._payloads = _chunk_live_pairs(old_fd, live)
         self.fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o644)
         os.pwrite(self.fd, encode_file_header(self.salt), 0)
 
+    @property
+    def is_behind(self) -> bool:
+        """Whether the steps would have to grow, unless they follow each other without a pause."""
+        return self._backlog_bytes > BACKLOG_STEPS * COMPACTION_STEP_BYTES
+
     def add_commit(self, payload: Payload) -> None:
         self._tail.append(payload)
-        self._committed_bytes += len(payload.data)
+        self._backlog_bytes += 2 * len(payload.data)
 
     def copy_step(self) -> bool:
         """Copy some live pairs, or after them some commits; return whether the log has caught up.
 
-        A step grows by twice the bytes committed since the last one, so no load outruns it.
+        A step takes only a part of the backlog. Writes accumulate during a long step, so taking all
+        of it would make each step longer than the last.
         """
-        unmatched_bytes = self._committed_bytes - self._matched_bytes
-        self._matched_bytes += unmatched_bytes
-        extra_end = self.end + 2 * unmatched_bytes
+        extra_end = self.end + self._backlog_bytes // BACKLOG_STEPS
         for payload in self._payloads:
             self._write(payload)
             if self.end >= extra_end:
@@ -85,6 +91,7 @@ class Compaction:
         for extent, offset in payload.extents:
             self.moved_extents.append((extent, self.end + FRAME_HEADER_BYTES + offset))
         self.end += write_frame(self.fd, self.salt, self.end, payload.data)
+        self._backlog_bytes = max(0, self._backlog_bytes - len(payload.data))
 
     def sync(self) -> None:
         if self.synced_bytes < self.end:

@@ -504,6 +504,21 @@ def test_no_sync_of_a_compaction_grows_with_the_data(
     assert max(after - before for before, after in pairwise(sizes)) < 5_000_000
 
 
+def test_a_burst_of_commits_is_spread_over_the_steps_of_a_compaction(path, small_steps, skip_syncs):
+    store = Store(path, "off")
+    commit(store, *(Put("kv", b"%d" % number, bytes(500)) for number in range(200)))
+    store.begin_compaction()
+    assert not store.is_compaction_behind
+    commit(store, *(Put("log", b"%d" % number, bytes(500)) for number in range(40)))
+    sizes = [0]
+    while store.is_compaction_behind:
+        store.compact_step()
+        sizes.append(path.with_suffix(".new").stat().st_size)
+    store.abandon()
+    assert sizes[-1] > 35_000
+    assert max(after - before for before, after in pairwise(sizes)) < 6_000
+
+
 @pytest.mark.parametrize("backup", ["none", "hard link", "being copied"])
 def test_a_replaced_log_is_freed_in_steps_unless_a_backup_needs_it(path, monkeypatch, backup):
     monkeypatch.setattr(store_compaction, "FREED_BYTES_PER_STEP", 1000)

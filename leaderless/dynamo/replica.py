@@ -28,6 +28,9 @@ FALLBACK_SPACE: Final = "stand-in"  # keys held for their primaries, see ``hints
 
 # A decoded key takes about 2 KiB more than its bytes; 20,000 of them are 40 MiB.
 DECODED_MAX: Final = 20_000
+# In a larger store, a new key is cached only at its next use. Otherwise a bulk load would evict the
+# keys that are in use, and the garbage collector would scan each of its keys twice.
+SMALL_STORE_KEYS_MAX: Final = 4_096
 # Evicted at a time, since freeing them all would stall requests.
 EVICTED_KEYS: Final = 256
 # Replicas are compared many times a second, and in a small store most keys are unchanged.
@@ -103,10 +106,12 @@ class ReplicaStore:
         stored = self._decoded.get(key) or self.siblings(key)
         merged = self._versioning.merge(stored, incoming)
         if merged is not stored:
-            if stored is EMPTY_SIBLINGS:
+            is_new = stored is EMPTY_SIBLINGS
+            if is_new:
                 self.index.add(key)
             self._encoded[key] = encoded if merged is incoming else None
-            self._decoded[key] = merged
+            if not is_new or merged is not incoming or len(self._encoded) <= SMALL_STORE_KEYS_MAX:
+                self._decoded[key] = merged
             self.changed[key] = None
             self._contents_cache.pop(key, None)
         return stored, merged

@@ -35,6 +35,7 @@ def test_guarantees_hold_in_every_seed() -> None:
 def test_guarantees_hold_while_decoded_keys_are_evicted(monkeypatch: pytest.MonkeyPatch) -> None:
     """With two keys and a cache for one, every access evicts, as in a large store."""
     monkeypatch.setattr(replica, "DECODED_MAX", 1)
+    monkeypatch.setattr(replica, "SMALL_STORE_KEYS_MAX", 0)
     for seed in range(500, 510):
         simulate(seed)
 

@@ -183,7 +183,8 @@ def _load_s(side: Side) -> float:
     duration_ns = side.plan.timing.duration_ns
     if slices := side.plan.slices:
         count = duration_ns // slices.length_ns + CURVE_ROUNDS * len(slices.curve)
-        return count * (slices.length_ns + (slices.latency_ns or 0)) / SECOND_NS
+        pause_ns = (slices.latency_ns or 0) if side.plan.cpu_share == 1 else 0
+        return count * (slices.length_ns + pause_ns) / SECOND_NS
     return (_TYPICAL_STEPS if side.plan.steps else 1) * duration_ns / SECOND_NS
 
 

@@ -8,7 +8,7 @@ class LoadSlice:
     """One period with a fixed number of requests in flight. A latency is None if it failed."""
 
     in_flight: int  # requests that were outstanding at a time
-    throughput_per_s: float  # answered requests, divided by the time until the last answer
+    throughput_per_s: float  # answered requests per second
     requests: int  # requests that were sent
     failed: int  # those of them that were refused or timed out
     p50_ns: int | None  # median latency

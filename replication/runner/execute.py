@@ -575,8 +575,10 @@ class SideRun:
         elapsed_ns = max(self._clock.now_ns() - start_ns, 0)
         if self._stage is Stage.LOADING and self._plan.slices and self.history.slices:
             # The pauses between the slices are no part of run.duration.
-            measured_ns = len(self.history.slices.measured) * self._plan.slices.length_ns
-            elapsed_ns = min(elapsed_ns, self._plan.timing.warmup_ns + measured_ns)
+            finished_ns = len(self.history.slices.measured) * self._plan.slices.length_ns
+            timing, has_pauses = self._plan.timing, self._plan.cpu_share == 1
+            limit_ns = timing.warmup_ns + finished_ns if has_pauses else timing.duration_ns
+            elapsed_ns = min(elapsed_ns, limit_ns)
         counts, search = self.driver.counts, self.history.capacity_search
         self._on_progress(
             Progress(

@@ -523,6 +523,16 @@ class ClientRotation:
             client.on_idle = self._on_idle
         self._turns = cycle(self._clients)
         self._is_stopped = True
+        self._in_flight_max = len(self._clients)
+
+    def resize(self, in_flight: int) -> None:
+        """Change the number in flight while the loop runs. It falls as requests end."""
+        if self._is_stopped or self.window.has_ended(self._driver.clock.now_ns()):
+            return
+        self._in_flight_max = in_flight
+        for _ in range(in_flight - self._driver.active_clients):
+            self._driver.active_clients += 1
+            self._send_next()
 
     def start(self) -> None:
         """Add a request in flight. There must be an idle client for it."""
@@ -538,7 +548,7 @@ class ClientRotation:
     def _on_idle(self, operation: Operation, pause_ns: int) -> None:
         clock = self._driver.clock
         due_ns = clock.now_ns() + pause_ns
-        if self.window.has_ended(due_ns):
+        if self.window.has_ended(due_ns) or self._driver.active_clients > self._in_flight_max:
             self._driver.mark_client_finished()
         elif operation.outcome is Outcome.OK:
             self._send_next()

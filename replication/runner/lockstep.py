@@ -56,7 +56,7 @@ class Lockstep:
         """
         loop = asyncio.get_running_loop()
         self._send = send
-        self._takes_turns = takes_turns
+        self.takes_turns = takes_turns
         self._may_proceed = asyncio.Event()
         self._start: asyncio.Future[int] = loop.create_future()
         self._targets: dict[int, asyncio.Future[ResolvedFault | None]] = {
@@ -81,7 +81,7 @@ class Lockstep:
 
     async def wait_for_slice(self) -> None:
         """Wait until this cluster may run its next slice."""
-        await self._wait(Waiting(needs_machine=self._takes_turns))
+        await self._wait(Waiting(needs_machine=self.takes_turns))
 
     async def wait_for_all(self) -> None:
         """Wait until every cluster has run its slices up to this point."""

@@ -11,6 +11,7 @@ from replication.checker.findings import Verdict
 from replication.errors import ConfigError
 from replication.history import Phase
 from replication.history.files import read_history, write_history
+from replication.plan.hardware import ProcessorSettings
 from replication.protocol import Family
 from replication.simulation.execute import simulate
 from tests.support.harness.load_slices import simulate_slices, sliced_plan
@@ -43,6 +44,33 @@ def test_the_clients_take_turns_with_the_stated_number_in_flight():
 def test_a_wanted_latency_sets_the_number_in_flight():
     _, side = simulate_slices({"in_flight": 1, "latency": "64ms"})
     assert {each.in_flight for each in side.slices.measured[1:]} == {4}
+
+
+def simulate_with_share(slices):
+    run = {"duration": "2400ms", "warmup": "1200ms", "operation_timeout": "3s"}
+    cluster = {"nodes": 3, "cpu_share": 0.1}
+    return simulate_slices(slices, request="2ms", run=run, cluster=cluster)
+
+
+def batch_ms(requests):
+    """Return how long the share takes to pay for a batch, which needs two turns of the leader."""
+    return (2 * requests + 2 * ProcessorSettings().throttling_ns / 1e6) / 0.1
+
+
+@pytest.mark.parametrize("in_flight", [3, 7, 12])
+def test_no_slice_exceeds_a_cpu_share_whatever_the_size_of_its_batches(in_flight):
+    history, side = simulate_with_share({"in_flight": in_flight})
+    rates = [each.throughput_per_s for each in side.slices.measured]
+    assert rates == pytest.approx([1000 * in_flight / batch_ms(in_flight)] * 6, rel=0.01)
+    load = [each for each in history.operations if each.phase is Phase.LOAD]
+    assert len(load) == sum(each.requests for each in side.slices.measured)
+
+
+@pytest.mark.parametrize("first", [1, 12])
+def test_a_wanted_latency_sets_the_number_in_flight_without_a_pause(first):
+    _, side = simulate_with_share({"in_flight": first, "latency": f"{batch_ms(5):.0f}ms"})
+    assert {each.in_flight for each in side.slices.measured} == {5}
+    assert side.writes.p50_ms == pytest.approx(batch_ms(5), rel=0.05)
 
 
 def test_the_curve_trades_latency_for_throughput_and_is_not_measured():

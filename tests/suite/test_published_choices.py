@@ -38,7 +38,7 @@ def test_one_more_execution_falls_within_the_range(count):
             [[1.99], [2.0], [2.0], [2.0], [2.01]],
             f"2.0{TIMES_SIGN} (1.9 to 2.1)",
         ),
-        ("write-p50", [[152], [152], [153], [153], [153]], "150 ms (140 to 160)"),
+        ("write-p50", [[152], [152], [153], [153], [153]], "150 ms (130 to 170)"),
         ("fault-client-downtime", [[0, 0, 57.5e6], [0], [0], [0], [0]], "0 ms (0 to 58)"),
         ("fault-stale-share", [[0.8], [0.9], [0.9], [0.9], [1]], "90 % (60 to 100)"),
         ("fault-stale-share", [[0.29]] * 5, "29 %"),

@@ -26,6 +26,8 @@ Values = Mapping[str, Sequence[Mapping[str, float]]]
 # figures, so at 95 % about every second execution would miss one range.
 T_99 = {5: 4.604, 6: 4.032, 7: 3.707, 8: 3.499, 9: 3.355, 10: 3.250, 15: 2.977, 20: 2.861}
 EXECUTIONS_MIN = min(T_99)
+# Consecutive executions miss the machine's slower drift, which moved a time of 78 ms by 8 %.
+TIME_MARGIN_MIN = 0.1
 
 COMPARISON, QUICK = "replication compare", "replication compare quick"
 BOTTLENECK = "replication compare --section 'Write bottleneck'"
@@ -59,7 +61,7 @@ CHOICES = (
     Choice(
         need="more write throughput from more nodes",
         design="Dynamo",
-        label="throughput of 7 nodes, relative to 3",
+        label="throughput of 7 nodes relative to 3, each with 5 % of a core",
         metric="ratio.throughput",
         cases=("scaling.leader7", "scaling.leaderless7"),
         command=BOTTLENECK,
@@ -85,8 +87,8 @@ CHOICES = (
     ),
     Choice(
         need="no stale reads in a partition",
-        design="Raft, or Dynamo with W=R=2",
-        label="stale reads; Dynamo with W=R=1",
+        design="either, but not Dynamo with W=R=1",
+        label="stale reads; Dynamo with W=R=1 (W=R=2 had none)",
         metric="fault-stale-share",
         cases=("partition.leader", "partition.one"),
         command=QUICK,
@@ -113,14 +115,14 @@ CHOICES = (
     Choice(
         need="low latency despite a slow node",
         design="Dynamo",
-        label="requests that stay over 50 ms if the leader or a Dynamo node is slow",
+        label="requests over 50 ms, in the second half of a slowdown of the leader or one node",
         metric="fault-lasting-failed-or-slow",
         cases=("slow.leader", "slow.leaderless"),
         command=COMPARISON,
         when=("{raft} > 50%", "{dynamo} < 10%"),
     ),
     Choice(
-        need="conditional writes, so that no update is lost",
+        need="no lost updates, without merging siblings",
         design="Raft",
         label="concurrent updates lost; Raft with compare-and-set",
         metric="lost-elements-share",
@@ -160,12 +162,15 @@ def expected_range(executions: Sequence[Sequence[float]]) -> tuple[float, float]
 def format_figure(metric: str, executions: Sequence[Sequence[float]]) -> str:
     """Return the median with its expected range, which is rounded outward to two digits."""
     low, high = expected_range(executions)
+    typical = median(map(median, executions))
     if metric.startswith(RATIO):
         scale, unit = 1.0, TIMES_SIGN
     elif metric_unit(metric) is Unit.SHARE:
         scale, unit, high = 100, " %", min(high, 1)
     else:
         scale, unit = unit_ns(metric) / MILLISECOND_NS, " ms"
+        margin = TIME_MARGIN_MIN * typical
+        low, high = min(low, typical - margin), max(high, typical + margin)
 
     def rounded(value: float, rounding: str | None = None) -> str:
         # Twelve digits drop the error of floating point, which would be rounded outward too.
@@ -173,7 +178,7 @@ def format_figure(metric: str, executions: Sequence[Sequence[float]]) -> str:
         number = Context(prec=2, rounding=rounding).plus(exact)
         return f"{number:,.{max(0, 1 - number.adjusted())}f}" if number else "0"
 
-    middle = rounded(median(map(median, executions))) + unit
+    middle = rounded(typical) + unit
     ends = rounded(low, ROUND_FLOOR), rounded(high, ROUND_CEILING)
     return middle if ends[0] == ends[1] else f"{middle} ({ends[0]} to {ends[1]})"
 

@@ -82,7 +82,10 @@ def conclusion_lines(results: Results) -> Iterator[Line]:
     """Yield each conclusion that is true, with its true clauses, or else its neutral wording."""
     for conclusion in results.suite.conclusion:
         if line := _true_conclusion(conclusion, results) or _alternative(conclusion, results):
-            separator = " " if plain_text(line)[:1].islower() else ": "
+            text = plain_text(line)
+            # A name such as "etcd" begins a sentence too.
+            names = tuple(series.system for series in results.series.values() if series.system)
+            separator = " " if text[:1].islower() and not text.startswith(names) else ": "
             yield [Span(conclusion.topic, "strong"), Span(conclusion.topic and separator), *line]
 
 

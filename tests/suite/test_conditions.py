@@ -195,6 +195,12 @@ def test_a_conclusion_rests_on_all_its_runs(condition, values, expected):
     assert [*map(plain_text, conclusion_lines(results))] == [expected]
 
 
+def test_a_name_in_lower_case_does_not_continue_the_topic():
+    results = made_results(FIVE, conclusion=[{"topic": "Writes", "text": "etcd was faster."}])
+    results.series["e.a"].system = "etcd"
+    assert [*map(plain_text, conclusion_lines(results))] == ["Writes: etcd was faster."]
+
+
 def test_a_conclusion_of_whole_sentences_keeps_the_true_ones():
     clauses = [{"text": "B.", "when": [WITH_TRUTH[FALSE]]}, {"text": "C: {e.a.concurrent-writes}."}]
     results = made_results(FIVE, conclusion=[{"topic": "T", "text": "a.", "clause": clauses}])

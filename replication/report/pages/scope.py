@@ -76,5 +76,5 @@ def _anomaly_not_excluded(metric: Metric, runs: Sequence[RunFindings]) -> Iterat
         who = join_names(possible, 2)
         kinds = {fault.kind for sides in by_name.values() for fault in sides[0].faults}
         advice = "" if cause is Cause.LAG and FaultKind.DELAY in kinds else _ADVICE[cause]
-        warning = f"There were no {anomalies}, but no guarantee of {who} rules them out. {advice}"
+        warning = f"{who} had no {anomalies}, but no guarantee rules them out. {advice}"
         yield Note("not-ruled-out", warning.strip())

@@ -309,15 +309,15 @@ STALE = 'measures = ["stale-reads"]\n'
         (
             "leaderless",
             STALE + "leaderless.dynamo = { r = 2, w = 1 }",
-            "no guarantee of Dynamo rules",
+            "Dynamo had no stale reads, but no guarantee",
         ),
         (
             "leaderless",
             STALE + 'answer = "[{system}: {stale-reads}]."\nleaderless.dynamo = { r = 2, w = 1 }',
-            "no guarantee of Dynamo rules",
+            "Dynamo had no discarded writes, but no guarantee",
         ),
         ("leaderless", 'measures = ["lww-discarded"]', None),  # siblings rule them out
-        ("leaderless", 'measures = ["time-travels"]', "There were no non-monotonic reads"),
+        ("leaderless", 'measures = ["time-travels"]', "Dynamo had no non-monotonic reads"),
         ("leaderless", 'measures = ["sibling-sets"]', "Fewer keys or a higher rate"),
         ("leaderless", STALE + "leaderless.dynamo = { r = 3, w = 3 }", None),
     ],

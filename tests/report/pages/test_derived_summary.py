@@ -314,7 +314,7 @@ STALE = 'measures = ["stale-reads"]\n'
         (
             "leaderless",
             STALE + 'answer = "[{system}: {stale-reads}]."\nleaderless.dynamo = { r = 2, w = 1 }',
-            "Dynamo had no discarded writes, but no guarantee",
+            "Dynamo had no stale reads, but no guarantee",
         ),
         ("leaderless", 'measures = ["lww-discarded"]', None),  # siblings rule them out
         ("leaderless", 'measures = ["time-travels"]', "Dynamo had no non-monotonic reads"),

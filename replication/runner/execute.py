@@ -209,6 +209,7 @@ class SideRun:
                 cleanup.push_async_callback(self._system.stop)
                 cleanup.callback(self._enter_stage, Stage.STOPPING)
                 cleanup.push_async_callback(self._heal_remaining_faults)
+                cleanup.callback(self._limit_load_end)
                 await self._run_until_failure(self._run_stages(compare_during_load, load_only))
             self._background.raise_failure()
         except (asyncio.CancelledError, KeyboardInterrupt):
@@ -222,6 +223,10 @@ class SideRun:
             self._background.cancel_all()
         self._complete_history()
         self._enter_stage(Stage.DONE)
+
+    def _limit_load_end(self) -> None:
+        """End the load of an aborted run now, or stopping the cluster would count as an outage."""
+        self.history.load_end_ns = min(self.history.load_end_ns, self._clock.now_ns())
 
     async def _run_stages(self, compare_during_load: bool, load_only: bool) -> None:
         self._enter_stage(Stage.STARTING)
@@ -518,8 +523,6 @@ class SideRun:
         """Copy the operations, faults and measurements into the history, even after a failure."""
         history, account = self.history, self._system.observations()
         history.operations = self.driver.operations
-        # If the run ended early, so did the load.
-        history.load_end_ns = min(history.load_end_ns, self._clock.now_ns())
         history.faults = sorted(self.nemesis.records, key=lambda record: record.number)
         record_extra_clients(history)
         history.nodes = list(self.nemesis.operator.all_time_members)

@@ -299,6 +299,8 @@ def test_ctrl_c_heals_stops_and_keeps_what_was_recorded(
     (fault,) = history.faults
     assert fault.healed_ns is not None
     assert fault.effective
+    stops_ns = [event.time_ns for event in history.events if event.name == "node_stopping"]
+    assert history.load_end_ns < min(stops_ns)
 
 
 @pytest.mark.long

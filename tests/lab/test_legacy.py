@@ -26,6 +26,7 @@ from tests.support.released_runs import DIGESTS, digest
     "sloppy-stale:strict leaderless 5 11",
     "leader-crash:blind-writes leaderless 6 11",
     "majority-lost:available leaderless 6 11",
+    "table.toml:n3-w1-r3 leaderless 6 11",  # a request is shed just before its timeout
     "majority-lost:available leaderless 7 11",
 )
 @pytest.mark.parametrize("run", DIGESTS["labs"])

@@ -14,7 +14,10 @@ from replication.protocol import Family
 
 
 class _EarlierCall(Call):
-    """Takes every transient refusal for load shedding, and a broken connection for slowness."""
+    """Takes every transient refusal for load shedding, and a broken connection for slowness.
+
+    It retries a shed request however little time is left.
+    """
 
     def on_error(self, now_ns: int, error: OperationError) -> NextStep:
         if isinstance(error, TryAgain):
@@ -23,6 +26,9 @@ class _EarlierCall(Call):
 
     def _is_connection_lost(self, error: OperationError) -> bool:
         return False
+
+    def _may_retry_overload(self, now_ns: int) -> bool:
+        return self._router.throttle.record_refusal(now_ns, self.node, self.attempt_start_ns)
 
     def _has_cause_from_live_node(self) -> bool:
         return isinstance(self.error, QuorumUnreachable)

@@ -16,7 +16,7 @@ from tests.support.paths import ROOT
 
 FIGURE, LIVE_PAGE = ROOT / "docs/images/comparison.svg", ROOT / "docs/images/live.png"
 MARGIN, LABEL_WIDTH, VALUE_WIDTH, ROW_HEIGHT = 16, 190, 72, 58
-WIDTHS = {"requests": 176, "number": 98, "guarantee": 96}
+WIDTHS = {"requests": 176, "number": 108, "guarantee": 96}
 STYLE = """
 svg.file text { font-size: 13px; } svg.file .ink { fill: var(--ink); font-weight: 600; }
 svg.file .large { font-size: 16px; } svg.file .group { fill: var(--note-ink); font-weight: 600; }

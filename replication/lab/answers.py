@@ -170,9 +170,9 @@ def _variants_apart(scenario: str | Path) -> list[str]:
 
 
 def _needs_leader_side(plan: Plan, side: str) -> bool:
-    """Return whether ``side`` is leaderless, and has a fault on the node that leads the other."""
-    has_target = any("leader" in fault.targets.values() for fault in plan.faults)
-    return has_target and side != Family.LEADER
+    """Return whether ``side`` is leaderless, and the other side chooses the nodes of a fault."""
+    targets = [target for fault in plan.faults for target in fault.targets.values()]
+    return side != Family.LEADER and ("leader" in targets or "majority" in targets)
 
 
 def _with_scenario_path(question: Question, lab: Lab) -> Question:
@@ -373,8 +373,8 @@ def analyse_side(
     """Simulate ``scenario`` with ``seed``; return the findings and history of one cluster.
 
     ``side`` is "leader" or "leaderless". The result is the same as in the student's own run, except
-    for replication lag, the staleness prediction (PBS) and convergence. Those need measurements
-    during the workload that can triple the CPU time, so no question may ask for them.
+    for replication lag, the staleness prediction (PBS), convergence and catch-up. Those need
+    measurements during the workload that can triple the CPU time, so no question may ask for them.
     """
     history = _simulate_side(scenario, release, seed, Family(side)).history
     return analyse_as_released(history, release), history

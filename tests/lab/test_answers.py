@@ -15,7 +15,8 @@ from replication.simulation.world import World
 from tests.support.labs import LABS
 
 SEEDS = range(1, 1 + int(os.environ.get("LAB_ANSWER_SEEDS", "1")))
-UNMEASURED = {"replication_lag", "pbs", "convergence"}  # fields of the findings, and one check
+# Fields of the findings, and one check.
+UNMEASURED = {"replication_lag", "pbs", "convergence", "catch_up"}
 QUESTIONS = [
     (lab, question)
     for lab in LABS

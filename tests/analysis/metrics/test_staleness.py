@@ -1,6 +1,7 @@
 """Freshness by time since the write: the measurement, and the accuracy of the prediction."""
 
 from dataclasses import replace
+from math import hypot
 from pathlib import Path
 
 import pytest
@@ -50,7 +51,7 @@ value_bytes = 10
 
 
 def simulate_quorums(
-    folder: Path, r: int, w: int, seconds: int, rate: int, *, sync: bool = True
+    folder: Path, r: int, w: int, seconds: int, rate: int, *, sync: bool = True, seed: int = 3
 ) -> History:
     """Return a run without repair on links that take 5 ms on average and vary widely."""
     path = folder / "partial-quorums.toml"
@@ -62,7 +63,7 @@ def simulate_quorums(
         disk=DiskSettings(sync=sync),
         processor=UNFITTED_PROCESSOR,
     )
-    plan = make_plan(load_scenario(path), 3)
+    plan = make_plan(load_scenario(path), seed)
     return simulate(plan, Family.LEADERLESS, settings, invariants=False, closely=True).history
 
 
@@ -78,18 +79,24 @@ def leaderless_script(**fields: object) -> Script:
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    ("seconds", "error_max"), [(2, 0.035), pytest.param(24, 0.01, marks=pytest.mark.extended)]
+    ("seconds", "seeds", "error_max"),
+    [(2, [3], 0.035), pytest.param(24, [1, 2, 3, 4], 0.01, marks=pytest.mark.extended)],
 )
 def test_prediction_and_measurement_differ_only_by_the_sampling_error(
-    seconds: int, error_max: float, tmp_path: Path
+    seconds: int, seeds: list[int], error_max: float, tmp_path: Path
 ) -> None:
-    # The sampling error is a percentage point in 8 s, and falls with the root of the duration.
-    result = analyse_pbs(View(simulate_quorums(tmp_path, r=1, w=1, seconds=seconds, rate=2000)))
-    assert result is not None
-    assert result.rmse is not None
-    assert result.rmse_by_chance is not None
-    assert result.rmse < error_max
-    assert result.rmse < 1.5 * result.rmse_by_chance
+    # The sampling error is a percentage point in 8 s, and falls with the root of the duration. A
+    # few bins decide a run's error, so it varies threefold between seeds.
+    histories = (simulate_quorums(tmp_path, 1, 1, seconds, 2000, seed=seed) for seed in seeds)
+    results = [analyse_pbs(View(history)) for history in histories]
+    error = hypot(*(result.rmse for result in results))
+    assert error / len(seeds) ** 0.5 < error_max
+    assert error < 1.5 * hypot(*(result.rmse_by_chance for result in results))
+    for result in results:
+        assert_unbiased(result)
+
+
+def assert_unbiased(result: PbsReport) -> None:
     assert min(bucket.fresh_fraction for bucket in result.bins) < 0.7
     reads = sum(bucket.reads for bucket in result.bins)
     fresh = sum(bucket.fresh for bucket in result.bins)

@@ -232,6 +232,8 @@ def test_the_conclusions_of_a_shipped_suite_hold_with_another_seed(name, tmp_pat
     conclusions = {each.topic: each for each in reversed(results.suite.conclusion)}
     statements = [s for c in conclusions.values() for s in (c, *c.clause)]
     statements += (s for section in results.suite.section for s in section.finding[:1])
+    # This clause is for quorums that a crash breaks; test_quick.py has both of its outcomes.
+    statements = [s for s in statements if "crash.leaderless.unserved-writes > 0" not in s.when]
     # One run cannot decide a comparison, so it may not be printed. But it must be true in that run.
     for statement in statements:
         for evaluation in statement_trial(statement, results).evaluations:

@@ -41,7 +41,7 @@ OTHER_VERDICT = {
     "If W + R": ["cluster.nodes=5", "leaderless.dynamo.n=5"],
     "With a leader, no update": ASYNCHRONOUS,
     "Without a leader, concurrent": ["workload.clients=1", "workload.arrival.rate=10/s"],
-    "A failing leader": ["simulation.network.client_delay=200ms"],
+    "A failing leader": ["simulation.network.client_delay=300ms"],
     "Without a leader, a failing": ["leaderless.dynamo.w=3"],
     "A leader needs clearly fewer messages": ["leaderless.dynamo.heartbeat=5ms"],
     "A leader needs clearly fewer bytes": ["workload.value_bytes=10000"],

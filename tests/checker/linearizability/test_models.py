@@ -88,10 +88,20 @@ def by_search(history: History) -> bool:
     return finding.verdict is Verdict.VALID
 
 
+def needs_more_cases(verdicts: dict[bool, int], total: int, each: int) -> bool:
+    """Return true until there are ``total`` cases, and more than ``each`` of either verdict.
+
+    With some seeds, the first ``total`` cases have too few of one verdict.
+    """
+    cases = sum(verdicts.values())
+    assert cases < 2 * total + 100, f"one verdict is too rare: {verdicts}"
+    return cases < total or min(verdicts.values()) <= each
+
+
 @quick_and_long(40, SAMPLES)
 def test_zones_in_columns_agree_with_brute_force(size: int) -> None:
     rng, verdicts = Random(FIRST_SEED), {True: 0, False: 0}
-    for _ in range(size):
+    while needs_more_cases(verdicts, size, each=size // 8):
         history = random_register(
             rng, operations=rng.randint(1, 12), span=rng.choice((6, 12, 24)), keys=3
         )
@@ -100,19 +110,17 @@ def test_zones_in_columns_agree_with_brute_force(size: int) -> None:
         columns = columns_of(history)
         assert (not find_zone_violations(columns).rows) is expected, history.operations
         assert zones.is_linearizable(columns) is expected
-    assert min(verdicts.values()) > size // 8, verdicts
 
 
 @pytest.mark.long
 def test_zones_in_columns_agree_with_the_general_search() -> None:
     rng, verdicts = Random(FIRST_SEED), {True: 0, False: 0}
-    for _ in range(SAMPLES // 10):
+    while needs_more_cases(verdicts, SAMPLES // 10, each=SAMPLES // 80):
         history = random_register(rng, operations=64, span=300, keys=rng.randint(1, 4))
         make_reads_plausible(rng, history)
         expected = by_search(history)
         verdicts[expected] += 1
         assert (not find_zone_violations(columns_of(history)).rows) is expected
-    assert min(verdicts.values()) > SAMPLES // 80, verdicts
 
 
 def make_reads_plausible(rng: Random, history: History) -> None:
@@ -150,7 +158,7 @@ OPERATIONS = {
 @pytest.mark.parametrize("model", sorted(MODELS))
 def test_the_search_agrees_with_brute_force_for_every_model(model: str, size: int) -> None:
     rng, verdicts = Random(FIRST_SEED), {True: 0, False: 0}
-    for _ in range(size):
+    while needs_more_cases(verdicts, size, each=min(10, size // 6)):
         calls = random_calls(rng, model, rng.randint(2, 6))
         expected = some_order(calls, model)
         verdicts[expected] += 1
@@ -158,7 +166,6 @@ def test_the_search_agrees_with_brute_force_for_every_model(model: str, size: in
         assert "gave up" not in finding.summary
         assert (finding.verdict is not Verdict.VIOLATED) is expected, calls
         assert bool(finding.witnesses) is not expected
-    assert min(verdicts.values()) > min(10, size // 6), verdicts
 
 
 def some_order(calls: Sequence[Call], model: str) -> bool:

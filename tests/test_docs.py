@@ -55,7 +55,7 @@ def examples(language: str) -> list[object]:
     ]
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture(scope="session")
 def run(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return manual.simulate_small_run(tmp_path_factory.mktemp("runs"))
 

@@ -50,7 +50,7 @@ def succeed(*arguments):
     return result
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture(scope="session")
 def outputs(tmp_path_factory):
     """A folder with real runs of this release and of earlier ones, a lab and its submission."""
     folder = tmp_path_factory.mktemp("outputs")

@@ -107,7 +107,7 @@ QUESTIONS = {
     "shopping-cart": "lost-elements",
     "wan-three-regions": "write-p50",
 }
-SMALL_RUN = ("run.duration=3s", "fault[1].at=1s", "fault[1].for=1s")
+SMALL_RUN = ("run.duration=3s", "fault[1].at=1s", "fault[1].for=1s", "workload.arrival.rate=20/s")
 
 
 # Commands.

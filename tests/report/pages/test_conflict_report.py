@@ -22,7 +22,10 @@ seeds = 1
 [[experiment]]
 name = "cart"
 scenario = "shopping-cart:lww"
-set = ["expect=[]", "run.duration=4s", "fault[1].at=1s", "fault[1].for=2500ms"]
+set = [
+  "expect=[]", "run.duration=3s", "run.warmup=0s", "workload.arrival.rate=30/s",
+  "fault[1].at=400ms", "fault[1].for=2500ms",
+]
 variant = [
   { name = "put", side = "leader", set = ["workload.update.leader=put"] },
   { name = "cas", side = "leader", set = ["workload.keys.count=1"] },

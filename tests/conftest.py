@@ -4,12 +4,7 @@ import gc
 import signal
 
 import pytest
-
-from tests.support.dependencies import exit_if_missing
-
-exit_if_missing()
-
-from hypothesis import settings  # noqa: E402
+from hypothesis import settings
 
 pytest_plugins = ["pytester", "tests.support.levels"]
 

@@ -81,6 +81,9 @@ def test_a_postgresql_switchover_leaves_a_pool_on_a_read_only_server(postgresql:
         ):
             begin = await explicit.prepare("START TRANSACTION READ WRITE")
             backend = await pool.fetchval("SELECT pg_backend_pid()")
+            # The switchover can begin before the task's first write.
+            await pool.execute(INSERT, 0)
+            acknowledged.append(0)
             writing = asyncio.create_task(write_until_rejected(pool))
             async with await asyncio.to_thread(db.switchover):
                 await writing

@@ -121,10 +121,12 @@ def find_outages(view: View, selected: Mask, start_ns: int, end_ns: int) -> dict
     gaps = {kind: detector.find_gaps(total) for kind, detector in detectors.items()}
     outages = [outage for proven, _ in gaps.values() for outage in proven]
     suspects = [*_fault_intervals(view), *view.cached(_failover_intervals), *outages]
-    return {
-        kind: Outages(*gaps[kind], [*detector.unobserved(suspects)], detector.resolution_ns)
-        for kind, detector in detectors.items()
-    }
+    found = {}
+    for kind, detector in detectors.items():
+        proven, unproven = gaps[kind]
+        unobserved = [*detector.unobserved(suspects, unproven)]
+        found[kind] = Outages(proven, unproven, unobserved, detector.resolution_ns)
+    return found
 
 
 def load_outages(view: View) -> dict[str, Outages]:
@@ -213,17 +215,20 @@ class _OutageDetector:
                 unproven.append(gap)
         return proven, unproven
 
-    def unobserved(self, suspects: list[Outage]) -> Iterator[Outage]:
-        """Yield the intervals for which no request that was due in them shows any service."""
+    def unobserved(self, suspects: list[Outage], unproven: list[Outage]) -> Iterator[Outage]:
+        """Yield the intervals for which no request that was due in them shows any service.
+
+        One that is too short to be an outage counts if it may have caused an ``unproven`` gap.
+        """
         for suspect in suspects:
             start_ns = max(suspect.start_ns, self._start_ns)
             end_ns = min(suspect.end_ns, self._end_ns)
             inside = slice(*np.searchsorted(self._due, (start_ns, end_ns)))
             in_time = self._complete[inside] <= np.maximum(self._deadline[inside], end_ns)
-            if (
-                end_ns - start_ns >= RESOLUTION_NS_MIN
-                and not (self._served[inside] & in_time).any()
-            ):
+            may_hide_outage = end_ns - start_ns >= RESOLUTION_NS_MIN or any(
+                max(start_ns, gap.start_ns) < min(end_ns, gap.end_ns) for gap in unproven
+            )
+            if may_hide_outage and not (self._served[inside] & in_time).any():
                 # An outage can outlast its cause, so only the next served request limits it.
                 later = self._complete[self._served & (self._due >= start_ns)]
                 served_ns = int(later.min(initial=self._end_ns))

@@ -157,7 +157,9 @@ def test_every_mutated_submission_gets_one_row(tmp_path: Path, monkeypatch) -> N
         submissions.mkdir()
         (submissions / name).write_bytes(data)
         [row] = grader.grade(submissions, out, workers=1)
-        assert not row.broke, row.words
+        # A mutation can raise the format number. Only then is the score unknown, instead of 0.
+        is_newer = "lab.lock: written by a newer version" in row.words
+        assert row.broke == is_newer, row.words
         assert (row.student + row.words + row.note).isprintable()
         with grader.write_grades(out, [row]).open(encoding="utf-8-sig", newline="") as table:
             assert len([*csv.reader(table)]) == 2

@@ -72,6 +72,7 @@ def test_the_figures_of_drawn_scenarios_are_true(size):
         pytest.param(13172, id="a request bypasses an isolated node just after the healing"),
         pytest.param(13283, id="a request waits for a crashed node that is also isolated"),
         pytest.param(20109, id="a region's only acknowledged write waited for the healing"),
+        pytest.param(30324, id="a restarted node replays its log up to a delete"),
         pytest.param(674195813, id="reads wait long after a loss of the quorum for 36 ms"),
     ],
 )

@@ -42,7 +42,8 @@ def _resurrected(run: Run, write: Operation) -> set[str]:
         changes = record.keys[write.key].changes()
         for position, (time_ns, before, after) in enumerate(changes):
             is_purge = not after.versions and time_ns not in record.wiped_ns
-            if not is_purge or write.write_id not in before.write_ids:
+            # As in `was_purged`: a store without version vectors is empty until it replays its log.
+            if not is_purge or before.vector is None or write.write_id not in before.write_ids:
                 continue
             # A node also drops the keys that it does not own.
             placement = record.placement.at(time_ns)

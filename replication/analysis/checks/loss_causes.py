@@ -55,6 +55,8 @@ def find_loss_cause(view: View, write: Operation, winner: Operation | None) -> L
     is_back = write.kind is OperationKind.DELETE and _is_deleted_version_back(view, write)
     if (is_back or is_rolled_back) and _was_outranked(view, write):
         return LossCause.TIE if _was_tied(view, write) else LossCause.CLOCK_SKEW
+    if is_rolled_back and not is_back and winner and _was_discarded_for(view, write, winner):
+        return _conflict_cause(view, write, winner)  # the winner was lost afterwards
     if is_rolled_back or is_back or promises.keeps_siblings or winner is None:
         if _was_only_on_lost_disks(view, write, winner):
             return LossCause.LOST_DISK
@@ -68,6 +70,17 @@ def find_loss_cause(view: View, write: Operation, winner: Operation | None) -> L
     if cause is LossCause.OVERWRITTEN_UNREAD or _may_have_been_handed_off(view, write):
         return cause
     return LossCause.LOST_DISK if _was_only_on_lost_disks(view, write, winner) else cause
+
+
+def _was_discarded_for(view: View, write: Operation, winner: Operation) -> bool:
+    """Return whether a node reported that it dropped ``write`` in a conflict with ``winner``."""
+    event = view.cached(first_drop_events).get(write.write_id)
+    return (
+        event is not None
+        and event.fields["winner"]["write_id"] == winner.write_id
+        and not view.history.promises.keeps_siblings
+        and _conflict_cause(view, write, winner) is not LossCause.OVERWRITTEN_UNREAD
+    )
 
 
 def _may_have_been_handed_off(view: View, write: Operation) -> bool:

@@ -96,6 +96,22 @@ def test_a_write_on_a_wiped_disk_is_discarded_only_if_a_node_dropped_it(is_dropp
     assert causes(script) == [LossCause.PARTITION if is_dropped else LossCause.LOST_DISK]
 
 
+@pytest.mark.parametrize("is_concurrent", [False, True])
+def test_a_write_stays_discarded_if_the_winner_of_its_conflict_is_wiped(is_concurrent) -> None:
+    script = Script(register=False, promises=LAST_WRITE_WINS)
+    script.fault("wipe", ["n1"], 200, 300)
+    script.final("k", script.write("c3", "k", 0, 1, node="n2", replicas=["n2"]))
+    loser = script.write("c1", "k", 10, 12, node="n1", replicas=["n1"])
+    winner = script.write("c2", "k", 11 if is_concurrent else 13, 15, node="n1", replicas=["n1"])
+    versions = {"dropped": {"write_id": loser}, "winner": {"write_id": winner}}
+    script.event(14, "n1", "version_dropped", key="k", **versions)
+    assert losses_by_kind(script) == (
+        {"lww_discarded": [loser], "lost_writes": [winner]}
+        if is_concurrent
+        else {"lost_writes": [loser, winner]}
+    )
+
+
 def test_a_wiped_write_is_not_blamed_on_clock_skew() -> None:
     script = Script(register=False, promises=LAST_WRITE_WINS)
     script.fault("wipe", ["n1"], 200, 300)

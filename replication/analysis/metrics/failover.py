@@ -4,7 +4,7 @@ There is one report per kill, stop, restart, pause and partition, and for any ot
 causes a leader change. A report gives the time of each step below. A leaderless cluster has no
 elections, so its report has fewer steps.
 
-- *detected*: another node starts the first election after the fault, pre-votes included. In a
+- *detected*: another node suspects the leader or starts an election, pre-votes included. In a
   leaderless cluster, an unaffected node suspects an affected one.
 - *elected*: a node becomes leader in a higher term than the leader at the time of the fault.
 - *clients redirected*: a client sends the first operation that the new leader serves.
@@ -294,6 +294,8 @@ def _is_suspicion_of_fault(case: _FaultContext, event: NodeEvent) -> bool:
     fault, peer = case.window.fault, event.fields.get("peer")
     if event.time_ns > case.window.end_ns and not fault.momentary:
         return False
+    if case.leader is not None and peer == case.leader:  # also if the fault took its majority
+        return True
     if fault.sides:
         return any(event.node in side and peer not in side for side in fault.sides)
     return peer in fault.nodes and event.node not in fault.nodes

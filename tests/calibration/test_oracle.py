@@ -72,7 +72,12 @@ def test_the_figures_of_drawn_scenarios_are_true(size):
         pytest.param(13172, id="a request bypasses an isolated node just after the healing"),
         pytest.param(13283, id="a request waits for a crashed node that is also isolated"),
         pytest.param(20109, id="a region's only acknowledged write waited for the healing"),
+        pytest.param(30277, id="a key has the most siblings within a batch"),
         pytest.param(30324, id="a restarted node replays its log up to a delete"),
+        pytest.param(30327, id="the winner of a conflict is wiped"),
+        pytest.param(30792, id="a standby suspects a primary that lost its majority"),
+        pytest.param(40425, id="an isolated client tries a node of the majority"),
+        pytest.param(40980, id="a slow write waits 46 ms for a paused node"),
         pytest.param(674195813, id="reads wait long after a loss of the quorum for 36 ms"),
     ],
 )

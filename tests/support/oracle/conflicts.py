@@ -37,7 +37,8 @@ def conflict_truths(run: Run) -> Truths:
         for op in run.operations
         if len(op.seen) > 1
     }
-    most_stored = max(map(len, all_sets), default=1)
+    written = (each.write_ids for record in run.nodes.values() for each in record.written)
+    most_stored = max(map(len, [*all_sets, *written]), default=1)
     most_read = max(map(len, read_sets), default=1)
     sets_max = len(read_sets.union(*stored_sets.values()))
     # The final reads may still merge siblings, and a purge may drop them.

@@ -9,7 +9,9 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any, NamedTuple
 
+from leader.multi_leader.keys import KEYS
 from leader.v1 import primary_backup_pb2, raft_pb2
+from replication.protocol import Put
 from replication.v1 import storage_pb2
 from replication.values.versions import Siblings, VersionVector, decode
 
@@ -78,6 +80,10 @@ class CoreReader:
 
     def stored(self, core: Any, key: str, raw: Any) -> Stored:
         raise NotImplementedError
+
+    def written(self, core: Any, puts: list[Put]) -> list[Stored]:
+        """Return the sibling sets in a step's disk writes. It may write a key repeatedly."""
+        return []
 
     def raw_logs(self, core: Any) -> dict[str, list[bytes]]:
         """Return the entries of each log, by its name."""
@@ -154,6 +160,9 @@ class MultiLeaderReader(CoreReader):
 
     def stored(self, core, key, raw):
         return _from_siblings(raw, core.keys.last_write_wins)
+
+    def written(self, core, puts):
+        return [self.stored(core, "", decode(put.value)) for put in puts if put.space == KEYS]
 
 
 class DynamoReader(CoreReader):

@@ -7,6 +7,7 @@ from math import inf
 from typing import Any, Generic, TypeVar
 
 from replication.node.invariants import Invariants
+from replication.protocol import Persist, Put
 from tests.support.oracle.cores import CoreReader, Role, Stored
 
 T = TypeVar("T")
@@ -47,6 +48,7 @@ class NodeRecord:
         self.keys: dict[str, Timeline[Stored]] = defaultdict(lambda: Timeline(Stored()))
         # Whether the log has an entry: the id of a write, or else (log, position, bytes).
         self.entries: dict[Any, Timeline[bool]] = defaultdict(lambda: Timeline(False))
+        self.written: list[Stored] = []  # also what the same step overwrote
         self.wiped_ns: list[int] = []
         self.placement: Timeline[Any] = Timeline(None)
         # As of the last step, which may not be durable yet.
@@ -67,7 +69,7 @@ class Observer(Invariants[Any]):
         record.raw_keys = dict.fromkeys(record.keys)
         record.raw_logs = {}
         keys, entries = self._changes(record, core)
-        self.released(node, core, (keys, dict.fromkeys(record.entries, False) | entries))
+        self.released(node, core, (keys, dict.fromkeys(record.entries, False) | entries, []))
 
     def stepped(self, node, core, turn):
         record = self.nodes[node]
@@ -75,12 +77,17 @@ class Observer(Invariants[Any]):
         record.placement.set(self.now_ns(), self._reader.placement(core))
         keys, entries = self._changes(record, core)
         if self._reader.is_polled:
-            self.released(node, core, (keys, entries))
+            self.released(node, core, (keys, entries, []))
             return None
-        return (keys, entries) if keys or entries else None
+        if not keys and not entries:
+            return None
+        writes = (write for each in turn if isinstance(each, Persist) for write in each.writes)
+        puts = [write for write in writes if isinstance(write, Put)]
+        return keys, entries, self._reader.written(core, puts)
 
     def released(self, node, core, token):
-        record, (keys, entries) = self.nodes[node], token
+        record, (keys, entries, written) = self.nodes[node], token
+        record.written += written
         for key, stored in keys.items():
             record.keys[key].set(self.now_ns(), stored)
         for entry, is_present in entries.items():
@@ -92,7 +99,7 @@ class Observer(Invariants[Any]):
         if wiped:
             record.wiped_ns.append(self.now_ns())
             nothing = dict.fromkeys(record.keys, Stored()), dict.fromkeys(record.entries, False)
-            self.released(node, None, nothing)
+            self.released(node, None, (*nothing, []))
 
     def _changes(self, record: NodeRecord, core: Any) -> tuple[dict[str, Stored], dict[Any, bool]]:
         """Return the keys and the log entries that changed since the node's last step."""

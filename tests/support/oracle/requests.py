@@ -177,6 +177,17 @@ def _awaited_healing(run: Run, op: Operation) -> bool:
         op.intended_ns + (0 if fault.sides else NOTICEABLE_NS) < fault.end_ns < end_ns(op)
         and nodes & fault.nodes
         for fault in run.faults
+    ) or (latency_ns(op) > SLOW_NS and _was_sent_to_silent_node(run, op))
+
+
+def _was_sent_to_silent_node(run: Run, op: Operation) -> bool:
+    """Return whether a request's first node was paused, or partitioned from the client."""
+    node = op.first_node or op.node
+    return any(
+        (fault.kind == "pause" and node in fault.nodes)
+        or any(op.client in side and node not in side for side in fault.sides)
+        for fault in run.faults
+        if fault.start_ns <= op.invoke_ns < fault.end_ns < end_ns(op)
     )
 
 

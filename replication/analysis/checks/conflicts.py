@@ -143,9 +143,13 @@ def _was_overwritten(view: View, write: Operation) -> bool:
     """Return whether a later blind write or delete replaced ``write``, which loses no data."""
     cause = loss_cause(view, write)
     if cause is LossCause.RESURRECTED and write.index not in view.cached(undone_delete_writes):
-        # Of several deletes of one version, only the last was undone.
-        successor = view.writes.get(view.cached(_next_write_ids).get(write.write_id) or "")
-        return successor is not None and successor.kind is OperationKind.DELETE
+        # Of several deletes of one version, only the last was undone. Puts may lie between them.
+        return any(
+            other.kind is OperationKind.DELETE
+            and other.outcome is Outcome.OK
+            and by_completion(other) > by_completion(write)
+            for other in reversed(view.by_key[write.key])
+        )
     return cause is LossCause.OVERWRITTEN_UNREAD and uses_last_write_wins(view)
 
 

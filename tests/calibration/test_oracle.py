@@ -79,6 +79,7 @@ def test_the_figures_of_drawn_scenarios_are_true(size):
         pytest.param(40425, id="an isolated client tries a node of the majority"),
         pytest.param(40980, id="a slow write waits 46 ms for a paused node"),
         pytest.param(50399, id="a put lies between two deletes of a value that returns"),
+        pytest.param(61019, id="the only write with a normal latency ends after the pause"),
         pytest.param(674195813, id="reads wait long after a loss of the quorum for 36 ms"),
     ],
 )

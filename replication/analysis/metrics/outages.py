@@ -224,7 +224,10 @@ class _OutageDetector:
             start_ns = max(suspect.start_ns, self._start_ns)
             end_ns = min(suspect.end_ns, self._end_ns)
             inside = slice(*np.searchsorted(self._due, (start_ns, end_ns)))
-            in_time = self._complete[inside] <= np.maximum(self._deadline[inside], end_ns)
+            in_time = self._complete[inside] <= end_ns
+            # A normal latency across the end shows service, unless others waited for that end.
+            if not any(gap.start_ns < end_ns <= gap.end_ns for gap in unproven):
+                in_time |= self._complete[inside] <= self._deadline[inside]
             may_hide_outage = end_ns - start_ns >= RESOLUTION_NS_MIN or any(
                 max(start_ns, gap.start_ns) < min(end_ns, gap.end_ns) for gap in unproven
             )

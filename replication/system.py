@@ -30,6 +30,9 @@ from replication.errors import ReplicationError
 from replication.history import LinkTotals, MachineReport, NodeEvent
 from replication.history.delays import Spans
 from replication.node.progress import ProgressReport
+from replication.node.version_changes import (
+    VersionReport,
+)
 from replication.plan.model import ClockFault, LinkRule
 from replication.plan.plan import Plan
 from replication.plan.triggers import Trigger
@@ -89,6 +92,8 @@ class SystemObservations:
     simulated_disks: bool = False  # FUSE disks, whose syncs return immediately
     sync_ns_p50: int | None = None  # disk sync latency
     sync_ns_p99: int | None = None
+    # In order of time. They may be decoded on demand, so iterate over them only once.
+    versions: Iterable[VersionReport] = field(default=(), kw_only=True)
 
 
 @dataclass(slots=True)

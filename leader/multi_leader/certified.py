@@ -36,6 +36,9 @@ from replication.errors import (
 )
 from replication.node.messages import pack_result, unpack_result, wrap_request
 from replication.node.progress import LogProgress
+from replication.node.version_changes import (
+    VersionChanges,
+)
 from replication.protocol import (
     Effect,
     Instant,
@@ -215,6 +218,10 @@ class CertifiedCore:
 
     def inspect_key(self, key: str) -> control_pb2.InspectKeyResponse:
         return self.raft.inspect_key(key)
+
+    def report_versions(self, changes: VersionChanges) -> None:
+        """Append to ``changes`` from now on (``replication.node.version_changes``)."""
+        self.raft.report_versions(changes)
 
     def replication_progress(self, *, everything: bool, key_stride: int = 1) -> list[LogProgress]:
         return self.raft.replication_progress(everything=everything)

@@ -32,6 +32,9 @@ from replication.errors import (
 )
 from replication.node.messages import pack_result, unpack_result, wrap_request
 from replication.node.progress import KeyProgress, key_progress, sample_keys
+from replication.node.version_changes import (
+    VersionChanges,
+)
 from replication.protocol import (
     Effect,
     Instant,
@@ -239,6 +242,10 @@ class AsyncCore:
     def inspect_key(self, key: str) -> control_pb2.InspectKeyResponse:
         versions = visible_versions(self.keys.siblings_of(key))
         return control_pb2.InspectKeyResponse(owners=self.members, versions=versions)
+
+    def report_versions(self, changes: VersionChanges) -> None:
+        """Append to ``changes`` from now on (``replication.node.version_changes``)."""
+        self.keys.version_changes = changes
 
     def replication_progress(self, *, everything: bool, key_stride: int = 1) -> list[KeyProgress]:
         keys = self.keys.siblings_by_key if everything else self._changed_keys

@@ -8,6 +8,12 @@ from leader.multi_leader.settings import MultiLeaderSettings
 from leader.multi_leader.tombstones import TombstoneCollector
 from leader.v1 import multi_leader_pb2 as messages
 from replication.errors import Conflict, InvalidRequest, TryAgain
+from replication.node.version_changes import (
+    Restored,
+    VersionChanges,
+    describe_keys,
+    describe_merge,
+)
 from replication.protocol import Erase, Put, Saved, Write
 from replication.v1 import event_pb2, storage_pb2
 from replication.values import counters_and_sets as merged
@@ -60,6 +66,7 @@ class KeyStore:
         self.changed_keys: dict[str, Siblings] = {}  # keys that changed in this turn
         self.last_write_wins = not self._kind.keeps_siblings
         self.events: list[event_pb2.Event] = []
+        self.version_changes: VersionChanges | None = None
 
     def load(self, saved: Saved, origin: str) -> None:
         """Restore the keys and the tombstone state from disk; ``origin`` is this leader's ID."""
@@ -67,6 +74,8 @@ class KeyStore:
         for key, data in saved.scan(KEYS):
             self.siblings_by_key[key.decode()] = siblings = decode(data)
             self._track_tombstones(key.decode(), siblings)
+        if self.version_changes is not None:
+            self.version_changes.append(Restored(describe_keys(self.siblings_by_key.items())))
         # Only older releases write this record: they installed snapshot pages one by one.
         copied = messages.News.FromString(saved.get(META, PARTIAL_SNAPSHOT_KEY) or b"")
         self.tombstones.snapshot_up_to = vector_from_messages(copied.applied)
@@ -89,12 +98,17 @@ class KeyStore:
     def merge(self, key: str, incoming: Siblings) -> Siblings:
         stored = self.siblings_of(key)
         after = self._versioning.merge(stored, incoming)
+        self._report_change(key, incoming, after)
         if after is not stored:
             self.siblings_by_key[key] = self.changed_keys[key] = after
             self.changes.append(Put(KEYS, key.encode(), encode(after)))
             self.events += sibling_change_events(key, stored, after)
             self._track_tombstones(key, after)
         return after
+
+    def _report_change(self, key: str, incoming: Siblings, after: Siblings) -> None:
+        if self.version_changes is not None:
+            self.version_changes.append(describe_merge(key, incoming, after))
 
     # Client writes.
 
@@ -211,6 +225,7 @@ class KeyStore:
 
     def _remove(self, key: str) -> None:
         del self.siblings_by_key[key]
+        self._report_change(key, EMPTY_SIBLINGS, EMPTY_SIBLINGS)
         # A delete that arrived in this turn must still be reported as stored.
         self.changed_keys.setdefault(key, EMPTY_SIBLINGS)
         name = key.encode()
@@ -228,6 +243,7 @@ class KeyStore:
             if live:
                 # Keep the writes that were concurrent with the delete; drop only the tombstone.
                 self.siblings_by_key[key] = Siblings(live, stored.vector, stored.seen)
+                self._report_change(key, EMPTY_SIBLINGS, self.siblings_by_key[key])
                 self.changes.append(Put(KEYS, name, encode(self.siblings_by_key[key])))
             else:
                 self._remove(key)

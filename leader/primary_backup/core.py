@@ -28,6 +28,9 @@ from leader.raft.reads import Keys
 from leader.v1 import primary_backup_pb2
 from replication.errors import InvalidRequest, NotLeader, OperationError, Overloaded
 from replication.node.progress import LogProgress
+from replication.node.version_changes import (
+    VersionChanges,
+)
 from replication.protocol import Effect, Instant, Membership, NodeId, Request, RequestId, Saved
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 from replication.values.contents import key_contents
@@ -159,6 +162,10 @@ class PrimaryBackupCore:
             versions=[] if version is None else [version],
             applied_index=database.applied_index,
         )
+
+    def report_versions(self, changes: VersionChanges) -> None:
+        """Append to ``changes`` from now on (``replication.node.version_changes``)."""
+        self.replica.database.version_changes = changes
 
     def replication_progress(self, *, everything: bool, key_stride: int = 1) -> list[LogProgress]:
         """Return the epoch and index of the last record written, and where each epoch starts."""

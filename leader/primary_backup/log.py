@@ -8,6 +8,12 @@ from typing import TypeAlias
 from leader.raft import log as raft
 from leader.raft.log import Index
 from leader.v1 import primary_backup_pb2, raft_pb2
+from replication.node.version_changes import (
+    Applied,
+    Restored,
+    VersionChanges,
+    write_id_of,
+)
 from replication.protocol import Write
 from replication.v1 import storage_pb2
 from replication.values.contents import items_in_key_order
@@ -100,6 +106,7 @@ class Database:
 
     def __init__(self) -> None:
         self.applied_index: Index = 0
+        self.version_changes: VersionChanges | None = None
         self._versions: dict[str, storage_pb2.Version] = {}  # tombstones included
         # For each record since the checkpoint: its keys and their previous versions.
         self._undo: deque[list[tuple[str, storage_pb2.Version | None]]] = deque()
@@ -121,7 +128,11 @@ class Database:
         record = primary_backup_pb2.LogRecord.FromString(data)
         self._undo.append([(item.key, self._versions.get(item.key)) for item in record.changes])
         for change in record.changes:
-            self._versions[change.key] = change.version
+            key, version = change.key, change.version
+            if self.version_changes is not None:
+                replaced_id = write_id_of(self._versions.get(key))
+                self.version_changes.append(Applied(key, write_id_of(version), replaced_id))
+            self._versions[key] = version
 
     def rewind(self, index: Index) -> None:
         """Undo the records after ``index``, newest first."""
@@ -142,3 +153,5 @@ class Database:
         self.applied_index = index
         self._versions = dict(keys)
         self._undo.clear()
+        if self.version_changes is not None:
+            self.version_changes.append(Restored([]))

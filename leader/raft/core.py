@@ -39,6 +39,10 @@ from leader.v1 import raft_pb2
 from replication.compat import with_old_members
 from replication.errors import InvalidRequest, NotLeader, Overloaded
 from replication.node.progress import LogProgress
+from replication.node.version_changes import (
+    Restored,
+    VersionChanges,
+)
 from replication.protocol import (
     Effect,
     Instant,
@@ -241,6 +245,11 @@ class RaftCore:
             versions=[] if version is None else [version],
             applied_index=machine.applied_index,
         )
+
+    def report_versions(self, changes: VersionChanges) -> None:
+        """Append to ``changes`` from now on (``replication.node.version_changes``)."""
+        changes.append(Restored([]))
+        self.replica.version_changes = changes
 
     def replication_progress(self, *, everything: bool, key_stride: int = 1) -> list[LogProgress]:
         """Return the term and index of the last log entry that this node has written to disk."""

@@ -14,6 +14,9 @@ from leader.raft.snapshots import Snapshots
 from leader.raft.state_machine import MakeMachine, Outcome, StateMachine
 from leader.v1 import raft_pb2
 from replication.errors import CorruptStore, OperationError
+from replication.node.version_changes import (
+    VersionChanges,
+)
 from replication.protocol import (
     Effect,
     Instant,
@@ -89,6 +92,7 @@ class Replica:
         self.snapshots = Snapshots(settings, make_machine)
         self.snapshot_schedule = SnapshotSchedule(settings, self.node)
         self.machine = make_machine(settings)
+        self.version_changes: VersionChanges | None = None
         self.commit_index: Index = 0
         self.applied_bytes = 0  # since the last snapshot began
         self.counters = Counters()
@@ -224,6 +228,8 @@ class Replica:
             "the commit index must not decrease or pass the last entry sent to disk"
         )
         machine, log = self.machine, self.log
+        # A snapshot may have replaced the state machine.
+        machine.versions.version_changes = self.version_changes
         before, self.commit_index = self.commit_index, index
         total_size = 0
         for entry_index in range(machine.applied_index + 1, index + 1):

@@ -9,6 +9,11 @@ from collections.abc import Iterator, Mapping
 from itertools import islice
 
 from leader.v1 import raft_pb2
+from replication.node.version_changes import (
+    Applied,
+    VersionChanges,
+    write_id_of,
+)
 from replication.v1 import storage_pb2
 
 _KEYS_TAG = raft_pb2.SnapshotChunk.KEYS_FIELD_NUMBER << 3 | 2  # wire type 2: length-delimited
@@ -28,6 +33,9 @@ class VersionMap(Mapping[str, storage_pb2.Version]):
         self._keys = list(self.records)
         # While the map is frozen: the records of that time that were overwritten since.
         self._frozen_records: dict[str, bytes] | None = None
+        self.version_changes: VersionChanges | None = None
+        # The last reported write of each key, which saves decoding the record that is replaced.
+        self._reported_ids: dict[str, str] = {}
 
     def __len__(self) -> int:
         return len(self.records)
@@ -46,6 +54,8 @@ class VersionMap(Mapping[str, storage_pb2.Version]):
         item = chunk.keys.add()
         item.key = key
         item.version.CopyFrom(version)
+        if self.version_changes is not None:
+            self.version_changes.append(self._describe_write(key, version.write_id))
         self.put_record(key, chunk.SerializeToString())
 
     def put_value(self, put: storage_pb2.PutRequest) -> None:
@@ -55,8 +65,18 @@ class VersionMap(Mapping[str, storage_pb2.Version]):
         item.key = key = put.key
         version = item.version
         version.value = put.value
-        version.write_id.CopyFrom(put.write_id)
+        write_id = put.write_id
+        version.write_id.CopyFrom(write_id)
+        if self.version_changes is not None:
+            self.version_changes.append(self._describe_write(key, write_id))
         self.put_record(key, chunk.SerializeToString())
+
+    def _describe_write(self, key: str, write_id: storage_pb2.WriteId) -> Applied:
+        replaced_id = self._reported_ids.get(key, "")
+        if not replaced_id and key in self.records:
+            replaced_id = write_id_of(self[key])
+        self._reported_ids[key] = new_id = f"{write_id.client_id}:{write_id.sequence}"
+        return Applied(key, new_id, replaced_id)
 
     def put_record(self, key: str, record: bytes) -> None:
         old = self.records.get(key)
@@ -96,6 +116,7 @@ class VersionMap(Mapping[str, storage_pb2.Version]):
         # The range's last snapshot and its log still have the upper keys.
         lower.peak_bytes = self.peak_bytes
         lower.replaced_bytes = self.replaced_bytes + upper.size_bytes
+        lower.version_changes = self.version_changes
         return lower, upper
 
 

@@ -33,6 +33,10 @@ from leader.v1 import sharded_pb2
 from leader.v1.sharded_pb2 import Transaction
 from replication.errors import Indefinite, NotLeader, OperationError, TryAgain
 from replication.node.progress import LogProgress
+from replication.node.version_changes import (
+    Restored,
+    VersionChanges,
+)
 from replication.protocol import (
     Effect,
     Instant,
@@ -264,6 +268,11 @@ class ShardedCore:
     def inspect_key(self, key: str) -> control_pb2.InspectKeyResponse:
         group = self.groups.group_for_key(key)
         return group.core.inspect_key(key) if group.is_member else control_pb2.InspectKeyResponse()
+
+    def report_versions(self, changes: VersionChanges) -> None:
+        """Append to ``changes`` from now on (``replication.node.version_changes``)."""
+        changes.append(Restored([]))
+        self.groups.version_changes = changes
 
     def replication_progress(self, *, everything: bool, key_stride: int = 1) -> list[LogProgress]:
         """Return the last position written in each range, or in those that the last flush wrote."""

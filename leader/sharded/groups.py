@@ -19,6 +19,9 @@ from leader.sharded.ranges import KeyRange, RangeMachine, SplitResult, initial_d
 from leader.sharded.settings import ShardedSettings
 from leader.sharded.store import InMemoryState, load_group_states
 from leader.v1 import raft_pb2
+from replication.node.version_changes import (
+    VersionChanges,
+)
 from replication.protocol import (
     Effect,
     Erase,
@@ -63,6 +66,7 @@ class Groups:
         self.splits = 0  # splits made by groups that this node leads
         # The effects of each group in the last turn, for the invariant checker.
         self.turn_effects: list[tuple[Group, list[Effect]]] = []
+        self.version_changes: VersionChanges | None = None
         self._membership = membership
         self._settings = settings
         self._rng = rng
@@ -149,7 +153,9 @@ class Groups:
         membership = Membership(self.node, voters if keys is not None else ())
         members = raft_pb2.Configuration(voters=membership.members)
         make_machine = partial(self.machine_type, keys=keys, members=members)
-        return GroupCore(membership, self._settings, self._rng, make_machine)
+        core = GroupCore(membership, self._settings, self._rng, make_machine)
+        core.replica.version_changes = self.version_changes
+        return core
 
     def _add_group(self, name: str, core: GroupCore) -> Group:
         group = self._by_name[name] = Group(name, core, self.now.monotonic_ns)

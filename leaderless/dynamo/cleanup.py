@@ -153,6 +153,8 @@ class UnownedKeyCleanup:
         theirs = decode(loaded.siblings)
         if loaded.digest or node.versioning.merge(theirs, decode(item.encoded)) is theirs:
             item.unconfirmed_owners.discard(owner)
+            if not loaded.digest and node.replica.encoded_versions(item.key) == item.encoded:
+                node.replica.report_superseded(item.key, theirs)
         item.unanswered_owners.discard(owner)
         if not item.unanswered_owners:
             node.pending.remove(loaded.number)

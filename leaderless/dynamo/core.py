@@ -39,6 +39,10 @@ from leaderless.v1 import dynamo_pb2
 from replication.errors import ConfigError, Overloaded
 from replication.node.forwarded import ForwardedRequest
 from replication.node.progress import KeyProgress, key_progress, sample_keys
+from replication.node.version_changes import (
+    Restored,
+    VersionChanges,
+)
 from replication.protocol import (
     Effect,
     Instant,
@@ -90,6 +94,7 @@ class DynamoCore:
 
     def __init__(self, membership: Membership, settings: DynamoSettings, rng: Random) -> None:
         self._membership = membership
+        self._version_changes: VersionChanges | None = None
         self._settings = settings
         self._rng = rng
         self._submitted_at: Instant | None = None  # if the last input was a request
@@ -147,6 +152,10 @@ class DynamoCore:
         self._node.detector = make_detector(self._node, self._rng, now.monotonic_ns)
         self._node.replica.load(saved)
         self._node.fallback_store.load(saved)
+        if self._version_changes is not None:
+            keys = self._node.replica.report_versions(self._version_changes)
+            keys += self._node.fallback_store.report_versions(self._version_changes)
+            self._version_changes.append(Restored(keys))
         self._handoff = HintedHandoff(self._node, len(self._membership.members), self._rng)
         self._handoff.load(saved)
         self._tombstones = TombstoneCollector(self._node, self._handoff)
@@ -348,6 +357,10 @@ class DynamoCore:
             versions=visible_versions(node.replica.siblings(key)),
             fallback_versions=visible_versions(node.fallback_store.siblings(key)),
         )
+
+    def report_versions(self, changes: VersionChanges) -> None:
+        """Append to ``changes`` from now on (``replication.node.version_changes``)."""
+        self._version_changes = changes
 
     def replication_progress(self, *, everything: bool, key_stride: int = 1) -> list[KeyProgress]:
         """Return the version vector and replicas of each key that the last ``flush`` wrote.

@@ -11,6 +11,14 @@ from typing import Final
 from leaderless.dynamo.key_index import KeyIndex
 from leaderless.dynamo.merkle import MerkleForest
 from leaderless.dynamo.ring import Ring
+from replication.node.version_changes import (
+    Merged,
+    Superseded,
+    VersionChanges,
+    describe_keys,
+    describe_merge,
+    write_id_of,
+)
 from replication.protocol import Erase, Put, Saved, Write
 from replication.v1 import control_pb2
 from replication.values.contents import items_in_key_order
@@ -50,6 +58,7 @@ class ReplicaStore:
         self.index = KeyIndex(partitions)
         self._versioning = versioning
         self._space = space
+        self._version_changes: VersionChanges | None = None
         self._forest = forest  # updated with every write; None without anti-entropy
         self._encoded: dict[str, bytes | None] = {}  # all keys; None: see ``_decoded``
         self._decoded: dict[str, Siblings] = {}  # of some keys
@@ -75,6 +84,17 @@ class ReplicaStore:
             self.index.add(key)
         if self._forest is not None:
             self._forest.load(stored)
+
+    def report_versions(self, changes: VersionChanges) -> list[Merged]:
+        """Append to ``changes`` from now on, and return what is stored so far."""
+        self._version_changes = changes
+        return describe_keys(((key, self.siblings(key)) for key in self._encoded), self._space)
+
+    def report_superseded(self, key: str, theirs: Siblings) -> None:
+        """Report that the versions of ``key`` on another node include or supersede these."""
+        if self._version_changes is not None:
+            successors = [(dot, write_id_of(version)) for dot, version in theirs.versions.items()]
+            self._version_changes.append(Superseded(key, successors, self._space))
 
     def siblings(self, key: str) -> Siblings:
         """Return the versions of ``key``, or ``EMPTY_SIBLINGS`` if it has none."""
@@ -105,6 +125,8 @@ class ReplicaStore:
         """
         stored = self._decoded.get(key) or self.siblings(key)
         merged = self._versioning.merge(stored, incoming)
+        if self._version_changes is not None:
+            self._version_changes.append(describe_merge(key, incoming, merged, self._space))
         if merged is not stored:
             is_new = stored is EMPTY_SIBLINGS
             if is_new:
@@ -128,6 +150,8 @@ class ReplicaStore:
         self._contents_cache.pop(key, None)
         self.changed[key] = None
         self._dropped.add(key)
+        if self._version_changes is not None:
+            self._version_changes.append(Merged(key, (), [], self._space))
 
     def take_writes(self) -> list[Write]:
         """Return disk writes for the keys changed since the last call; update the Merkle trees.

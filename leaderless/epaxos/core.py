@@ -20,6 +20,10 @@ from leaderless.epaxos.state_machine import StateMachine
 from leaderless.epaxos.state_transfer import StateTransfer
 from leaderless.v1.epaxos_pb2 import EPaxosMessage
 from replication.errors import InvalidRequest
+from replication.node.version_changes import (
+    Restored,
+    VersionChanges,
+)
 from replication.protocol import (
     Effect,
     Instant,
@@ -52,6 +56,7 @@ class EPaxosCore:
         self._membership = membership
         self._settings = settings
         self._rng = rng
+        self._version_changes: VersionChanges | None = None
         self._tick_due_ns = 0
         self._heartbeat_due = True
         self._commands_since_checkpoint = self._bytes_since_checkpoint = 0
@@ -78,6 +83,7 @@ class EPaxosCore:
         self._admission = Admission(replica)
         self._admission.load(saved, now.wall_ns)
         replica.machine.load(saved)
+        replica.machine.version_changes = self._version_changes
         for instance in replica.log.load(saved):
             replica.executor.on_commit(instance)
         self._tick_due_ns = replica.now_ns + self._settings.heartbeat_ns
@@ -178,6 +184,11 @@ class EPaxosCore:
             counters=asdict(replica.counters)
             | {"log_instances": len(log.instances), "log_bytes": log.bytes},
         )
+
+    def report_versions(self, changes: VersionChanges) -> None:
+        """Append to ``changes`` from now on (``replication.node.version_changes``)."""
+        changes.append(Restored([]))
+        self._version_changes = changes
 
     def contents(self) -> Iterator[control_pb2.KeyContents]:
         """Yield the keys that this node has executed, with their versions but without values."""

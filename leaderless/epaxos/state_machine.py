@@ -28,6 +28,11 @@ from zlib import crc32
 from leaderless.epaxos.instances import Batch, Instance, InstanceSet, Vector, split_id, union
 from leaderless.v1 import epaxos_pb2
 from replication.errors import Indefinite, InvalidRequest, OperationError
+from replication.node.version_changes import (
+    Applied,
+    VersionChanges,
+    write_id_of,
+)
 from replication.protocol import Put, Saved, Write
 from replication.v1 import storage_pb2
 from replication.values.ordered_updates import apply_update
@@ -97,6 +102,9 @@ class StateMachine:
         self._sessions: dict[int, tuple[Session, ...]] = {}  # in the order of their last write
         self._changed_keys: set[str] = set()  # since the last checkpoint
         self._changed_slots: set[int] = set()
+        self.version_changes: VersionChanges | None = None
+        # The last reported write of each key, which saves decoding the version that is replaced.
+        self._reported_ids: dict[str, str] = {}
 
     def conflicts(self, reads: Sequence[int], writes: Sequence[int]) -> set[Vector]:
         """Return vectors whose union covers the executed instances that conflict with these slots.
@@ -153,18 +161,25 @@ class StateMachine:
         if conflict_key:
             return conflict_error(conflict_key)
         for stored in write.versions[:]:
-            key = stored.key
-            self.versions[key] = stored.version
-            self._changed_keys.add(key)
+            self._store(stored.key, stored.version)
         return None
+
+    def _store(self, key: str, version: bytes) -> None:
+        if self.version_changes is not None:
+            replaced_id = self._reported_ids.get(key) or write_id_of(self.get(key))
+            self._reported_ids[key] = write_id = write_id_of(
+                storage_pb2.Version.FromString(version)
+            )
+            self.version_changes.append(Applied(key, write_id, replaced_id))
+        self.versions[key] = version
+        self._changed_keys.add(key)
 
     def _apply_update(self, update: storage_pb2.PutRequest) -> str:
         """Update a counter or set; return why that was refused, or ""."""
         result = apply_update(self.get(update.key), update)
         if isinstance(result, InvalidRequest):
             return result.message
-        self.versions[update.key] = result.SerializeToString()
-        self._changed_keys.add(update.key)
+        self._store(update.key, result.SerializeToString())
         return ""
 
     def get(self, key: str) -> storage_pb2.Version | None:
@@ -290,6 +305,7 @@ class StateMachine:
             if key_slot(key) in newer:
                 self.versions[key] = version
                 self._changed_keys.add(key)
+        self._reported_ids.clear()
         for slot, vector in other.read.items():
             self.read[slot] = union([vector, self.read.get(slot, vector)])
         self._changed_slots.update(newer, other.read)

@@ -5,6 +5,7 @@ disk sync latency, and how long processes waited for a core.
 """
 
 import asyncio
+import heapq
 import json
 import os
 import time
@@ -30,7 +31,10 @@ from replication.history.delays import Spans, probe_spans_by_leg
 from replication.host.config import EVENTS_FILE, PROGRESS_FILE
 from replication.host.timers import TimerfdClock
 from replication.node.progress import ProgressReport
-from replication.node.progress_file import decode_reports
+from replication.node.progress_file import decode_reports, decode_version_reports
+from replication.node.version_changes import (
+    VersionReport,
+)
 from replication.plan.model import ClockFault, LinkRule
 from replication.plan.plan import Plan
 from replication.plan.workload import named_rng
@@ -212,6 +216,16 @@ def read_progress(folder: Path, zeros_ns: Mapping[NodeId, int]) -> list[Progress
         with suppress(FileNotFoundError):
             reports += decode_reports((folder / node / PROGRESS_FILE).read_bytes(), node, zero_ns)
     return sorted(reports, key=lambda report: report[0])
+
+
+def read_versions(folder: Path, zeros_ns: Mapping[NodeId, int]) -> Iterator[VersionReport]:
+    """Yield the version changes that the nodes recorded, in order of time."""
+    by_node = []
+    for node, zero_ns in zeros_ns.items():
+        with suppress(FileNotFoundError):
+            lines = (folder / node / PROGRESS_FILE).read_bytes()
+            by_node.append(decode_version_reports(lines, node, zero_ns))
+    yield from heapq.merge(*by_node, key=lambda report: report[0])
 
 
 CONNECT_TIMEOUT_S = 10.0
@@ -466,6 +480,7 @@ class ProcessSystem:
             counters=self._counters.counters(),
             delays=self._delays,
             progress=read_progress(self._spec.folder, self._zeros_ns()),
+            versions=read_versions(self._spec.folder, self._zeros_ns()),
             machine=self._contention.report(),
             sync_ns_p50=p50_ns,
             sync_ns_p99=p99_ns,

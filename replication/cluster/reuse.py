@@ -80,7 +80,12 @@ class ReusedProcessSystem(PlannedProcessSystem):
             for time_ns, node, reports in observed.progress
             if time_ns >= 0
         ]
-        return replace(observed, events=[*events], progress=progress)
+        versions = (
+            (time_ns, node, self._namespace.version_changes(changes))
+            for time_ns, node, changes in observed.versions
+            if time_ns >= 0
+        )
+        return replace(observed, events=[*events], progress=progress, versions=versions)
 
 
 def _namespace(run_number: int) -> RunNamespace:

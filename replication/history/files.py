@@ -58,7 +58,7 @@ def _history_records(history: History) -> Iterator[dict[str, Any]]:
     header = {field.name: getattr(history, field.name) for field in fields(history)}
     for name in ("operations", "faults", "events"):
         del header[name]
-    for name in ("capacity_search", "slices", "catch_up", "node_catch_up"):
+    for name in ("capacity_search", "slices", "catch_up", "node_catch_up", "version_graph"):
         if header[name] is None:
             del header[name]
     yield {"type": "header", "format": FORMAT, **header}

@@ -204,6 +204,17 @@ class ReplicaContents:
 
 
 @dataclass(slots=True)
+class VersionGraph:
+    """The versions that the nodes stored, and which replaced which. They are numbered from 0."""
+
+    write_ids: list[str]  # id of the write of each version; a retried write may have several
+    # Each is a version that a node replaced or refused, followed by those that it stored instead.
+    replacements: list[tuple[int, ...]]
+    final: list[int]  # versions that members stored at the end, or that final reads returned
+    purged: list[int]  # tombstones that were purged, unless the nodes lost that with their data
+
+
+@dataclass(slots=True)
 class ContentsSample:
     """A comparison of the replicas of all keys, at one moment while the cluster settles."""
 
@@ -411,6 +422,8 @@ class History:
     capacity_search: CapacitySearch | None = field(default=None, kw_only=True)
     # The slices of a closed loop, if it ran in slices.
     slices: SlicedLoad | None = field(default=None, kw_only=True)
+    # None: the nodes don't report their versions, or the run ended before its final reads.
+    version_graph: VersionGraph | None = field(default=None, kw_only=True)
     operations: list[Operation] = field(default_factory=list)  # all client operations
     faults: list[FaultRecord] = field(default_factory=list)  # all planned faults
     events: list[NodeEvent] = field(default_factory=list)  # all node events, in time order

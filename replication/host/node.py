@@ -23,7 +23,7 @@ from replication.errors import NotLeader, OperationError, Overloaded, TryAgain
 from replication.host.clock import NodeClock
 from replication.host.effects import DiskThread, EffectExecutor
 from replication.host.links import Link
-from replication.host.progress import ProgressLog
+from replication.host.progress import ProgressLog, VersionLog
 from replication.host.store import Store
 from replication.host.turns import TurnScheduler
 from replication.node.admission import RequestQueue
@@ -131,6 +131,7 @@ class HostNode:
         *,
         sync_writes: bool,
         progress: ProgressLog | None = None,
+        versions: VersionLog | None = None,
         client_addresses: Mapping[NodeId, str] | None = None,
         wall_correction_ns: int = 0,
     ) -> None:
@@ -143,6 +144,7 @@ class HostNode:
         self.links = links
         self._events = events
         self._progress = progress
+        self._versions = versions
         self._client_addresses = client_addresses or {}
         self.clock = NodeClock(wall_correction_ns)
         self._loop = asyncio.get_running_loop()
@@ -407,7 +409,10 @@ class HostNode:
             self.executor.perform(self.core.wake(now))
 
     def _end_turn(self) -> None:
-        self.executor.perform(self.core.flush(self.clock.now()))
+        effects = self.core.flush(self.clock.now())
+        if self._versions is not None:
+            self._versions.flush()
+        self.executor.perform(effects)
         self.executor.commit()
         if self._progress is not None:
             self._progress.end_turn(self.executor)

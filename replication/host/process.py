@@ -32,11 +32,14 @@ from replication.host.health import HealthService
 from replication.host.interceptor import AuthAndErrorInterceptor
 from replication.host.links import InboundConnection, Link, send_probes
 from replication.host.node import EventLog, HostNode
-from replication.host.progress import ProgressLog
+from replication.host.progress import ProgressLog, VersionLog
 from replication.host.server import LazyReflection, make_server
 from replication.host.services import ControlService, StorageService
 from replication.host.store import Store
 from replication.node.progress import get_progress_reporter
+from replication.node.version_changes import (
+    observe_versions,
+)
 from replication.protocol import HostedCore, Membership, validate_request
 from replication.v1 import control_pb2, control_pb2_grpc, event_pb2, storage_pb2_grpc
 
@@ -96,6 +99,8 @@ class HostProcess:
         self._progress = None
         if progress is not None:
             self._progress = ProgressLog(folder / PROGRESS_FILE, progress, config.key_stride)
+        changes = observe_versions(core) if config.progress else None
+        self._versions = None if changes is None else VersionLog(folder / PROGRESS_FILE, changes)
         self.node = HostNode(
             core,
             self._store,
@@ -103,6 +108,7 @@ class HostProcess:
             self._events,
             sync_writes=synced,
             progress=self._progress,
+            versions=self._versions,
             client_addresses=config.client_addresses,
             wall_correction_ns=config.wall_correction_ns,
         )
@@ -268,6 +274,8 @@ class HostProcess:
         self._events.close()
         if self._progress is not None:
             self._progress.close()
+        if self._versions is not None:
+            self._versions.close()
 
 
 def _ensure_address_free(host: str, port: int) -> None:

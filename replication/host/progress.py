@@ -1,4 +1,4 @@
-"""Records a node's replication progress (``replication.node.progress``) in a file."""
+"""Records a node's replication progress and its version changes in a file."""
 
 import os
 from collections.abc import Callable, Sequence
@@ -9,7 +9,10 @@ from time import monotonic_ns
 
 from replication.host.effects import EffectExecutor
 from replication.node.progress import Progress, ReportsProgress
-from replication.node.progress_file import encode_report
+from replication.node.progress_file import encode_report, encode_version_report
+from replication.node.version_changes import (
+    VersionChanges,
+)
 
 
 class ProgressLog:
@@ -27,7 +30,7 @@ class ProgressLog:
         else:
             self._progress = partial(progress, key_stride=key_stride)
         self._persists: int | None = None  # the performer's count after the last turn
-        self._fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o644)
+        self._fd = _open_for_appending(path)
 
     def end_turn(self, executor: EffectExecutor) -> None:
         """If the core has stored new writes, log its progress as soon as they are durable."""
@@ -46,3 +49,24 @@ class ProgressLog:
 
     def close(self) -> None:
         os.close(self._fd)
+
+
+class VersionLog:
+    """Appends the changes to a node's versions (``replication.node.version_changes``) to a file."""
+
+    def __init__(self, path: Path, changes: VersionChanges) -> None:
+        self._changes = changes
+        self._fd = _open_for_appending(path)
+
+    def flush(self) -> None:
+        """Write the changes before the store does, so that kill -9 cannot hide a stored one."""
+        if self._changes:
+            os.write(self._fd, encode_version_report(monotonic_ns(), self._changes))
+            self._changes.clear()
+
+    def close(self) -> None:
+        os.close(self._fd)
+
+
+def _open_for_appending(path: Path) -> int:
+    return os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o644)

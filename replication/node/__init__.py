@@ -8,6 +8,7 @@ messages       protobuf envelopes for events, operations and results
 message_kinds  the kinds of a protocol's peer messages
 events         events as plain JSON values
 progress       replication progress, for replication lag
+version_changes the versions that a node stores and replaces, for lost writes
 settings       validation of a protocol's settings
 invariants     the interface of a protocol's invariants
 """

@@ -1,14 +1,21 @@
-"""The lines in which a node process records its replication progress (``progress``)."""
+"""The lines in which a node process records its ``progress`` and its ``version_changes``."""
 
 from collections.abc import Iterator, Mapping, Sequence
 
 import msgspec
 
 from replication.node.progress import KeyProgress, LogProgress, Progress, ProgressReport
+from replication.node.version_changes import (
+    VersionChanges,
+    VersionReport,
+)
 from replication.protocol import NodeId
 
 _KINDS: Mapping[str, type[Progress]] = {"log": LogProgress, "key": KeyProgress}
 _NAMES = {kind: name for name, kind in _KINDS.items()}
+_VERSIONS = "versions"
+_parse_line = msgspec.json.Decoder(tuple[int, str, msgspec.Raw]).decode
+_parse_changes = msgspec.json.Decoder(VersionChanges).decode
 _to_json = msgspec.json.Encoder().encode
 
 
@@ -22,9 +29,25 @@ def decode_reports(lines: bytes, node: NodeId, zero_ns: int) -> Iterator[Progres
 
     Times are relative to ``zero_ns``. Lines that a crash left incomplete are skipped.
     """
+    for time_ns, name, rows in _complete_lines(lines):
+        if name in _KINDS:
+            yield time_ns - zero_ns, node, [_KINDS[name](*row) for row in msgspec.json.decode(rows)]
+
+
+def encode_version_report(time_ns: int, changes: VersionChanges) -> bytes:
+    return _to_json((time_ns, _VERSIONS, changes)) + b"\n"
+
+
+def decode_version_reports(lines: bytes, node: NodeId, zero_ns: int) -> Iterator[VersionReport]:
+    """Yield the version changes in a node's progress file, as ``decode_reports`` does."""
+    for time_ns, name, rows in _complete_lines(lines):
+        if name == _VERSIONS:
+            yield time_ns - zero_ns, node, _parse_changes(rows)
+
+
+def _complete_lines(lines: bytes) -> Iterator[tuple[int, str, msgspec.Raw]]:
     for line in lines.splitlines():
         try:
-            time_ns, name, rows = msgspec.json.decode(line)
+            yield _parse_line(line)
         except msgspec.DecodeError:
             continue
-        yield time_ns - zero_ns, node, [_KINDS[name](*row) for row in rows]

@@ -12,6 +12,7 @@
     catch_up     how long the replicas take to get what they lacked when the faults ended
     background   the tasks that run next to the stages, and their failures
     lag          the replication lag of each write, from the progress that nodes report
+    version_graph which stored version replaced which, from the changes that nodes report
 
 All waiting uses asyncio or the system's clock, so time may be virtual.
 """

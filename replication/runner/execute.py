@@ -61,6 +61,7 @@ from replication.runner.nemesis import Nemesis
 from replication.runner.node_catch_up import measure_node_catch_up
 from replication.runner.preload import preload
 from replication.runner.substitutes import implementation
+from replication.runner.version_graph import build_version_graph
 from replication.system import CoreSystem, CpuLimitedSystem, System, without_excluded
 
 
@@ -549,8 +550,10 @@ class SideRun:
         )
         has_settled = self._has_read_back and not history.problems and not history.interrupted
         has_all_keys = self._system.simulated or progress_key_stride(self._plan) == 1
+        members = self.nemesis.operator.members
+        if has_settled:
+            history.version_graph = build_version_graph(history, account.versions, members)
         if has_settled and has_all_keys and account.progress:
-            members = self.nemesis.operator.members
             history.catch_up = catch_up_from_progress(history, account.progress, members)
             history.node_catch_up = measure_node_catch_up(
                 history, account.progress, members, self.nemesis.resolved

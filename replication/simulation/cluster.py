@@ -256,6 +256,7 @@ class VirtualCluster:
             },
             delays={} if self._probes is None else self._probes.delays(),
             progress=world.progress or (),
+            versions=world.version_reports or (),
             sync_ns_p50=durations[len(durations) // 2] if durations else None,
             sync_ns_p99=durations[len(durations) * 99 // 100] if durations else None,
         )

@@ -93,6 +93,7 @@ def simulate(
         recorder=recorder,
     )
     world.progress = [] if closely else None
+    world.version_reports = None if load_only else []
     probed = closely and world.promises.partial_quorums
     cluster = VirtualCluster(world, LatencyProbes(world) if probed else None)
     side = SideRun(plan, family, cluster, resolved or {}, tell)

@@ -28,6 +28,11 @@ from replication.node.progress import (
     ReportsProgress,
     get_progress_reporter,
 )
+from replication.node.version_changes import (
+    VersionChanges,
+    VersionReport,
+    observe_versions,
+)
 from replication.plan.hardware import SimulationSettings
 from replication.plan.workload import named_rng
 from replication.protocol import (
@@ -75,6 +80,7 @@ class Environment(Protocol):
     timeline: Timeline
     events: list[tuple[int, NodeId, event_pb2.Event]]
     progress: list[ProgressReport] | None
+    version_reports: list[VersionReport] | None
     triggers: TriggerSet
     watchers: list[Invariants[Any]]
     auxiliary: Invariants[Any] | None  # one of ``watchers``
@@ -119,6 +125,7 @@ class VirtualNode:
         self._rng = named_rng(seed, f"host:{name}")
         self._world = world
         self._progress: ReportsProgress | None = None
+        self._version_changes: VersionChanges | None = None
         self._triggers = world.triggers
         self._leadership: Callable[[], Leadership] | None = None
         self._paused_ns = 0
@@ -161,6 +168,8 @@ class VirtualNode:
         core = self.core = self._world.create_core(self.name, rng)
         self._performer = VirtualEffectQueue(self)
         self._progress = None if self._world.progress is None else get_progress_reporter(core)
+        if self._world.version_reports is not None:
+            self._version_changes = observe_versions(core)
         self._leadership = get_leadership_reporter(core)
         self._forwarding = core if isinstance(core, ForwardingCore) else None
         instant = self.clock.instant(self.timeline.now_ns)
@@ -451,6 +460,10 @@ class VirtualNode:
         led_before: Leadership | None,
     ) -> None:
         effects += core.flush(instant)
+        if self._version_changes and self._world.version_reports is not None:
+            report = self.timeline.now_ns, self.name, [*self._version_changes]
+            self._world.version_reports.append(report)
+            self._version_changes.clear()
         settings = self._settings
         for effect in effects:
             if type(effect) is Persist:

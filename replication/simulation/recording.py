@@ -159,6 +159,7 @@ class _RecordingCore:
         self._last_values: dict[str, object] = {}
         self.wake_at, self.status, self.contents = core.wake_at, core.status, core.contents
         self.replication_progress = get_progress_reporter(core)
+        self.report_versions = getattr(core, "report_versions", None)
         self.leadership = get_leadership_reporter(core)
         if isinstance(core, ForwardingCore):
             self.take_forwarded, self.refuse_forwarded = core.take_forwarded, core.refuse_forwarded

@@ -15,6 +15,9 @@ from replication.node.admission import RequestQueue
 from replication.node.invariants import Frame, Invariants
 from replication.node.message_kinds import message_kinds
 from replication.node.progress import ProgressReport
+from replication.node.version_changes import (
+    VersionReport,
+)
 from replication.plan.hardware import SimulationSettings
 from replication.plan.workload import named_rng
 from replication.protocol import (
@@ -100,6 +103,7 @@ class World:
         self.events: list[tuple[int, NodeId, event_pb2.Event]] = []
         # Set it to a list to record replication progress.
         self.progress: list[ProgressReport] | None = None
+        self.version_reports: list[VersionReport] | None = None
         self.costs = settings.processor.costs_of(spec.backend.cpu_costs)
         kinds = cache(partial(message_kinds, spec.backend))
         self.network = Network(self.timeline, settings.network, seed, kinds, link_type)

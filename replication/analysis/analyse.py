@@ -368,6 +368,11 @@ def _describe_longer_run(expectation: Expectation, side: SideFindings, value: Lo
     name = expectation.measure or ""
     if metric_path(name).startswith("capacity."):
         return "because the system under test was not the limit"
+    if metric_path(name).startswith("conflicts."):
+        return (
+            "because later writes may hide a loss from the reads; "
+            "to decide, use so many workload.keys that each is written once"
+        )
     if metric_path(name) == "convergence.differing_at_heal":
         return "because not every key could be observed when the fault ended"
     limit = max(filter(None, (expectation.below, expectation.above, expectation.equals)), default=0)

@@ -5,6 +5,7 @@ from itertools import accumulate, islice
 from typing import Any
 
 from replication.analysis.checks.last_write_wins import Discard, describe_discard, find_discard
+from replication.analysis.metrics.discards import discarded_writes
 from replication.analysis.metrics.leadership import role_history
 from replication.analysis.metrics.losses import classify_losses
 from replication.checker import phrases
@@ -67,7 +68,7 @@ def find_witness_discard(view: View, witness: Witness) -> Discard | None:
 def _overwritten_writes(view: View) -> set[int]:
     """Return the indexes of the acknowledged writes that a conflicting write replaced."""
     losses = view.cached(classify_losses)
-    return {write.index for write in (*losses.discarded, *losses.overwritten)}
+    return {write.index for write in (*view.cached(discarded_writes), *losses.overwritten)}
 
 
 def _has_read_winner(read: Operation, discard: Discard) -> bool:

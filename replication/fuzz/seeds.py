@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 
 from replication.analysis.analyse import violated_guarantee
-from replication.analysis.checks.durability import lost_writes
+from replication.analysis.checks.lost_writes import lost_writes
 from replication.batch.workers import Workers, open_workers, submit_in_order
 from replication.checker.view import View
 from replication.fuzz.coverage import CoverageItem, ExchangeCoverage, measure_coverage

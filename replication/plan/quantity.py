@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from math import inf
 from statistics import median
 
-from replication.plan.metrics import Unit, metric_unit, unit_ns
+from replication.plan.metrics import Unit, metric_path, metric_unit, unit_ns
 from replication.plan.units import parse_duration_ns, parse_percentage, parse_rate
 
 COMPARISONS: Mapping[str, Callable[[float, float], bool]] = {
@@ -28,7 +28,7 @@ class Qualified(float):
 
 
 class LowerBound(Qualified):
-    """A duration that a timeout or the end of a run cut off (a right-censored value)."""
+    """A duration that was cut off (a right-censored value), or a count that may be incomplete."""
 
 
 class BelowRange(Qualified):
@@ -55,6 +55,12 @@ def with_refused_share(value: float, share: float) -> float:
     result = LowerBound(value) if isinstance(value, LowerBound) else Qualified(value)
     result.refused_share = share
     return result
+
+
+def is_none_seen(metric: str, value: float) -> bool:
+    """Return whether a value counts the losses that reads prove, and they proved none."""
+    is_loss = metric_path(metric).startswith("conflicts.")
+    return is_loss and value == 0 and isinstance(value, LowerBound)
 
 
 def upper_limit(value: float) -> float:
@@ -91,7 +97,8 @@ class Quantity:
     def of(cls, metric: str, value: float) -> "Quantity":
         """Convert a metric's value as the findings store it, such as a latency in milliseconds."""
         amount = value * (unit_ns(metric) or 1)
-        is_cut_off = isinstance(value, LowerBound)
+        # Like a check, a limit on losses passes if the history shows none.
+        is_cut_off = isinstance(value, LowerBound) and not is_none_seen(metric, value)
         return cls(LowerBound(amount) if is_cut_off else amount, metric_unit(metric))
 
     @classmethod

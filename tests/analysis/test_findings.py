@@ -125,7 +125,7 @@ def test_an_expectation_that_is_not_met_fails_the_run() -> None:
     actual = run(valid_sides(), expects(LEADER, "durability", "violated"))
     (result,) = actual.expectations
     assert (result.verdict, result.words) == (Verdict.VIOLATED, "durability is violated")
-    assert result.observed.startswith("valid: 0 of")
+    assert result.observed.startswith("valid: no loss seen")
     assert actual.verdict is Verdict.VIOLATED
 
 

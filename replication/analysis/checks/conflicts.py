@@ -15,8 +15,7 @@ that had seen it replaced it. Which writes can vanish depends on the store's gua
   can vanish, and there is nothing to count.
 
 Stores that keep siblings guarantee that nothing vanishes. So do stores with a total order, if every
-write is a compare-and-set. ``loss_causes`` says why each write vanished, and ``metrics.losses``
-counts them by kind.
+write is a compare-and-set. ``loss_causes`` says why each write vanished.
 
 A delete counts like a put, except that it succeeded if the key ends empty or its tombstone was
 purged. It did not succeed if a version that it had read is back. A write lost in a failover was not
@@ -26,19 +25,19 @@ lost in a conflict (``durability``).
 from itertools import pairwise
 
 from replication.analysis.checks import elements
-from replication.analysis.checks.durability import lost_writes
 from replication.analysis.checks.last_write_wins import find_discard
 from replication.analysis.checks.lineage import (
     ancestor_writes,
     find_sibling_sets,
     purged_deletes,
     replacing_writes,
+    undone_delete_writes,
 )
 from replication.analysis.checks.loss_causes import (
     LossCause,
     find_loss_cause,
-    undone_delete_writes,
 )
+from replication.analysis.checks.lost_writes import lost_writes
 from replication.analysis.records.data import LostConflictWrite
 from replication.checker import phrases
 from replication.checker.findings import Finding, Verdict, Witness

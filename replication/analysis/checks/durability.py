@@ -1,23 +1,6 @@
 """Durability: acknowledged writes stay until they are replaced, and failed writes never appear.
 
-**Lost.** Let F be the versions of a key that can still be read after healing: those that the final
-reads returned and, without a total order per key, those that any replica still has. An acknowledged
-write w is *lost* if it is not in F and no write can have replaced it:
-
-- every version in F comes from a write that had taken effect before w was invoked; or
-- F is empty, and no delete can have taken effect after w was invoked.
-
-This is the weakest reasonable criterion, and it holds for every kind of store. A write that took
-effect before w began cannot have replaced it, in any order: a store that returns it has lost w. A
-write that overlaps w may have replaced it on a register or under last-write-wins, so w does not
-count as lost here. ``conflicts`` checks whether its writer had seen w, and ``linearizability``
-whether reads went back in time. A write with an unknown outcome takes effect by the end of its
-first read; if it was never read, it may have replaced w at any time.
-
-A write is also lost if a node dropped it from its log because a later leader did not have it
-(``dropped``), even if the key was written again: readers in between did not find it.
-``metrics.rollbacks`` proves the same from client operations alone. Finally, if all disks were
-empty at the same time, the last acknowledged write of each key is lost.
+**A write was lost**: the store dropped it after acknowledging it (``lost_writes``).
 
 **A failed write became visible.** A definite error means that the write never takes effect
 (``replication/errors.py``). It is a violation if the write is read, or a replica has it.
@@ -35,8 +18,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from itertools import groupby
 
-from replication.analysis.checks.lineage import Lineage, purged_deletes
-from replication.analysis.metrics.rollbacks import rolled_back_writes
+from replication.analysis.checks.lineage import Lineage, undone_delete_writes
+from replication.analysis.checks.lost_writes import LostWrites, find_lost_writes, lost_writes
+from replication.analysis.checks.proven_losses import LostWrite, writes_newer_than_final_state
 from replication.checker import phrases
 from replication.checker.findings import Finding, Verdict, Witness
 from replication.checker.linearizability.models import impossible_read_witness
@@ -47,49 +31,14 @@ from replication.checker.verdicts import (
     coverage,
     guarantees_durability,
 )
-from replication.checker.view import View, by_completion, end_ns
-from replication.history import NodeEvent, Operation, OperationKind, Outcome, SeenVersion
-from replication.plan.fault_kinds import fault_spec
+from replication.checker.view import View
+from replication.history import Operation, OperationKind, Outcome, SeenVersion
 from replication.wording.phrases import pluralize
-
-_ROLLBACK_EXPLANATION = " A later leader lacked this write, or an earlier one from the same leader."
-_WIPE_EXPLANATION = " It was the key's latest write when all disks were wiped."
-
-
-def truncated_acknowledged_writes(view: View, event: NodeEvent) -> list[Operation]:
-    """Return the acknowledged writes that a node removed in a log truncation ``event``."""
-    writes = (view.writes.get(write_id) for write_id in event.fields.get("write_ids", ()))
-    return [write for write in writes if write is not None and _is_acknowledged_entry(write, event)]
-
-
-def _is_acknowledged_entry(write: Operation, event: NodeEvent) -> bool:
-    """Return whether the log truncation ``event`` removed the acknowledged entry of ``write``.
-
-    A retried write has several log entries. The truncated entry may be an unacknowledged one, while
-    the acknowledged entry survives in a later leader's log. That entry may be of an earlier term,
-    at the same index (Raft figure 8).
-    """
-    if write.outcome is not Outcome.OK or write.complete_ns is None:
-        return False
-    if last_term := event.number("last_term"):
-        known = [entry.get("write_id") for entry in event.fields.get("acknowledged", ())]
-        is_ambiguous = write.attempts > 1 and write.write_id not in known
-        term = last_term if write.term is None else write.term
-        another = term > last_term or (term < last_term and is_ambiguous)
-    elif write.node == event.node:
-        another = write.complete_ns > event.time_ns
-    else:
-        another = write.attempts > 1
-    if another:
-        return False
-    first = event.number("from_index")
-    return write.log_index is None or first <= write.log_index < first + event.number("entries")
 
 
 @dataclass(slots=True)
 class _WriteOutcomes:
-    # Each write with the final versions of its key, if they alone prove the loss.
-    lost: list[tuple[Operation, list[SeenVersion] | None]] = field(default_factory=list)
+    lost: LostWrites
     failed_visible: list[Operation] = field(default_factory=list)
     unread_keys: list[str] = field(default_factory=list)  # with acknowledged writes
     acknowledged: int = 0
@@ -103,8 +52,9 @@ class _WriteOutcomes:
 
 def check_durability(view: View) -> Finding:
     fate = view.cached(_classify_writes)
-    violations = [*fate.lost, *fate.failed_visible, *fate.resurrected, *fate.unwritten_versions]
-    lost_deletes = sum(write.kind is OperationKind.DELETE for write, _ in fate.lost)
+    lost = lost_writes(view)
+    violations = [*lost, *fate.failed_visible, *fate.resurrected, *fate.unwritten_versions]
+    lost_deletes = sum(write.kind is OperationKind.DELETE for write in lost)
     finding = build_finding(
         CHECK,
         _format_summary(fate),
@@ -113,7 +63,7 @@ def check_durability(view: View) -> Finding:
         len(violations),
         guarantees_durability(view),
         acknowledged=fate.acknowledged,
-        lost=len(fate.lost),
+        lost=len(lost),
         failed_visible=len(fate.failed_visible),
         unknown=fate.unknown,
         unknown_took_effect=fate.took_effect,
@@ -136,22 +86,9 @@ def check_durability(view: View) -> Finding:
     return finding
 
 
-def lost_writes(view: View) -> list[Operation]:
-    """Return the acknowledged writes that were lost, which violates durability.
-
-    This includes writes that lost to an older write because of clock skew.
-    """
-    return [write for write, _ in view.cached(_classify_writes).lost]
-
-
 def _classify_writes(view: View) -> _WriteOutcomes:
-    fate = _WriteOutcomes()
+    fate = _WriteOutcomes(view.cached(find_lost_writes))
     promises = view.history.promises
-    dropped = {
-        write.write_id
-        for event in view.events_named("log_truncated")
-        for write in truncated_acknowledged_writes(view, event)
-    }
     for key, operations in view.by_key.items():
         finals = view.final_versions(key)
         writes = [operation for operation in operations if operation.write_id in view.writes]
@@ -168,46 +105,12 @@ def _classify_writes(view: View) -> _WriteOutcomes:
         _record_unexpected_versions(view, fate, key, operations)
         if promises.one_order and promises.durable:
             _record_duplicate_writes(fate, operations)
-        settled_ns = None if finals is None else _final_versions_effective_ns(view, finals, writes)
-        for write in acknowledged:
-            if write.write_id in kept:
-                continue
-            if settled_ns is not None and write.invoke_ns > settled_ns:
-                fate.lost.append((write, finals))
-            elif write.write_id in dropped:
-                fate.lost.append((write, None))
         if finals is None:
             if acknowledged:
                 fate.unread_keys.append(key)
         elif promises.keeps_siblings and promises.supersedes:
             _record_resurrected_versions(view, fate, acknowledged, finals)
-    known = {write.write_id for write, _ in fate.lost}
-    wiped = [write for write in view.cached(wiped_writes).values() if write.write_id not in known]
-    fate.lost += [(write, None) for write in wiped]
-    known |= {write.write_id for write in wiped}
-    fate.lost += [(write, None) for write in rolled_back_writes(view, known)]
     return fate
-
-
-def wiped_writes(view: View) -> dict[int, Operation]:
-    """Return, by index, the last acknowledged write of each key before all disks were empty.
-
-    Call this through ``View.cached``.
-    """
-    wipes = [window for window in view.faults if fault_spec(window.fault.kind).loses_data]
-    wiped = {}
-    for at_ns in (window.start_ns for window in wipes):
-        empty = {node for each in wipes if each.overlaps(at_ns, at_ns) for node in each.fault.nodes}
-        for operations in view.by_key.values() if empty >= {*view.history.nodes} else ():
-            writes = (op for op in operations if op.kind.is_write and op.outcome is Outcome.OK)
-            last = max((op for op in writes if end_ns(op) < at_ns), key=by_completion, default=None)
-            if (
-                last
-                and last.kind is not OperationKind.DELETE
-                and last.write_id not in view.final_ids
-            ):
-                wiped[last.index] = last
-    return wiped
 
 
 def _record_unexpected_versions(
@@ -254,7 +157,7 @@ def _record_resurrected_versions(
     This applies only to stores that keep siblings. In other stores, an undone delete counts as a
     lost write.
     """
-    lost = {write.index for write, _ in outcomes.lost}
+    lost = outcomes.lost.by_index
     live = view.source_writes(version for version in finals if not version.tombstone)
     outcomes.resurrected += [
         (delete, write)
@@ -265,30 +168,16 @@ def _record_resurrected_versions(
     ]
 
 
-def _final_versions_effective_ns(
-    view: View, finals: list[SeenVersion], writes: list[Operation]
-) -> int | None:
-    """Return the time by which the writes of a key's final versions had all taken effect.
-
-    Returns None if that time is unknown. A write that was invoked after this time and is not among
-    ``finals`` is lost. A delete whose tombstone was purged counts as a final version, although no
-    replica holds it.
-    """
-    deletes = [
-        write.write_id or ""
-        for write in writes
-        if write.kind is OperationKind.DELETE and write.outcome is not Outcome.FAIL
-    ]
-    purged = [write_id for write_id in deletes if write_id in view.cached(purged_deletes)]
-    surviving = [version.write_id for version in finals]
-    ends = [view.effective_end_ns(write_id) for write_id in surviving + purged or deletes]
-    known = [at_ns for at_ns in ends if at_ns is not None]
-    return max(known, default=-1) if len(known) == len(ends) else None
-
-
 def _format_summary(outcomes: _WriteOutcomes) -> str:
+    count, total = (
+        len(outcomes.lost.by_index),
+        pluralize(outcomes.acknowledged, "acknowledged write"),
+    )
+    lost = f"{count:,} of {total} lost"
+    if not outcomes.lost.is_complete:
+        lost = f"at least {lost}" if count else f"no loss seen in {total}"
     parts = [
-        f"{len(outcomes.lost):,} of {pluralize(outcomes.acknowledged, 'acknowledged write')} lost",
+        lost,
         f"{pluralize(len(outcomes.failed_visible), 'failed write')} became visible",
         f"{outcomes.took_effect:,} of {pluralize(outcomes.unknown, 'indefinite write')} seen to "
         "take effect",
@@ -315,9 +204,11 @@ def _reads_of_write(view: View, key: str, write_id: str | None) -> list[Operatio
 def _durability_witnesses(view: View, outcomes: _WriteOutcomes) -> Iterator[Witness]:
     """Yield the first ``WITNESSES_MAX`` witnesses of each kind of violation."""
     # The final state is the most direct proof, so those writes are preferred.
-    lost = sorted(outcomes.lost, key=lambda loss: (loss[1] is None, by_completion(loss[0])))
-    for write, finals in lost[:WITNESSES_MAX]:
-        yield _lost_write_witness(view, write, finals)
+    newer = view.cached(writes_newer_than_final_state)
+    losses = sorted(outcomes.lost.by_index.values(), key=lambda loss: loss.write.index not in newer)
+    for loss in losses[:WITNESSES_MAX]:
+        finals = view.final_versions(loss.write.key) if loss.write.index in newer else None
+        yield _lost_write_witness(view, loss, finals)
     for write in outcomes.failed_visible[:WITNESSES_MAX]:
         yield _failed_write_witness(view, write)
     for delete, version in outcomes.resurrected[:WITNESSES_MAX]:
@@ -335,21 +226,35 @@ def _durability_witnesses(view: View, outcomes: _WriteOutcomes) -> Iterator[Witn
         yield Witness(text, key, reads[:1])
 
 
-def _lost_write_witness(view: View, write: Operation, finals: list[SeenVersion] | None) -> Witness:
+def _lost_write_witness(view: View, loss: LostWrite, finals: list[SeenVersion] | None) -> Witness:
+    write = loss.write
     read_ns = [read.complete_ns or 0 for read in _reads_of_write(view, write.key, write.write_id)]
     last_read = (
         f" It was last read at {phrases.format_time(view, max(read_ns))}." if read_ns else ""
     )
-    proof = _WIPE_EXPLANATION if write.index in view.cached(wiped_writes) else _ROLLBACK_EXPLANATION
+    proof = _describe_proof(view, loss) if finals is None else ""
     text = (
         f"{phrases.describe_client_write(view, write)} of {write.key} was "
         f"{phrases.describe_evidence(view, write)} and is "
         f"lost{_describe_final_versions(view, write, finals)}."
         f"{last_read}"
-        f"{_describe_truncation(view, write) or (proof if finals is None else '')}"
+        f"{_describe_truncation(view, write) or proof}"
     )
     shown = [*view.source_writes(finals or ()), write, *view.final_reads.get(write.key, [])[:1]]
+    if finals is None:
+        shown += filter(None, (loss.older, loss.read))
     return phrases.build_witness(text, shown, write)
+
+
+def _describe_proof(view: View, loss: LostWrite) -> str:
+    if loss.older is not None:
+        return f" The store kept {loss.older.write_id} instead, which was written before it."
+    if loss.read is not None:
+        at = phrases.format_time(view, loss.read.invoke_ns)
+        return f" {loss.read.client}'s read at {at} shows that the store lacked it."
+    if loss.write.index in view.cached(undone_delete_writes):
+        return " A value that it had deleted came back after its tombstone was purged."
+    return " No node kept it, or a write that had replaced it."
 
 
 def _describe_final_versions(view: View, write: Operation, finals: list[SeenVersion] | None) -> str:

@@ -112,6 +112,31 @@ def undone_deletes(view: View) -> list[NodeEvent]:
     return list(first_events.values())
 
 
+def undone_delete_writes(view: View) -> dict[int, Operation]:
+    """Return, by index, the acknowledged delete of each resurrection that a node reported.
+
+    That is the last purged delete that had read the version which came back, or else the last
+    purged one after that version. The key may have been written again since. Call this through
+    ``View.cached``.
+    """
+    purged_ns = view.cached(purged_deletes)
+    undone = {}
+    for event in view.cached(undone_deletes):
+        returned_id = event.fields["version"]["write_id"]
+        written_ns = view.writes[returned_id].invoke_ns if returned_id in view.writes else 0
+        purged = [
+            operation
+            for operation in view.by_key.get(event.fields["key"], ())
+            if operation.outcome is Outcome.OK
+            and end_ns(operation) > written_ns
+            and purged_ns.get(operation.write_id or "", NEVER) <= event.time_ns
+        ]
+        covering = [delete for delete in purged if returned_id in delete.based_on]
+        if last := max(covering or purged, key=by_completion, default=None):
+            undone[last.index] = last
+    return undone
+
+
 def _was_written_after_deletes(view: View, event: NodeEvent) -> bool:
     """Return whether the value is a new one, whose timestamp is lower only by clock skew."""
     returned = view.writes.get(event.fields["version"]["write_id"])

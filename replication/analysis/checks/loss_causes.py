@@ -1,19 +1,25 @@
-"""The one cause of each acknowledged write that is gone.
-
-The checks' explanations, the counts of ``metrics.losses`` and the reports all derive from it.
-"""
+"""Why an acknowledged write is gone. The causes explain losses, and do not decide what is one."""
 
 from enum import StrEnum
 
-from replication.analysis.checks import durability
 from replication.analysis.checks.last_write_wins import (
     lost_to_higher_timestamp,
     reported_timestamps_ns,
 )
-from replication.analysis.checks.lineage import first_drop_events, purged_deletes, undone_deletes
-from replication.checker.view import NEVER, View, by_completion, end_ns
-from replication.history import Operation, OperationKind, Outcome
-from replication.plan.fault_kinds import fault_spec
+from replication.analysis.checks.lineage import (
+    Lineage,
+    first_drop_events,
+    purged_deletes,
+    undone_delete_writes,
+)
+from replication.analysis.checks.lost_writes import find_lost_writes
+from replication.analysis.checks.proven_losses import (
+    LostWrite,
+    data_losing_faults,
+    writes_newer_than_final_state,
+)
+from replication.checker.view import View, end_ns
+from replication.history import Operation, OperationKind
 
 
 class LossCause(StrEnum):
@@ -44,12 +50,27 @@ class LossCause(StrEnum):
         )
 
 
-def find_loss_cause(view: View, write: Operation, winner: Operation | None) -> LossCause:
-    """Return why ``write`` is gone. ``winner`` is the write that took its place, if any did."""
-    promises = view.history.promises
-    is_rolled_back = write.index in view.cached(rolled_back_indexes)
-    if write.index in view.cached(durability.wiped_writes):
+def lost_write_cause(view: View, loss: LostWrite) -> LossCause:
+    """Return why the store dropped a write."""
+    write, promises = loss.write, view.history.promises
+    if write.index in view.cached(undone_delete_writes):
+        return LossCause.RESURRECTED
+    if view.history.version_graph is None:
+        is_newer = write.index in view.cached(writes_newer_than_final_state)
+        is_outranked = is_newer and _was_outranked(view, write)
+    else:
+        is_outranked = loss.older is not None and view.cached(Lineage).by_timestamp
+    if is_outranked:
+        return LossCause.TIE if _was_tied(view, write) else LossCause.CLOCK_SKEW
+    if _followed_by_data_loss(view, write):
         return LossCause.LOST_DISK
+    return LossCause.LOST_SIBLING if promises.keeps_siblings else LossCause.ROLLED_BACK
+
+
+def find_loss_cause(view: View, write: Operation, winner: Operation | None) -> LossCause:
+    """Return what conflict resolution did to ``write``. ``winner`` took its place, if any did."""
+    promises = view.history.promises
+    is_rolled_back = write.index in view.cached(writes_newer_than_final_state)
     if write.index in view.cached(undone_delete_writes):
         return LossCause.RESURRECTED
     is_back = write.kind is OperationKind.DELETE and _is_deleted_version_back(view, write)
@@ -58,7 +79,7 @@ def find_loss_cause(view: View, write: Operation, winner: Operation | None) -> L
     if is_rolled_back and not is_back and winner and _was_discarded_for(view, write, winner):
         return _conflict_cause(view, write, winner)  # the winner was lost afterwards
     if is_rolled_back or is_back or promises.keeps_siblings or winner is None:
-        if _was_only_on_lost_disks(view, write, winner):
+        if _was_lost_before_any_conflict(view, write):
             return LossCause.LOST_DISK
         if is_back:
             return LossCause.RESURRECTED
@@ -66,10 +87,9 @@ def find_loss_cause(view: View, write: Operation, winner: Operation | None) -> L
             return LossCause.LOST_SIBLING
         return LossCause.ROLLED_BACK if is_rolled_back else LossCause.UNEXPLAINED
     cause = _conflict_cause(view, write, winner)
-    # Nothing shows whether an overwritten write, or a hint for it, had reached another replica.
-    if cause is LossCause.OVERWRITTEN_UNREAD or _may_have_been_handed_off(view, write):
-        return cause
-    return LossCause.LOST_DISK if _was_only_on_lost_disks(view, write, winner) else cause
+    if cause is not LossCause.OVERWRITTEN_UNREAD and _was_lost_before_any_conflict(view, write):
+        return LossCause.LOST_DISK
+    return cause
 
 
 def _was_discarded_for(view: View, write: Operation, winner: Operation) -> bool:
@@ -80,22 +100,6 @@ def _was_discarded_for(view: View, write: Operation, winner: Operation) -> bool:
         and event.fields["winner"]["write_id"] == winner.write_id
         and not view.history.promises.keeps_siblings
         and _conflict_cause(view, write, winner) is not LossCause.OVERWRITTEN_UNREAD
-    )
-
-
-def _may_have_been_handed_off(view: View, write: Operation) -> bool:
-    """Return whether a node delivered hints after it had stored ``write``, and before a wipe."""
-    wipes_ns = (
-        window.start_ns
-        for window in view.faults
-        if fault_spec(window.fault.kind).loses_data and window.start_ns >= write.invoke_ns
-    )
-    if (wiped_ns := min(wipes_ns, default=None)) is None:
-        return False
-    holders = _known_holders(write)
-    return any(
-        event.node in holders and end_ns(write) < event.time_ns < wiped_ns
-        for event in view.events_named("hints_delivered")
     )
 
 
@@ -125,36 +129,6 @@ def were_separated_by_partition(view: View, write: Operation, other: Operation) 
     return False
 
 
-def undone_delete_writes(view: View) -> dict[int, Operation]:
-    """Return, by index, the acknowledged delete of each resurrection that a node reported.
-
-    That is the last purged delete that had read the version which came back, or else the last
-    purged one after that version. The key may have been written again since. Call this through
-    ``View.cached``.
-    """
-    purged_ns = view.cached(purged_deletes)
-    undone = {}
-    for event in view.cached(undone_deletes):
-        returned_id = event.fields["version"]["write_id"]
-        written_ns = view.writes[returned_id].invoke_ns if returned_id in view.writes else 0
-        purged = [
-            operation
-            for operation in view.by_key.get(event.fields["key"], ())
-            if operation.outcome is Outcome.OK
-            and end_ns(operation) > written_ns
-            and purged_ns.get(operation.write_id or "", NEVER) <= event.time_ns
-        ]
-        covering = [delete for delete in purged if returned_id in delete.based_on]
-        if last := max(covering or purged, key=by_completion, default=None):
-            undone[last.index] = last
-    return undone
-
-
-def rolled_back_indexes(view: View) -> set[int]:
-    """Return the indexes of the writes that violate durability. Call through ``View.cached``."""
-    return {write.index for write in view.cached(durability.lost_writes)}
-
-
 def _is_deleted_version_back(view: View, delete: Operation) -> bool:
     finals = view.final_versions(delete.key) or ()
     return any(version.write_id in delete.based_on for version in finals)
@@ -180,29 +154,21 @@ def _was_outranked(view: View, write: Operation) -> bool:
     return write.write_id not in purged and lost_to_higher_timestamp(view, write)
 
 
-def _was_only_on_lost_disks(view: View, write: Operation, winner: Operation | None) -> bool:
-    """Return whether all nodes that had acknowledged ``write`` lost it, and none had dropped it.
-
-    That is known only of nodes that report their versions and those that they drop.
-    """
-    holders = _known_holders(write)
-    if not holders or write.write_id in view.cached(first_drop_events):
+def _was_lost_before_any_conflict(view: View, write: Operation) -> bool:
+    """Return whether ``write`` was lost with a disk, and no node had discarded it by then."""
+    if write.write_id in view.cached(first_drop_events) or not _followed_by_data_loss(view, write):
         return False
-    is_synced = view.history.promises.synced
-    lost_ns: dict[str, int] = {}
-    for window in view.faults:
-        loses_data = fault_spec(window.fault.kind).loses_data
-        if window.start_ns >= write.invoke_ns and (
-            loses_data or (window.fault.power_loss and not is_synced)
-        ):
-            for node in holders.intersection(window.fault.nodes):
-                lost_ns.setdefault(node, window.start_ns)
-    if lost_ns.keys() != holders:
-        return False
-    if winner is None or end_ns(winner) < write.invoke_ns:
-        return True
-    return not any(end_ns(winner) < lost_ns[node] for node in holders & _known_holders(winner))
+    loss = view.cached(find_lost_writes).by_index.get(write.index)
+    if loss is not None:
+        return loss.older is None
+    # A node that gives its writes a dot also reports those that it discards.
+    return view.history.version_graph is None and write.dot is not None
 
 
-def _known_holders(write: Operation) -> set[str]:
-    return {*write.replicas} or ({write.node} if write.node and write.dot else set())
+def _followed_by_data_loss(view: View, write: Operation) -> bool:
+    """Return whether a node that had acknowledged ``write`` lost data afterwards."""
+    holders = {write.node, *write.replicas}
+    return any(
+        window.end_ns >= write.invoke_ns and not holders.isdisjoint(window.fault.nodes)
+        for window in view.cached(data_losing_faults)
+    )

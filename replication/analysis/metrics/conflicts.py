@@ -24,8 +24,10 @@ from replication.analysis.checks.lineage import (
     sibling_resolutions,
     undone_deletes,
 )
+from replication.analysis.checks.lost_writes import find_lost_writes
 from replication.analysis.metrics.background import repair_counters
 from replication.analysis.metrics.diagrams import space_time_diagram
+from replication.analysis.metrics.discards import discarded_writes
 from replication.analysis.metrics.key_history import key_history
 from replication.analysis.metrics.latency import BUCKET_NS
 from replication.analysis.metrics.losses import classify_losses
@@ -59,9 +61,16 @@ def build_conflict_report(view: View, *, is_linearizable: bool = False) -> Confl
     appeared = _visible_unacknowledged_writes(view)
     set_endings = list(sibling_resolutions(view))
     worst = _conflicting_keys(view, vanished_writes, appeared)
-    updates = len(losses.overwritten) if conflicts.is_read_modify_write(view) else None
+    discarded = view.cached(discarded_writes)
+    lost_or_discarded = {write.index for write in losses.lost}
     # In a linearizable history, a discarded blind put was overwritten as on a single node.
-    discarded = 0 if is_linearizable and updates is None else len(losses.discarded)
+    if not is_linearizable or conflicts.is_read_modify_write(view):
+        lost_or_discarded.update(write.index for write in discarded)
+    lower_bounds = []
+    if not view.cached(find_lost_writes).is_complete:
+        lower_bounds += ["lost_count", "lost_or_discarded_count"]
+    if losses.updates is not None and not losses.updates.is_complete:
+        lower_bounds.append("lost_update_count")
     diagram = None
     if worst:
         key = worst[0].key
@@ -80,9 +89,10 @@ def build_conflict_report(view: View, *, is_linearizable: bool = False) -> Confl
         dropped_by_timestamp=len(sibling_sets.dropped),
         read_repairs=_count_read_repairs(view),
         lost_count=len(losses.lost),
-        lost_update_count=updates,
-        lww_discarded_count=len(losses.discarded),
-        lost_or_discarded_count=len(losses.lost) + discarded,
+        lost_update_count=None if losses.updates is None else len(losses.overwritten),
+        lower_bounds=lower_bounds,
+        lww_discarded_count=len(discarded),
+        lost_or_discarded_count=len(lost_or_discarded),
         vanished=vanished[:LISTED_MAX],
         vanished_count=len(vanished_writes) if conflicts.can_lose_to_conflict(view) else None,
         conflicts=[
@@ -118,6 +128,7 @@ def build_conflict_report(view: View, *, is_linearizable: bool = False) -> Confl
         worst_keys=worst,
         open_sets=_open_sibling_sets_over_time(view, [span for _, _, span in set_endings]),
         losses_over_time=_count_over_time(view, losses.all),
+        lost_writes_over_time=_count_over_time(view, losses.lost),
         siblings_over_time=_count_over_time(view, siblings.all),
         example=key_history(view),
         repairs=repair_counters(view),

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from replication.analysis.checks.last_write_wins import timestamps_by_write_id
 from replication.analysis.checks.lineage import SiblingSet, find_sibling_sets
 from replication.analysis.checks.loss_causes import were_separated_by_partition
+from replication.analysis.metrics.discards import discarded_writes
 from replication.analysis.metrics.losses import classify_losses
 from replication.analysis.metrics.siblings import were_concurrent
 from replication.checker.view import FaultWindow, View, by_invocation
@@ -92,7 +93,8 @@ def _discarding_conflicts(view: View) -> Iterator[ExampleConflict]:
 
     The key's next successful read must return the winner.
     """
-    lost = {write.write_id for write in view.cached(classify_losses).all}
+    gone = *view.cached(classify_losses).all, *view.cached(discarded_writes)
+    lost = {write.write_id for write in gone}
     for episode in view.cached(find_sibling_sets).sets:
         losers = episode.versions.keys() - {episode.dropped_by}
         writes = sorted(view.source_writes(episode.versions.values()), key=by_invocation)

@@ -39,7 +39,7 @@ from math import exp
 import numpy as np
 from numpy.typing import NDArray
 
-from replication.analysis.checks.durability import truncated_acknowledged_writes
+from replication.analysis.checks.truncations import truncated_acknowledged_writes
 from replication.analysis.metrics import diagrams
 from replication.analysis.metrics.latency import nearest_rank
 from replication.analysis.metrics.leadership import (

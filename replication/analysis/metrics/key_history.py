@@ -187,7 +187,9 @@ def _describe_discard(view: View, loser: Operation, winner: Operation) -> str:
     lead_ns = timestamps[winner.write_id] - timestamps[loser.write_id]
     reason = f"was {format_duration_ns(lead_ns)} later" if lead_ns else "was equal and won the tie"
     loss = f"{loser.client}'s acknowledged write was lost without an error"
-    if elements.is_collection_workload(view):
+    if loser.index not in view.cached(classify_losses).causes:
+        loss = f"{loser.client}'s write was overwritten, as it could be on a single node"
+    elif elements.is_collection_workload(view):
         kept = set(_items(winner))
         if missing := [item for item in _items(loser) if item not in kept]:
             loss += f", and with it the item{'s' * (len(missing) > 1)} {join_names(missing)}"

@@ -21,7 +21,7 @@ from collections import defaultdict
 from dataclasses import dataclass
 from itertools import pairwise
 
-from replication.analysis.checks.durability import lost_writes
+from replication.analysis.checks.lost_writes import lost_writes
 from replication.analysis.records.service import (
     Leadership,
     LeasePeriod,

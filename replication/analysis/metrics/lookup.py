@@ -44,6 +44,7 @@ from replication.plan.quantity import (
     Qualified,
     bounded_max,
     bounded_median,
+    is_none_seen,
     refused_share,
     upper_limit,
     with_refused_share,
@@ -55,6 +56,7 @@ from replication.wording.suggestions import closest_name
 COUNT, MAXIMUM = "count", "*"
 NO_OUTAGE = "no outage"
 AT_LEAST = "at least"
+NONE_SEEN = "none seen"
 REFUSED_SHARE_MAX = 0.01  # a latency that leaves out more requests says so
 _NUMBERS = (int, float, bool)
 _OUTAGE_FIELD = re.compile(r"(?<=\.)(?:longest_|(read_|write_))outage(_[nm]s)$")
@@ -155,7 +157,9 @@ def metric_value(side: SideFindings, name: str) -> float | None:
     if isinstance(side, SeedMedians):
         values = values_per_seed(side, name)
         if worst := find_worst_run(name, values, side):
-            return values[worst.position]
+            value = values[worst.position]
+            is_bound = any(isinstance(each, LowerBound) for each in values)
+            return LowerBound(value) if is_bound else value
         return bounded_median(values) if values else None
     return _follow_path(side, metric_path(name).split("."))
 
@@ -328,6 +332,8 @@ def format_metric(name: str, value: float | None, digits: int | None = None) -> 
         return amounts.DASH
     if refused := describe_refused(value):
         return format_metric(name, with_refused_share(value, 0), digits) + refused
+    if is_none_seen(name, value):
+        return NONE_SEEN
     if isinstance(value, LowerBound):
         return f"{AT_LEAST} {format_metric(name, float(value), amounts.DIGITS)}"
     if isinstance(value, BelowRange):

@@ -117,10 +117,10 @@ class ConflictReport:
     resolved: int = 0  # sibling sets that a client resolved with a write
     dropped_by_timestamp: int = 0  # versions that nodes dropped by last-write-wins
     read_repairs: int = 0
-    lost_count: int | None = None  # acknowledged writes that the store dropped; a lower bound
-    lost_update_count: int | None = None  # lost updates; None: no counters, sets or lists
+    lost_count: int | None = None  # acknowledged writes that the store dropped
+    lost_update_count: int | None = None  # lost updates; None: no read-modify-writes
     lww_discarded_count: int | None = None  # acknowledged writes discarded by last-write-wins
-    # The sum of lost_count and lww_discarded_count, without blind puts of a linearizable run.
+    # Writes in lost_count or lww_discarded_count, without blind puts of a linearizable run.
     lost_or_discarded_count: int | None = field(default=None, kw_only=True)
     vanished: list[LostConflictWrite] = field(default_factory=list)  # the first 100
     vanished_count: int | None = None  # writes lost in conflicts; None: puts overwrite by design
@@ -130,7 +130,7 @@ class ConflictReport:
     ended: dict[str, int] = field(default_factory=dict)  # sibling sets by how they ended
     resolvers: dict[str, int] = field(default_factory=dict)  # sibling sets resolved, by client
     vanished_by_cause: dict[str, int] = field(default_factory=dict)  # conflict losses by cause
-    # All lost writes, lost updates and discarded writes, by cause.
+    # Lost writes and lost updates, by cause.
     losses_by_cause: dict[str, int] = field(default_factory=dict, kw_only=True)
     failed_visible: int = 0  # writes that were reported as failed but took effect
     unknown_visible: int = 0  # writes with unknown outcome that took effect
@@ -139,10 +139,13 @@ class ConflictReport:
     open_sets: list[tuple[int, int]] = field(default_factory=list)  # (time, open sibling sets)
     repairs: dict[str, int] = field(default_factory=dict)  # repair counters, summed over all nodes
     space_time: SpaceTimeDiagram | None = None  # space-time diagram of the most affected key
-    # The next two hold (start of a 100 ms bucket, writes that completed in it), if there are any.
-    losses_over_time: list[tuple[int, int]] = field(default_factory=list)  # all three kinds of loss
+    # The next three hold (start of a 100 ms bucket, writes that completed in it), if there are any.
+    losses_over_time: list[tuple[int, int]] = field(default_factory=list)  # lost writes and updates
+    lost_writes_over_time: list[tuple[int, int]] = field(default_factory=list, kw_only=True)
     siblings_over_time: list[tuple[int, int]] = field(default_factory=list)  # writes made siblings
     example: KeyHistory | None = None  # a typical conflict; None: the run has none to show
+    # The counts that are lower bounds only, because the nodes don't report what they store.
+    lower_bounds: list[str] = field(default_factory=list, kw_only=True)
 
 
 @dataclass(slots=True)

@@ -51,6 +51,7 @@ _CHART_FIELDS = {
     "watched",
     "open_sets",
     "losses_over_time",
+    "lost_writes_over_time",
     "siblings_over_time",
     "example",
 }

@@ -9,7 +9,7 @@ from click.testing import CliRunner
 from replication.analysis.checks.conflicts import check_conflicts
 from replication.analysis.checks.last_write_wins import describe_discard, find_discard
 from replication.analysis.explain import explain
-from replication.analysis.metrics.losses import classify_losses
+from replication.analysis.metrics.discards import discarded_writes
 from replication.checker.view import View
 from replication.cli import main
 from replication.history import History
@@ -40,7 +40,7 @@ def test_the_winner_has_a_higher_timestamp_and_lacks_the_lost_item(
     if not nodes_report:
         monkeypatch.setattr(history, "events", [])
     view = View(history)
-    discards = [find_discard(view, write) for write in classify_losses(view).discarded]
+    discards = [find_discard(view, write) for write in discarded_writes(view)]
     assert any(discard and discard.loser is not discard.lost for discard in discards)
     for discard in discards:
         assert discard is not None
@@ -56,7 +56,7 @@ def test_both_diagrams_contain_the_lost_write_and_the_winner(history: History) -
     view = View(history)
     witness = check_conflicts(view).witnesses[0]
     explain(view, witness)
-    [lost] = [op for op in classify_losses(view).discarded if op.complete_ns == witness.at_ns]
+    [lost] = [op for op in discarded_writes(view) if op.complete_ns == witness.at_ns]
     discard = find_discard(view, lost)
     kept_s, discarded_s = map(float, re.findall(r"timestamp ([\d.]+) s", witness.causes[0]))
     assert 0 < discarded_s < kept_s < 1.5

@@ -136,7 +136,7 @@ def test_last_write_wins_shows_both_timestamps_and_the_lost_item(run):
 def test_losses_are_counted_in_the_buckets_of_the_acknowledged_writes(run):
     view, _ = run("lww")
     report, buckets = build_conflict_report(view), availability(view)["writes"].buckets
-    total = report.lost_count + report.lost_update_count + report.lww_discarded_count
+    total = report.lost_count + report.lost_update_count
     assert sum(count for _, count in report.losses_over_time) == total > 0
     for at_ns, count in report.losses_over_time:
         index, rest_ns = divmod(at_ns - view.history.measure_start_ns, BUCKET_NS)

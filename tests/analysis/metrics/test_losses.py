@@ -1,12 +1,13 @@
-"""Every acknowledged write that is gone has exactly one kind of loss."""
+"""Every acknowledged write that is gone is at most one harm, which a discard may explain."""
 
 import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.checks.loss_causes import LossCause
+from replication.analysis.metrics.discards import discarded_writes
 from replication.analysis.metrics.losses import classify_losses
 from replication.checker.view import View
-from replication.history import SeenVersion
+from replication.history import SeenVersion, VersionGraph
 from tests.support.histories import DELETE, LAST_WRITE_WINS, REGISTER, SIBLINGS, SWAP, Script
 
 
@@ -15,7 +16,7 @@ def losses_by_kind(script: Script) -> dict[str, list[str | None]]:
     kinds = {
         "lost_writes": losses.lost,
         "lost_updates": losses.overwritten,
-        "lww_discarded": losses.discarded,
+        "lww_discarded": discarded_writes(View(script.history)),
     }
     return {kind: [write.write_id for write in writes] for kind, writes in kinds.items() if writes}
 
@@ -37,7 +38,7 @@ def test_racing_clients_cause_a_lost_update_with_or_without_a_leader() -> None:
 
 def test_an_update_that_replicas_missed_is_discarded_by_last_write_wins() -> None:
     script = add_overwritten_update(Script(workload="set", promises=LAST_WRITE_WINS), read_at_ms=20)
-    assert losses_by_kind(script) == {"lww_discarded": ["c1:1"]}
+    assert losses_by_kind(script) == {"lost_updates": ["c1:1"], "lww_discarded": ["c1:1"]}
 
 
 def test_overlapping_updates_across_a_partition_are_not_a_client_race() -> None:
@@ -45,7 +46,7 @@ def test_overlapping_updates_across_a_partition_are_not_a_client_race() -> None:
     script.fault("partition", ["n1"], 0, 100, sides=[["n1"], ["n2"]])
     for operation in script.history.operations:
         operation.node = script.history.clients.get(operation.client)
-    assert losses_by_kind(script) == {"lww_discarded": ["c1:1"]}
+    assert losses_by_kind(script) == {"lost_updates": ["c1:1"], "lww_discarded": ["c1:1"]}
 
 
 def test_a_dropped_sibling_is_a_lost_write() -> None:
@@ -53,21 +54,23 @@ def test_a_dropped_sibling_is_a_lost_write() -> None:
     assert losses_by_kind(script) == {"lost_writes": ["c1:1"]}
 
 
-def test_an_overwritten_compare_and_set_is_a_lost_write() -> None:
+def test_an_overwritten_compare_and_set_is_a_lost_update() -> None:
     script = Script(workload="set")
     script.write("c1", "k", 10, 11, SWAP)
     script.final("k", script.write("c2", "k", 30, 31, SWAP))
-    assert losses_by_kind(script) == {"lost_writes": ["c1:1"]}
+    assert losses_by_kind(script) == {"lost_updates": ["c1:1"]}
 
 
-def test_timestamps_distinguish_clock_skew_from_a_lost_write() -> None:
-    for survivor_ns, kind in ((900, "lww_discarded"), (100, "lost_writes")):
+def test_timestamps_distinguish_clock_skew_from_a_rollback() -> None:
+    for survivor_ns, cause in ((900, LossCause.CLOCK_SKEW), (100, LossCause.ROLLED_BACK)):
         script = Script(promises=LAST_WRITE_WINS)
         survivor = script.write("c1", "k", 0, 1)
         gone = script.write("c2", "k", 10, 11)
         script.read("c3", "k", 12, 13, seen=[SeenVersion(gone, timestamp_ns=500)])
         script.final("k", seen=[SeenVersion(survivor, timestamp_ns=survivor_ns)])
-        assert losses_by_kind(script) == {kind: [gone]}
+        discarded = {"lww_discarded": [gone]} if cause is LossCause.CLOCK_SKEW else {}
+        assert losses_by_kind(script) == {"lost_writes": [gone], **discarded}
+        assert causes(script) == [cause]
 
 
 def test_merging_sibling_counters_loses_one_of_two_equal_increments() -> None:
@@ -89,11 +92,12 @@ def test_a_write_on_a_wiped_disk_is_discarded_only_if_a_node_dropped_it(is_dropp
     loser = script.write("c1", "k", 10, 11, node="n1", replicas=["n1"])
     winner = script.write("c2", "k", 30, 31, node="n2", replicas=["n2"])
     script.final("k", winner)
+    script.history.version_graph = VersionGraph([loser, winner], [(0, 1)] * is_dropped, [1], [])
     if is_dropped:
         versions = {"dropped": {"write_id": loser}, "winner": {"write_id": winner}}
         script.event(150, "n1", "version_dropped", key="k", **versions)
     assert losses_by_kind(script) == {"lww_discarded" if is_dropped else "lost_writes": [loser]}
-    assert causes(script) == [LossCause.PARTITION if is_dropped else LossCause.LOST_DISK]
+    assert causes(script) == ([] if is_dropped else [LossCause.LOST_DISK])
 
 
 @pytest.mark.parametrize("is_concurrent", [False, True])
@@ -106,7 +110,7 @@ def test_a_write_stays_discarded_if_the_winner_of_its_conflict_is_wiped(is_concu
     versions = {"dropped": {"write_id": loser}, "winner": {"write_id": winner}}
     script.event(14, "n1", "version_dropped", key="k", **versions)
     assert losses_by_kind(script) == (
-        {"lww_discarded": [loser], "lost_writes": [winner]}
+        {"lww_discarded": [loser], "lost_writes": [loser, winner]}
         if is_concurrent
         else {"lost_writes": [loser, winner]}
     )

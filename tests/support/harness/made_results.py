@@ -14,7 +14,7 @@ from tests.support.histories import Script
 @cache
 def _template():
     script = Script()
-    script.write("c1", "k", 0, 1)
+    script.final("k", script.write("c1", "k", 0, 1))
     return analyse(script.history)
 
 

@@ -47,7 +47,7 @@ def lost_writes(run: Recorded) -> set[str]:
     """Return the acknowledged writes whose log position a later term reused (Raft §5.3).
 
     Every term begins with one entry that no client wrote. Without a log, a write is lost if its
-    key ends empty.
+    key ends empty, or if a skewed clock makes later quorum reads return an older write.
     """
     first_index: dict[int, int] = {}
     for op in run.operations:
@@ -56,15 +56,27 @@ def lost_writes(run: Recorded) -> set[str]:
             index = op["log_index"] - (op["kind"] != "get")
             first_index[op["term"]] = min(index, first_index.get(op["term"], index))
     finals = run.final_versions
+    has_skew = any(fault["kind"] == "clock" for fault in run.faults)
     return {
         write["write_id"]
         for write in run.acknowledged
         if finals.get(write["key"]) == []
+        or (has_skew and _is_older_write_read_later(run, write))
         or any(
             term > write["term"] and index <= write["log_index"]
             for term, index in first_index.items()
         )
     }
+
+
+def _is_older_write_read_later(run: Recorded, write: Record) -> bool:
+    older = {op["write_id"] for op in run.acknowledged if op["complete_ns"] < write["invoke_ns"]}
+    return any(
+        version["write_id"] in older
+        for read in run.operations
+        if read["key"] == write["key"] and read["invoke_ns"] > write["complete_ns"]
+        for version in read.get("seen", ())
+    )
 
 
 def lost_increments(run: Recorded) -> int:
@@ -90,15 +102,14 @@ def lost_updates(run: Recorded) -> int:
         assert all(write["outcome"] != "unknown" for write in writes), "the recount is not exact"
         return lost_increments(run) - len(lost_writes(run))
     rolled_back = lost_writes(run)
-    missing = [write for write in lost_elements(run) if write["write_id"] not in rolled_back]
-    if run.header["promises"]["one_order"]:
-        return len(missing)
-    return sum(_raced(run, write) for write in missing)
+    return sum(write["write_id"] not in rolled_back for write in lost_elements(run))
 
 
 def lww_discarded(run: Recorded) -> int:
     """Return the elements missing from a last-write-wins store that no client race explains."""
-    return len(lost_elements(run)) - len(lost_writes(run)) - lost_updates(run)
+    if run.header["promises"]["one_order"]:
+        return 0
+    return sum(not _raced(run, write) for write in lost_elements(run))
 
 
 def fault_writes_acknowledged(run: Recorded) -> float:

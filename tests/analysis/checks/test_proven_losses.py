@@ -4,14 +4,15 @@ from dataclasses import replace
 
 import pytest
 
-from replication.analysis.checks.durability import lost_writes
+from replication.analysis.checks.lost_writes import lost_writes
+from replication.analysis.checks.proven_losses import losses_in_final_state
 from replication.checker.view import View
 from replication.history import History
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
 from replication.simulation.execute import simulate
-from tests.support.histories import REGISTER, Script
+from tests.support.histories import LAST_WRITE_WINS, NODES, REGISTER, Script
 
 
 def lost_ids(history: History) -> set[str | None]:
@@ -31,8 +32,8 @@ def failover_script(*, reader: str = "n2", read_at_ms: float = 40) -> Script:
     return script
 
 
-def test_a_write_missed_by_the_new_leader_is_lost_with_the_rest_of_its_tenure() -> None:
-    assert lost_ids(failover_script().history) == {"c1:2", "c1:3"}
+def test_a_write_missed_by_the_new_leader_is_lost() -> None:
+    assert lost_ids(failover_script().history) == {"c1:2"}
 
 
 def test_a_stale_read_at_a_follower_proves_no_loss() -> None:
@@ -57,11 +58,23 @@ def test_a_write_that_the_new_leader_returns_later_is_not_lost() -> None:
     assert lost_ids(script.history) == set()
 
 
-def test_a_restart_or_a_role_change_ends_the_lost_suffix() -> None:
+def test_a_restart_or_a_role_change_separates_a_read_from_the_writes_that_survived() -> None:
     restarted, reelected = failover_script(), failover_script()
-    restarted.fault("kill", ["n1"], 11.2, 11.8)
-    reelected.role(11.5, "n1", "leader", 3)
-    assert lost_ids(restarted.history) == lost_ids(reelected.history) == {"c1:2"}
+    restarted.fault("kill", ["n2"], 45, 46)
+    reelected.role(45, "n2", "leader", 3)
+    assert lost_ids(restarted.history) == lost_ids(reelected.history) == set()
+
+
+@pytest.mark.parametrize("promises", [replace(REGISTER, fresh=False), LAST_WRITE_WINS])
+@pytest.mark.parametrize("readers", [NODES[:-1], NODES])
+def test_after_a_wipe_weak_reads_prove_a_loss_only_if_they_cover_every_copy(promises, readers):
+    script = Script(promises=promises)
+    gone = script.write("c1", "a", 0, 1, node="n1")
+    script.fault("wipe", ["n1"], 10, 20)
+    for node in readers:
+        script.read("c2", "a", 30, 31, node=node)
+    script.final("a", script.write("c1", "a", 50, 51, node="n1"))
+    assert lost_ids(script.history) == ({gone} if readers == NODES else set())
 
 
 def test_nothing_is_inferred_where_followers_forward_writes() -> None:
@@ -72,7 +85,9 @@ def test_nothing_is_inferred_where_followers_forward_writes() -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("keys", [30, 300])
-def test_client_operations_alone_reveal_most_truncated_writes(keys: int) -> None:
+def test_client_operations_alone_reveal_more_truncated_writes_than_the_final_reads(
+    keys: int,
+) -> None:
     """A real database reports neither truncations nor log positions."""
     settings = ["run.duration=6s", "fault[1].at=1s", f"workload.keys.count={keys}", "moment=[]"]
     plan = make_plan(load_scenario("split-brain:fencing-off", settings), 1)
@@ -81,9 +96,10 @@ def test_client_operations_alone_reveal_most_truncated_writes(keys: int) -> None
     truncated = {write_id for event in truncations for write_id in event.fields["write_ids"]}
     truth = lost_ids(history)
     assert truth <= truncated
+    history.version_graph = None
     history.events = [event for event in history.events if event.name == "role_changed"]
     for operation in history.operations:
         operation.term = operation.log_index = None
     inferred = lost_ids(history)
     assert inferred <= truth
-    assert len(inferred) > 0.8 * len(truth) > 0
+    assert len(inferred) > len(losses_in_final_state(View(history)))

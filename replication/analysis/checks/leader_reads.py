@@ -1,27 +1,17 @@
-"""Acknowledged writes that a single-leader system rolled back, inferred from client operations.
-
-The final state reveals a lost write only if its key was not written again. This module finds the
-others. It needs no log positions, so it also works on databases that are observed from outside.
+"""The reads that cannot be stale, because they saw a leader's state and that state survived.
 
 A *tenure* is a period in which one node acknowledges writes with no restart, role change or term
-change. The one assumption is that a leader applies and replicates its writes in log order, so a
-failover or crash removes a suffix of a tenure. It follows that:
+change. The one assumption is that a leader applies and replicates its writes in log order. If a
+write survived, so did the leader's state before it, and what it returned earlier in that tenure.
 
-1. If a write survived, so did the leader's state before it. The versions that the leader
-   returned to reads earlier in that tenure have survived too.
-2. If such a read lacks a write that was acknowledged earlier in another tenure, that write is lost.
-3. If a write is lost, so is every write that began after it in the same tenure.
-
-Rule 3 only extends a proven loss, and rule 2 ignores followers and deposed leaders, whose reads may
-be merely stale. The result is a lower bound.
+Only client operations are needed, so this also works on databases that are observed from outside.
 """
 
 from bisect import bisect_left
-from collections.abc import Collection, Iterator
+from collections.abc import Collection
 from dataclasses import dataclass, field
 
-from replication.analysis.checks.lineage import Lineage
-from replication.checker.view import NEVER, View, end_ns
+from replication.checker.view import View, by_invocation, end_ns
 from replication.history import Operation, Outcome
 
 
@@ -47,34 +37,19 @@ class _LeaderTenure:
         ]
 
 
-def rolled_back_writes(view: View, lost: Collection[str | None]) -> list[Operation]:
-    """Return the acknowledged writes that a failover or a crash rolled back.
-
-    ``lost`` holds the ids of writes that are already known to be lost; those are not returned.
-    """
+def surviving_leader_reads(view: View) -> tuple[dict[str, list[Operation]], set[str]]:
+    """Return such reads by key, in order of invocation, and the ids of writes known to survive."""
     promises = view.history.promises
-    if not (promises.one_order and promises.has_leader) or promises.forwards:
-        return []  # the node that answers need not be the leader
-    tenures = _group_by_leader_tenure(view)
+    # If followers forward, the node that answers need not be the leader.
+    has_tenures = promises.one_order and promises.has_leader and not promises.forwards
+    tenures = _group_by_leader_tenure(view) if has_tenures else []
     if len(tenures) < 2:
-        return []
+        return {}, view.final_ids
     survivors, reads = _surviving_history(view, tenures)
-    inferred: list[Operation] = []
     for tenure in tenures:
-        own_reads = {read.index for read in tenure.reads}
-        survived_until_ns = tenure.survived_until_ns(survivors)
-        first_loss_ns = NEVER
-        for write in tenure.writes:
-            if end_ns(write) < survived_until_ns or write.write_id in survivors:
-                continue
-            if write.write_id not in lost:
-                others = (read for read in reads.get(write.key, ()) if read.index not in own_reads)
-                follows_loss = write.invoke_ns > first_loss_ns
-                if not follows_loss and not _is_missed_by_later_read(view, write, others):
-                    continue
-                inferred.append(write)
-            first_loss_ns = min(first_loss_ns, end_ns(write))
-    return inferred
+        until_ns = tenure.survived_until_ns(survivors)
+        survivors.update(op.write_id or "" for op in tenure.writes if end_ns(op) < until_ns)
+    return reads, survivors
 
 
 def _group_by_leader_tenure(view: View) -> list[_LeaderTenure]:
@@ -129,17 +104,6 @@ def _surviving_history(
             break
         survivors |= seen
     by_key: dict[str, list[Operation]] = {}
-    for read in reads:
+    for read in sorted(reads, key=by_invocation):
         by_key.setdefault(read.key, []).append(read)
     return survivors, by_key
-
-
-def _is_missed_by_later_read(view: View, write: Operation, reads: Iterator[Operation]) -> bool:
-    """Return whether any of ``reads`` began after ``write`` was acknowledged yet missed it."""
-    lineage = view.cached(Lineage)
-    return any(
-        read.invoke_ns > end_ns(write)
-        and lineage.misses_write(read, write)
-        and not lineage.returns_reapplied_write(read)
-        for read in reads
-    )

@@ -30,9 +30,7 @@ from replication.errors import ReplicationError
 from replication.history import LinkTotals, MachineReport, NodeEvent
 from replication.history.delays import Spans
 from replication.node.progress import ProgressReport
-from replication.node.version_changes import (
-    VersionReport,
-)
+from replication.node.version_changes import VersionReport
 from replication.plan.model import ClockFault, LinkRule
 from replication.plan.plan import Plan
 from replication.plan.triggers import Trigger

@@ -36,9 +36,7 @@ from replication.errors import (
 )
 from replication.node.messages import pack_result, unpack_result, wrap_request
 from replication.node.progress import LogProgress
-from replication.node.version_changes import (
-    VersionChanges,
-)
+from replication.node.version_changes import VersionChanges
 from replication.protocol import (
     Effect,
     Instant,

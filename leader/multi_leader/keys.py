@@ -8,12 +8,7 @@ from leader.multi_leader.settings import MultiLeaderSettings
 from leader.multi_leader.tombstones import TombstoneCollector
 from leader.v1 import multi_leader_pb2 as messages
 from replication.errors import Conflict, InvalidRequest, TryAgain
-from replication.node.version_changes import (
-    Restored,
-    VersionChanges,
-    describe_keys,
-    describe_merge,
-)
+from replication.node.version_changes import Restored, VersionChanges, describe_keys, describe_merge
 from replication.protocol import Erase, Put, Saved, Write
 from replication.v1 import event_pb2, storage_pb2
 from replication.values import counters_and_sets as merged

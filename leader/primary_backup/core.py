@@ -28,9 +28,7 @@ from leader.raft.reads import Keys
 from leader.v1 import primary_backup_pb2
 from replication.errors import InvalidRequest, NotLeader, OperationError, Overloaded
 from replication.node.progress import LogProgress
-from replication.node.version_changes import (
-    VersionChanges,
-)
+from replication.node.version_changes import VersionChanges
 from replication.protocol import Effect, Instant, Membership, NodeId, Request, RequestId, Saved
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 from replication.values.contents import key_contents

@@ -8,12 +8,7 @@ from typing import TypeAlias
 from leader.raft import log as raft
 from leader.raft.log import Index
 from leader.v1 import primary_backup_pb2, raft_pb2
-from replication.node.version_changes import (
-    Applied,
-    Restored,
-    VersionChanges,
-    write_id_of,
-)
+from replication.node.version_changes import Applied, Restored, VersionChanges, write_id_of
 from replication.protocol import Write
 from replication.v1 import storage_pb2
 from replication.values.contents import items_in_key_order

@@ -39,10 +39,7 @@ from leader.v1 import raft_pb2
 from replication.compat import with_old_members
 from replication.errors import InvalidRequest, NotLeader, Overloaded
 from replication.node.progress import LogProgress
-from replication.node.version_changes import (
-    Restored,
-    VersionChanges,
-)
+from replication.node.version_changes import Restored, VersionChanges
 from replication.protocol import (
     Effect,
     Instant,

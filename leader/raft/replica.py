@@ -14,9 +14,7 @@ from leader.raft.snapshots import Snapshots
 from leader.raft.state_machine import MakeMachine, Outcome, StateMachine
 from leader.v1 import raft_pb2
 from replication.errors import CorruptStore, OperationError
-from replication.node.version_changes import (
-    VersionChanges,
-)
+from replication.node.version_changes import VersionChanges
 from replication.protocol import (
     Effect,
     Instant,

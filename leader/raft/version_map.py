@@ -9,11 +9,7 @@ from collections.abc import Iterator, Mapping
 from itertools import islice
 
 from leader.v1 import raft_pb2
-from replication.node.version_changes import (
-    Applied,
-    VersionChanges,
-    write_id_of,
-)
+from replication.node.version_changes import Applied, VersionChanges, write_id_of
 from replication.v1 import storage_pb2
 
 _KEYS_TAG = raft_pb2.SnapshotChunk.KEYS_FIELD_NUMBER << 3 | 2  # wire type 2: length-delimited

@@ -33,10 +33,7 @@ from leader.v1 import sharded_pb2
 from leader.v1.sharded_pb2 import Transaction
 from replication.errors import Indefinite, NotLeader, OperationError, TryAgain
 from replication.node.progress import LogProgress
-from replication.node.version_changes import (
-    Restored,
-    VersionChanges,
-)
+from replication.node.version_changes import Restored, VersionChanges
 from replication.protocol import (
     Effect,
     Instant,

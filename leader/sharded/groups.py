@@ -19,9 +19,7 @@ from leader.sharded.ranges import KeyRange, RangeMachine, SplitResult, initial_d
 from leader.sharded.settings import ShardedSettings
 from leader.sharded.store import InMemoryState, load_group_states
 from leader.v1 import raft_pb2
-from replication.node.version_changes import (
-    VersionChanges,
-)
+from replication.node.version_changes import VersionChanges
 from replication.protocol import (
     Effect,
     Erase,

@@ -39,10 +39,7 @@ from leaderless.v1 import dynamo_pb2
 from replication.errors import ConfigError, Overloaded
 from replication.node.forwarded import ForwardedRequest
 from replication.node.progress import KeyProgress, key_progress, sample_keys
-from replication.node.version_changes import (
-    Restored,
-    VersionChanges,
-)
+from replication.node.version_changes import Restored, VersionChanges
 from replication.protocol import (
     Effect,
     Instant,

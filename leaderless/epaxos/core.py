@@ -20,10 +20,7 @@ from leaderless.epaxos.state_machine import StateMachine
 from leaderless.epaxos.state_transfer import StateTransfer
 from leaderless.v1.epaxos_pb2 import EPaxosMessage
 from replication.errors import InvalidRequest
-from replication.node.version_changes import (
-    Restored,
-    VersionChanges,
-)
+from replication.node.version_changes import Restored, VersionChanges
 from replication.protocol import (
     Effect,
     Instant,

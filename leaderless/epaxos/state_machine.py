@@ -28,11 +28,7 @@ from zlib import crc32
 from leaderless.epaxos.instances import Batch, Instance, InstanceSet, Vector, split_id, union
 from leaderless.v1 import epaxos_pb2
 from replication.errors import Indefinite, InvalidRequest, OperationError
-from replication.node.version_changes import (
-    Applied,
-    VersionChanges,
-    write_id_of,
-)
+from replication.node.version_changes import Applied, VersionChanges, write_id_of
 from replication.protocol import Put, Saved, Write
 from replication.v1 import storage_pb2
 from replication.values.ordered_updates import apply_update

@@ -32,9 +32,7 @@ from replication.host.config import EVENTS_FILE, PROGRESS_FILE
 from replication.host.timers import TimerfdClock
 from replication.node.progress import ProgressReport
 from replication.node.progress_file import decode_reports, decode_version_reports
-from replication.node.version_changes import (
-    VersionReport,
-)
+from replication.node.version_changes import VersionReport
 from replication.plan.model import ClockFault, LinkRule
 from replication.plan.plan import Plan
 from replication.plan.workload import named_rng

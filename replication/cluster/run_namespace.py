@@ -8,21 +8,16 @@ comes back, and whatever concerns the keys of other runs is left out.
 from collections.abc import Iterable, Iterator
 from copy import copy
 from dataclasses import dataclass, replace
-from typing import Any, TypeVar
+from typing import Any
 
 from replication.client.attempts import Attempt, AttemptSink
 from replication.cluster.links import AttemptTransport
 from replication.errors import OperationError
 from replication.history import NodeEvent
 from replication.node.progress import KeyProgress, Progress
-from replication.node.version_changes import (
-    Restored,
-    VersionChange,
-)
+from replication.node.version_changes import Restored, VersionChange
 from replication.protocol import StorageRequest, StorageResponse
 from replication.v1 import control_pb2, storage_pb2
-
-_ChangeT = TypeVar("_ChangeT", bound=VersionChange)
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,18 +64,13 @@ class RunNamespace:
                 key, version = self._restore((report.key, report.version))
                 yield report._replace(key=key, version=version)
 
-    def version_changes(self, changes: Iterable[_ChangeT]) -> list[_ChangeT]:
-        """Return the changes to this run's keys, which are renamed in place."""
-        own = []
+    def version_changes(self, changes: Iterable[VersionChange]) -> list[Any]:
+        own: list[VersionChange] = []
         for change in changes:
             if isinstance(change, Restored):
-                change.keys = self.version_changes(change.keys)
+                own.append(Restored(self.version_changes(change.keys)))
             elif change.key.endswith(self.suffix):
-                for name in change.__struct_fields__:
-                    setattr(change, name, self._restore(getattr(change, name)))
-            else:
-                continue
-            own.append(change)
+                own.append(change._make(map(self._restore, change)))
         return own
 
     def _restore(self, value: Any) -> Any:

@@ -37,9 +37,7 @@ from replication.host.server import LazyReflection, make_server
 from replication.host.services import ControlService, StorageService
 from replication.host.store import Store
 from replication.node.progress import get_progress_reporter
-from replication.node.version_changes import (
-    observe_versions,
-)
+from replication.node.version_changes import observe_versions
 from replication.protocol import HostedCore, Membership, validate_request
 from replication.v1 import control_pb2, control_pb2_grpc, event_pb2, storage_pb2_grpc
 

@@ -10,9 +10,7 @@ from time import monotonic_ns
 from replication.host.effects import EffectExecutor
 from replication.node.progress import Progress, ReportsProgress
 from replication.node.progress_file import encode_report, encode_version_report
-from replication.node.version_changes import (
-    VersionChanges,
-)
+from replication.node.version_changes import VersionChanges
 
 
 class ProgressLog:

@@ -1,11 +1,17 @@
 """The lines in which a node process records its ``progress`` and its ``version_changes``."""
 
 from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
 
 import msgspec
 
 from replication.node.progress import KeyProgress, LogProgress, Progress, ProgressReport
 from replication.node.version_changes import (
+    Applied,
+    Merged,
+    Restored,
+    Superseded,
+    VersionChange,
     VersionChanges,
     VersionReport,
 )
@@ -15,7 +21,6 @@ _KINDS: Mapping[str, type[Progress]] = {"log": LogProgress, "key": KeyProgress}
 _NAMES = {kind: name for name, kind in _KINDS.items()}
 _VERSIONS = "versions"
 _parse_line = msgspec.json.Decoder(tuple[int, str, msgspec.Raw]).decode
-_parse_changes = msgspec.json.Decoder(VersionChanges).decode
 _to_json = msgspec.json.Encoder().encode
 
 
@@ -42,7 +47,19 @@ def decode_version_reports(lines: bytes, node: NodeId, zero_ns: int) -> Iterator
     """Yield the version changes in a node's progress file, as ``decode_reports`` does."""
     for time_ns, name, rows in _complete_lines(lines):
         if name == _VERSIONS:
-            yield time_ns - zero_ns, node, _parse_changes(rows)
+            yield time_ns - zero_ns, node, [*map(_to_change, msgspec.json.decode(rows))]
+
+
+def _to_change(row: list[Any]) -> VersionChange:
+    """Convert a row by its shape. There is one for each copy of each write, so it has no tag."""
+    match row:
+        case [key, str(write_id), replaced_id]:
+            return Applied(key, write_id, replaced_id)
+        case [_, _, _]:
+            return msgspec.convert(row, Superseded)
+        case [_]:
+            return msgspec.convert(row, Restored)
+    return msgspec.convert(row, Merged)
 
 
 def _complete_lines(lines: bytes) -> Iterator[tuple[int, str, msgspec.Raw]]:

@@ -6,19 +6,13 @@ progress reports, changes are neither events nor messages, and alter nothing in 
 """
 
 from collections.abc import Iterable, Sequence
-from typing import TypeAlias
-
-from msgspec import Struct
+from typing import NamedTuple, TypeAlias
 
 from replication.protocol import Core, NodeId
 from replication.values.versions import Dot, Siblings, Version
 
 
-class _Change(Struct, array_like=True, tag=True, gc=False):
-    """There is one for each copy of each write, so it must be cheap to create and to encode."""
-
-
-class Applied(_Change):
+class Applied(NamedTuple):
     """A store with a total order per key has applied a write."""
 
     key: str
@@ -26,7 +20,7 @@ class Applied(_Change):
     replaced_id: str  # empty if the key was missing
 
 
-class Merged(_Change):
+class Merged(NamedTuple):
     """A store has merged incoming versions with its own. Without any, it has dropped some."""
 
     key: str
@@ -36,7 +30,7 @@ class Merged(_Change):
     space: str = ""  # tells apart the stores of one node
 
 
-class Superseded(_Change):
+class Superseded(NamedTuple):
     """A node has learned that another one stores these successors of its own versions."""
 
     key: str
@@ -44,7 +38,7 @@ class Superseded(_Change):
     space: str = ""
 
 
-class Restored(_Change):
+class Restored(NamedTuple):
     """A node has replaced all its data, from its disk or from a snapshot."""
 
     # Empty with a total order, where the next write of a key names the version that it replaces.

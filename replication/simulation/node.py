@@ -28,11 +28,7 @@ from replication.node.progress import (
     ReportsProgress,
     get_progress_reporter,
 )
-from replication.node.version_changes import (
-    VersionChanges,
-    VersionReport,
-    observe_versions,
-)
+from replication.node.version_changes import VersionChanges, VersionReport, observe_versions
 from replication.plan.hardware import SimulationSettings
 from replication.plan.workload import named_rng
 from replication.protocol import (

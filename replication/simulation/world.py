@@ -15,9 +15,7 @@ from replication.node.admission import RequestQueue
 from replication.node.invariants import Frame, Invariants
 from replication.node.message_kinds import message_kinds
 from replication.node.progress import ProgressReport
-from replication.node.version_changes import (
-    VersionReport,
-)
+from replication.node.version_changes import VersionReport
 from replication.plan.hardware import SimulationSettings
 from replication.plan.workload import named_rng
 from replication.protocol import (

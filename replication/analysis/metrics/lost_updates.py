@@ -5,7 +5,6 @@ read it, so it is lost if no final version descends from it: it would be missing
 lost write (``checks.lost_writes``) does not count again.
 """
 
-from bisect import bisect_right
 from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import pairwise
@@ -15,7 +14,7 @@ from replication.analysis.checks.last_write_wins import timestamps_by_write_id
 from replication.analysis.checks.lineage import Lineage, purged_deletes, replaced_writes
 from replication.analysis.checks.lost_writes import find_lost_writes
 from replication.analysis.checks.proven_losses import data_losing_faults
-from replication.checker.view import NEVER, FaultWindow, View, by_completion, end_ns
+from replication.checker.view import NEVER, View, by_completion, end_ns
 from replication.history import Operation, OperationKind, Outcome
 from replication.plan.fault_kinds import fault_spec
 
@@ -31,8 +30,8 @@ def find_lost_updates(view: View) -> LostUpdates | None:
     history = view.history
     if not (history.read_modify_write or conflicts.is_read_modify_write(view)):
         return None
-    kept = _kept_updates(view)
     if not history.promises.keeps_siblings:
+        kept = _kept_updates(view)
         missing = [write for write_id, write in view.writes.items() if write_id not in kept]
     else:
         missing = _increments_lost_in_merges(view) if elements.is_counter_workload(view) else []
@@ -44,7 +43,7 @@ def find_lost_updates(view: View) -> LostUpdates | None:
         if write.write_id in view.cached(_blind_write_ids):
             continue
         if view.final_versions(write.key) is None or (
-            not dropped.is_complete and _may_be_lost_write(view, write, kept)
+            not dropped.is_complete and _may_be_lost_write(view, write)
         ):
             is_complete = False
         else:
@@ -125,22 +124,14 @@ def _blindly_replaced(view: View) -> Iterator[str]:
                 yield other.write_id
 
 
-def _may_be_lost_write(view: View, write: Operation, kept: set[str]) -> bool:
-    """Return whether the store may have dropped a missing update before another replaced it."""
-    if end_ns(write) >= view.cached(_clock_skew_start_ns):
+def _may_be_lost_write(view: View, write: Operation) -> bool:
+    """Return whether the store may have dropped a missing update, which reads cannot rule out."""
+    promises = view.history.promises
+    may_roll_back = promises.one_order and not promises.durable
+    faults = view.faults if may_roll_back else view.cached(data_losing_faults)
+    if any(window.end_ns >= write.invoke_ns for window in faults):
         return True
-    faults = [each for each in view.cached(_dropping_faults) if each.end_ns >= write.invoke_ns]
-    if not faults:
-        return False
-    operations = view.by_key[write.key]
-    first = bisect_right(operations, end_ns(write), key=lambda operation: operation.invoke_ns)
-    for position in range(first, len(operations)):
-        later = operations[position]
-        if later.invoke_ns >= faults[0].start_ns:
-            break
-        if later.write_id in kept and end_ns(later) < faults[0].start_ns:
-            return False
-    return True
+    return end_ns(write) >= view.cached(_clock_skew_start_ns)
 
 
 def _clock_skew_start_ns(view: View) -> int:
@@ -157,18 +148,6 @@ def _clock_skew_start_ns(view: View) -> int:
         if is_earlier and stamps[first.write_id] > stamps[second.write_id]:
             return 0
     return NEVER
-
-
-def _dropping_faults(view: View) -> list[FaultWindow]:
-    """Return the faults during which this store may drop writes, in order of their start."""
-    promises = view.history.promises
-    if promises.one_order and not promises.durable:
-        return view.faults
-    faults = view.cached(data_losing_faults)
-    if faults and not promises.one_order:
-        # An earlier fault may have kept the update on the disks that were lost.
-        return [window for window in view.faults if window.start_ns <= faults[-1].start_ns]
-    return faults
 
 
 def _increments_lost_in_merges(view: View) -> list[Operation]:

@@ -40,7 +40,7 @@ _Logs: TypeAlias = dict[str, LogProgress]  # those of one node, by the first key
 
 
 def catch_up_from_progress(
-    history: History, reports: Iterable[ProgressReport], members: Collection[NodeId]
+    history: History, reports: Sequence[ProgressReport], members: Collection[NodeId]
 ) -> CatchUp | None:
     """Return the catch-up of ``members``, or None if there was no fault or no report.
 
@@ -48,8 +48,12 @@ def catch_up_from_progress(
     ignored, because the final reads trigger read repairs.
     """
     start_ns = faults_end_ns(history.faults)
-    measured = None if start_ns is None else catch_up_since(history, reports, members, start_ns)
-    return None if measured is None else measured[0]
+    if start_ns is None or not any(batch for _, _, batch in reports):
+        return None
+    if measured := catch_up_since(history, reports, members, start_ns):
+        return measured[0]
+    # All members have lost what they had reported, so none lacks anything.
+    return _summarise(start_ns, history.settle_end_ns, ())
 
 
 def catch_up_since(

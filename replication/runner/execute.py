@@ -45,7 +45,7 @@ from replication.runner.convergence import (
 )
 from replication.runner.extra_clients import record_extra_clients
 from replication.runner.faults import LinkRuleSet
-from replication.runner.lag import progress_key_stride, replication_lag_samples
+from replication.runner.lag import data_loss_times_ns, progress_key_stride, replication_lag_samples
 from replication.runner.load import (
     LoadDriver,
     LoadWindow,
@@ -546,7 +546,11 @@ class SideRun:
         history.fdatasync_ns_p99 = account.sync_ns_p99
         history.delays = delays_outside_windows(account.delays, excluded_windows(history))
         history.replication_lag = replication_lag_samples(
-            history.operations, account.progress, history.settle_end_ns, self._departure_times_ns()
+            history.operations,
+            account.progress,
+            history.settle_end_ns,
+            self._departure_times_ns(),
+            data_loss_times_ns(history.faults, self._plan.sync == "always"),
         )
         has_settled = self._has_read_back and not history.problems and not history.interrupted
         has_all_keys = self._system.simulated or progress_key_stride(self._plan) == 1

@@ -6,15 +6,17 @@ A replica that is down counts until it has caught up or is no longer a replica o
 that some replica never stores is censored: its lag runs to the end of settling, a lower bound.
 """
 
-from bisect import bisect_left
+from bisect import bisect_left, insort
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from math import inf
 from operator import methodcaller
 from typing import Any, TypeAlias
 
-from replication.history import LagSamples, Operation, Outcome, Phase
+from replication.history import FaultRecord, LagSamples, Operation, Outcome, Phase
 from replication.node.progress import KeyProgress, LogProgress, Progress, ProgressReport
+from replication.plan.fault_kinds import fault_spec
 from replication.plan.plan import Plan
 from replication.protocol import NodeId
 from replication.values.versions import VersionVector
@@ -27,6 +29,7 @@ SAMPLED_KEYS_MIN = 20
 KeyRange: TypeAlias = tuple[str, str | None] | None
 ContainsWrite: TypeAlias = Callable[[Any], bool]  # whether a report includes one particular write
 Arrival: TypeAlias = tuple[int, Progress]
+LossTimes: TypeAlias = Mapping[NodeId, Sequence[int]]
 Location: TypeAlias = tuple[Sequence["_ProgressTimeline"], ContainsWrite]
 
 
@@ -44,6 +47,7 @@ class _ProgressTimeline:
     """One node's replication progress reports about one key or one log, in time order."""
 
     node: NodeId
+    losses_ns: Sequence[int]  # when the node lost data that it had reported
     times_ns: list[int] = field(default_factory=list)
     reports: list[Any] = field(default_factory=list)
     highest_indexes: list[int] = field(default_factory=list)  # running maximum of ``last_index``
@@ -61,17 +65,28 @@ class _ProgressTimeline:
         """Return (time, report) of the first report that includes ``write``, or None."""
         # The last report before the write may already have its winner under last-write-wins.
         start = max(0, bisect_left(self.times_ns, write.invoke_ns) - 1)
+        for lost_ns in self.losses_ns:
+            if lost_ns <= write.invoke_ns:
+                start = max(start, bisect_left(self.times_ns, lost_ns))
         start = max(start, bisect_left(self.highest_indexes, write.log_index or 0))
         for position in range(start, len(self.reports)):
             if contains(self.reports[position]):
                 return self.times_ns[position], self.reports[position]
         return None
 
+    def dropped_ns(self, since_ns: int, contains: ContainsWrite) -> float:
+        """Return when the node lost a write that it had at ``since_ns``; infinity if it did not."""
+        for lost_ns in self.losses_ns:
+            restart = bisect_left(self.times_ns, lost_ns)
+            if lost_ns > since_ns and not any(map(contains, self.reports[restart : restart + 1])):
+                return lost_ns
+        return inf
+
 
 class _ProgressIndex:
     """The replication progress reports of all nodes in a run, indexed by key or by log."""
 
-    def __init__(self, reports: Iterable[ProgressReport]) -> None:
+    def __init__(self, reports: Iterable[ProgressReport], losses_ns: LossTimes) -> None:
         self._keys: dict[str, dict[NodeId, _ProgressTimeline]] = defaultdict(dict)
         self._logs: dict[KeyRange, dict[NodeId, _ProgressTimeline]] = defaultdict(dict)
         self._logs_by_key: dict[str, list[_ProgressTimeline]] = {}
@@ -89,7 +104,7 @@ class _ProgressIndex:
                     bounds = progress.key_range
                     timelines = self._logs[bounds and (bounds[0], bounds[1])]
                 if node not in timelines:
-                    timelines[node] = _ProgressTimeline(node)
+                    timelines[node] = _ProgressTimeline(node, losses_ns.get(node, ()))
                 timelines[node].add(time_ns, progress)
 
     def covers_key(self, key: str) -> bool:
@@ -145,6 +160,25 @@ class _ProgressIndex:
         return timelines, lambda report: report.timestamp_ns >= least_ns > 0 or covers(report)
 
 
+def _first_arrivals(
+    write: Operation, timelines: Sequence[_ProgressTimeline], contains: ContainsWrite
+) -> dict[NodeId, Arrival]:
+    """Return each node's first report that includes ``write``."""
+    found = []
+    for timeline in timelines:
+        if arrival := timeline.first_report_containing(write, contains):
+            found.append((*arrival, timeline))
+    arrivals: dict[NodeId, Arrival] = {}
+    kept_until_ns = 0.0
+    for time_ns, report, timeline in sorted(found, key=lambda each: each[0]):
+        # Once every copy of a log entry is lost, its term and index may be used for another one.
+        if arrivals and isinstance(report, LogProgress) and time_ns > kept_until_ns:
+            break
+        arrivals.setdefault(timeline.node, (time_ns, report))
+        kept_until_ns = max(kept_until_ns, timeline.dropped_ns(time_ns, contains))
+    return arrivals
+
+
 def _fully_replicated_at_ns(
     write: Operation,
     timelines: Sequence[_ProgressTimeline],
@@ -152,11 +186,7 @@ def _fully_replicated_at_ns(
     departed_ns: Mapping[NodeId, int],
 ) -> int | None:
     """Return the time at which the last replica stored ``write``, or None if one never did."""
-    arrivals: dict[NodeId, Arrival] = {}
-    for timeline in timelines:
-        arrival = timeline.first_report_containing(write, contains)
-        if arrival and (timeline.node not in arrivals or arrival[0] < arrivals[timeline.node][0]):
-            arrivals[timeline.node] = arrival
+    arrivals = _first_arrivals(write, timelines, contains)
     if not arrivals:
         return None
     first_ns, first = min(arrivals.values(), key=lambda arrival: arrival[0])
@@ -175,22 +205,35 @@ def _fully_replicated_at_ns(
     return max(done_ns.values(), default=first_ns) if len(done_ns) == len(first.replicas) else None
 
 
+def data_loss_times_ns(faults: Iterable[FaultRecord], is_synced: bool) -> LossTimes:
+    """Return in order when each node was wiped, or lost power with unsynced writes."""
+    times_ns: dict[NodeId, list[int]] = defaultdict(list)
+    for fault in faults:
+        loses_data = fault_spec(fault.kind).loses_data or (fault.power_loss and not is_synced)
+        if loses_data and fault.injected_ns is not None:
+            for node in fault.nodes:
+                insort(times_ns[node], fault.injected_ns)
+    return times_ns
+
+
 def replication_lag_samples(
     operations: Iterable[Operation],
     reports: Sequence[ProgressReport],
     end_ns: int,
     departed_ns: Mapping[NodeId, int] | None = None,
+    losses_ns: LossTimes | None = None,
 ) -> LagSamples:
     """Return the replication lags of the workload's acknowledged writes.
 
     Each node's ``reports`` must be in time order. ``end_ns`` is the end of the wait for
     convergence. Later reports are ignored, because the final reads trigger read repairs that the
     workload would not have caused. ``departed_ns`` has the time at which each former member left.
+    ``losses_ns`` is the result of ``data_loss_times_ns``.
     """
     samples = LagSamples()
     if not reports:
         return samples
-    index = _ProgressIndex(reports)
+    index = _ProgressIndex(reports, losses_ns or {})
     writes = [
         operation
         for operation in operations

@@ -240,6 +240,7 @@ class KeyStore:
                 self.siblings_by_key[key] = Siblings(live, stored.vector, stored.seen)
                 self._report_change(key, EMPTY_SIBLINGS, self.siblings_by_key[key])
                 self.changes.append(Put(KEYS, name, encode(self.siblings_by_key[key])))
+                self.changed_keys[key] = self.siblings_by_key[key]
             else:
                 self._remove(key)
             self._purged_counter = max(self._purged_counter, stored.vector.max_counter(self.origin))

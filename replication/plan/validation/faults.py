@@ -60,6 +60,9 @@ def _check_targets(document: Document, problems: Problems) -> None:
                 here.add("target", f"only a spare node can join, expected {expected}")
             elif kind is FaultKind.JOIN and spare in members:
                 here.add("target", f"{spare} cannot join, because it has already joined")
+        is_only_node = len(members - away) == 1 and problems.is_valid(("cluster", "nodes"))
+        if kind is FaultKind.REPLACE and is_only_node:
+            here.add("kind", 'the only node cannot be replaced; use "join" and then "leave"')
         expressions = [] if kind is FaultKind.JOIN else _target_expressions(fault, document, here)
         for text, place in list(expressions):
             target = parse_target(text)

@@ -39,7 +39,9 @@ def convergence_report(view: View) -> ConvergenceReport:
     _add_bounds(report, view, samples)
     catch_up = history.catch_up
     # A version vector may lack a dot for ever, although the replicas store the same versions.
-    if catch_up is not None and (catch_up.is_complete or report.at_most_ns is None):
+    # A log that lacks an entry is still behind, even if the entry changes no value.
+    has_log = any(operation.log_index for operation in history.operations)
+    if catch_up is not None and (catch_up.is_complete or has_log or report.at_most_ns is None):
         _add_catch_up(report, catch_up)
     return report
 

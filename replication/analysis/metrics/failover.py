@@ -298,6 +298,8 @@ def _is_suspicion_of_fault(case: _FaultContext, event: NodeEvent) -> bool:
         return True
     if fault.sides:
         return any(event.node in side and peer not in side for side in fault.sides)
+    if fault_spec(fault.kind).partitions:  # a partial one, which has no sides
+        return True
     return peer in fault.nodes and event.node not in fault.nodes
 
 

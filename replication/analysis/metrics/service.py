@@ -98,10 +98,13 @@ def classify_fault_ends(view: View) -> FaultEnds:
         undecided |= inside & (requests.intended >= too_close_ns)
         # Requests of the first half may have waited for a failover.
         steady = inside & (requests.intended >= (start_ns + last.end_ns) // 2)
-        slowed_ns = _slowed_latency_ns(view, steady & requests.ok & ~crossing)
+        in_time = inside & requests.ok & ~crossing
+        slowed_ns = _slowed_latency_ns(view, steady & in_time)
         undecided |= crossing & (waited_ns <= slowed_ns)
         for position in np.flatnonzero(crossing & ~undecided):
-            undecided[position] = _bypassed_faults(view, requests.operations[position])
+            request = requests.operations[position]
+            is_quorum_known = bool(request.replicas) or _had_quorum(view, request, in_time, last)
+            undecided[position] = is_quorum_known and _bypassed_faults(view, request)
     return FaultEnds(late, undecided)
 
 
@@ -120,6 +123,25 @@ def _slowed_latency_ns(view: View, in_time: Mask) -> Times:
     return slowed_ns
 
 
+def _had_quorum(view: View, request: Operation, in_time: Mask, window: FaultWindow) -> bool:
+    """Return whether a request, whose response lists no replicas, reached a node that could serve.
+
+    If every node has every key, another request that was served ``in_time`` on its side shows
+    that. This one may still have waited for an affected node's write of its key.
+    """
+    promises, requests = view.history.promises, view.columns
+    if promises.has_leader or promises.n or (request.turned_ns or 0) > window.end_ns:
+        return False
+    in_flight = (requests.invoke < window.end_ns) & (requests.complete > window.end_ns)
+    for position in np.flatnonzero(in_flight & requests.write):
+        write = requests.operations[position]
+        if write.key == request.key and write.node in window.fault.nodes:
+            return False
+    alike = np.flatnonzero(in_time & (requests.write == request.kind.is_write))
+    side = next((side for side in window.fault.sides if request.node in side), view.history.nodes)
+    return any(requests.operations[position].node in side for position in alike)
+
+
 def _bypassed_faults(view: View, request: Operation) -> bool:
     """Return whether a request had a quorum without any fault's healing.
 
@@ -130,7 +152,7 @@ def _bypassed_faults(view: View, request: Operation) -> bool:
         for window in view.faults
         if request.invoke_ns < window.end_ns < end_ns(request) and disables_nodes(window.fault)
     ]
-    return bool(request.replicas and healed) and all(_bypassed(request, each) for each in healed)
+    return bool(healed) and all(_bypassed(request, each) for each in healed)
 
 
 def _bypassed(request: Operation, fault: FaultRecord) -> bool:

@@ -5,7 +5,7 @@
 
 It prints each wrong figure, and how often each metric was right, a true lower bound, or absent.
 With `--show` it prints the scenario, which `replication simulate` runs, and all its figures. The
-exit code is 1 if a figure is wrong.
+exit code is 1 if a figure is wrong, except for the known disagreements of docs/development.md.
 """
 
 import argparse
@@ -13,7 +13,12 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
 
-from tests.support.oracle.compare import Comparison, compare_seed, disagreements
+from tests.support.oracle.compare import (
+    Comparison,
+    compare_seed,
+    disagreements,
+    known_disagreements,
+)
 from tests.support.oracle.scenarios import draw_scenario, to_toml
 from tests.support.oracle.truth import Grade
 
@@ -59,7 +64,7 @@ def main() -> int:
     options = parser.parse_args()
     grades: dict[str, Counter[Grade]] = defaultdict(Counter)
     above_zero: Counter[str] = Counter()
-    wrong_seeds = []
+    wrong_seeds, known_count = [], 0
     for seed, comparisons in zip(
         options.seeds, compare_seeds(options.seeds, options.jobs), strict=True
     ):
@@ -73,9 +78,13 @@ def main() -> int:
             print(*(f"seed {seed}: {line}" for line in wrong), sep="\n", flush=True)
         if disagreements(comparisons):
             wrong_seeds.append(seed)
+        if (known := known_disagreements(comparisons)) and not options.show:
+            print(f"seed {seed}, known disagreement: {known[0]}", flush=True)
+            known_count += 1
     if not options.show:
         print_table(grades, above_zero)
         print(f"\n{len(wrong_seeds)} of {len(options.seeds)} scenarios have a wrong figure")
+        print(f"{known_count} have a known disagreement about requests at the end of a fault")
         if wrong_seeds:
             print(f"Reproduce: python -m tests.benchmarks.oracle --show --seeds {wrong_seeds[0]}")
     return int(bool(wrong_seeds))

@@ -2,23 +2,23 @@
 
     uv run python -m tests.benchmarks.planted_errors [NAME ...] [--seeds 1-200]
 
-The errors are listed in ``tests/support/oracle/planted_errors.toml``, each with a seed that shows
-it. If that seed no longer does, the other seeds are tried, and the new one is printed. A seed
+The errors are listed in ``tests/support/oracle/planted_errors.toml``, each with a case that shows
+it. If that case no longer does, the seeds are tried, and one that does is printed. A scenario
 counts only if its figures are right without the error. The exit code is 1 if an error is missed.
 """
 
 import argparse
 
 from tests.benchmarks.oracle import parse_seeds
-from tests.support.oracle.compare import compare_seed, disagreements
+from tests.support.oracle.compare import all_disagreements, compare_scenario
 from tests.support.oracle.planted_errors import PlantedError, find_disagreements, load_errors
 
 
-def catch(error: PlantedError, seeds: list[int]) -> tuple[int, list[str]] | None:
-    """Return a seed whose figures are wrong only with the error, and those figures."""
-    remaining = [*dict.fromkeys([error.seed, *seeds])]
+def catch(error: PlantedError, seeds: list[int]) -> tuple[str, list[str]] | None:
+    """Return a case or seed whose figures are wrong only with the error, and those figures."""
+    remaining = [error.case, *map(str, seeds)]
     while found := find_disagreements(error.name, remaining):
-        if not disagreements(compare_seed(found[0])):
+        if not all_disagreements(compare_scenario(found[0])):
             return found
         remaining = remaining[remaining.index(found[0]) + 1 :]
     return None
@@ -35,7 +35,7 @@ def main() -> int:
     names, missed = options.names or [*errors], 0
     for name in names:
         if found := catch(errors[name], options.seeds):
-            print(f"{name}: seed {found[0]}: {found[1][0]}", flush=True)
+            print(f"{name}: {found[0]}: {found[1][0]}", flush=True)
         else:
             print(f"{name}: not caught", flush=True)
             missed += 1

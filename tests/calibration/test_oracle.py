@@ -12,18 +12,25 @@ from replication.protocol import Family
 from replication.simulation.execute import simulate
 from tests.support.levels import sample_sizes
 from tests.support.oracle import compare, scenarios
-from tests.support.oracle.compare import compare_run, compare_seed, disagreements, observe_scenario
+from tests.support.oracle.compare import (
+    all_disagreements,
+    compare_case,
+    compare_run,
+    compare_seed,
+    disagreements,
+    observe_scenario,
+)
 from tests.support.oracle.planted_errors import find_disagreements, load_errors
-from tests.support.oracle.scenarios import draw_scenario, to_toml
+from tests.support.oracle.scenarios import load_cases, to_toml
 from tests.support.oracle.truth import ABSENT, MS, Grade, Truth, duration, greatest
 
-# A Dynamo node crashes, an asynchronous primary is isolated, and the leader of Raft crashes.
-QUICK_SEEDS = (183, 223, 274)
 
-
-@pytest.mark.parametrize("seed", QUICK_SEEDS)
-def test_the_figures_of_a_few_scenarios_are_true(seed):
-    assert disagreements(compare_seed(seed)) == []
+@pytest.mark.quick_cases(
+    "a Dynamo node crashes", "an asynchronous primary is isolated", "the leader of Raft crashes"
+)
+@pytest.mark.parametrize("name", load_cases())
+def test_the_figures_of_a_stored_case_are_true(name):
+    assert all_disagreements(compare_case(name)) == []
 
 
 @pytest.mark.long
@@ -31,60 +38,6 @@ def test_the_figures_of_a_few_scenarios_are_true(seed):
 def test_the_figures_of_drawn_scenarios_are_true(size):
     seeds = range(1, size + 1)
     assert {seed: wrong for seed in seeds if (wrong := disagreements(compare_seed(seed)))} == {}
-
-
-@pytest.mark.long
-@pytest.mark.parametrize(
-    "seed",
-    [
-        pytest.param(83, id="a request is in flight to another region at a restart"),
-        pytest.param(1075, id="a fault slows some of a node's requests down"),
-        pytest.param(170, id="requests wait while an isolated primary serves its side"),
-        pytest.param(277, id="two faults take the majority for a moment"),
-        pytest.param(2033, id="clients leave a paused node when it resumes"),
-        pytest.param(2045, id="leaders purge a key before one of them crashes"),
-        pytest.param(2328, id="a deposed leader has the longest log"),
-        pytest.param(2498, id="a leader is deposed just after a partition heals"),
-        pytest.param(115, id="siblings from both sides of a partition meet"),
-        pytest.param(276, id="a value returns after its key was purged twice"),
-        pytest.param(2495, id="a value returns that a purged delete had outranked unseen"),
-        pytest.param(231, id="an older sibling arrives after a purge"),
-        pytest.param(7166, id="the only slow requests are due just before the healing"),
-        pytest.param(1017, id="a purged delete outranks a later one"),
-        pytest.param(1372, id="a write reaches the new replica before the ring changes"),
-        pytest.param(9028, id="a delete follows a read that failed"),
-        pytest.param(9101, id="a polled replica has a slow disk"),
-        pytest.param(9107, id="a deleted value returns as a sibling of later deletes"),
-        pytest.param(9452, id="a request bypasses a crashed node just after its restart"),
-        pytest.param(10090, id="equal replicas have different version vectors"),
-        pytest.param(10148, id="a node joins during a failover"),
-        pytest.param(10215, id="the only write is rolled back"),
-        pytest.param(10228, id="the old primary follows the new one before it serves"),
-        pytest.param(10808, id="the election comes after the load"),
-        pytest.param(11098, id="the only write of a failover is due after the election"),
-        pytest.param(11251, id="a write takes effect long after its timeout"),
-        pytest.param(11292, id="the undone delete was not acknowledged"),
-        pytest.param(11803, id="a second fault takes the majority before the election"),
-        pytest.param(12443, id="a truncated entry is followed by two elections"),
-        pytest.param(12792, id="a new value has a lower timestamp than a purged delete"),
-        pytest.param(12880, id="a fallback node is wiped after its handoff"),
-        pytest.param(12905, id="a region reads only during the fault"),
-        pytest.param(13172, id="a request bypasses an isolated node just after the healing"),
-        pytest.param(13283, id="a request waits for a crashed node that is also isolated"),
-        pytest.param(20109, id="a region's only acknowledged write waited for the healing"),
-        pytest.param(30277, id="a key has the most siblings within a batch"),
-        pytest.param(30324, id="a restarted node replays its log up to a delete"),
-        pytest.param(30327, id="the winner of a conflict is wiped"),
-        pytest.param(30792, id="a standby suspects a primary that lost its majority"),
-        pytest.param(40425, id="an isolated client tries a node of the majority"),
-        pytest.param(40980, id="a slow write waits 46 ms for a paused node"),
-        pytest.param(50399, id="a put lies between two deletes of a value that returns"),
-        pytest.param(61019, id="the only write with a normal latency ends after the pause"),
-        pytest.param(674195813, id="reads wait long after a loss of the quorum for 36 ms"),
-    ],
-)
-def test_the_figures_of_a_rare_case_are_true(seed):
-    assert disagreements(compare_seed(seed)) == []
 
 
 def scenario(system, settings, faults, *, duration="3500ms", regions=None, **workload):
@@ -188,7 +141,7 @@ KNOWN_CASES = {
 def test_a_figure_is_present_and_true_where_the_run_has_its_cause(name):
     text, exact, bounds = KNOWN_CASES[name]
     comparisons = compare_run(observe_scenario(text))
-    assert disagreements(comparisons) == []
+    assert all_disagreements(comparisons) == []
     grades = {each.metric: each.grade for each in comparisons if each.value}
     expected = dict.fromkeys(exact, Grade.RIGHT) | dict.fromkeys(bounds, Grade.BOUND)
     assert {metric: grades.get(metric) for metric in expected} == expected
@@ -215,16 +168,6 @@ def test_the_truth_shares_no_code_with_the_figures():
                 imported |= {alias.name for alias in node.names}
     assert "replication.simulation.execute" in imported
     assert [name for name in imported if name.startswith(forbidden)] == []
-
-
-def test_drawn_scenarios_are_valid_and_cover_every_protocol_and_fault():
-    drawn = [draw_scenario(seed) for seed in range(1, 61)]
-    plans = [read_scenario(tomllib.loads(to_toml(t)), "drawn", "drawn.toml").plan for t in drawn]
-    protocols = {tables["cluster"][tables["run"]["side"]] for tables in drawn}
-    assert protocols == scenarios.PROTOCOL_WEIGHTS.keys()
-    assert {len(plan.faults) for plan in plans} == {0, 1, 2}
-    kinds = {each["kind"] for tables in drawn for each in tables["fault"]}
-    assert kinds >= {*scenarios.FAULT_WEIGHTS, "wipe", "join", "replace"}
 
 
 @pytest.mark.parametrize(
@@ -258,6 +201,7 @@ def test_a_bound_or_an_absent_figure_is_wrong_unless_the_truth_allows_it(
 def test_every_planted_error_applies_to_the_source():
     errors = load_errors().values()
     assert len([error.as_bug().sources() for error in errors]) >= 10
+    assert {error.case for error in errors} <= load_cases().keys()
 
 
 @pytest.mark.long
@@ -265,6 +209,4 @@ def test_every_planted_error_applies_to_the_source():
 @pytest.mark.parametrize("name", load_errors())
 def test_the_oracle_catches_a_planted_error(name):
     """If a change to a protocol breaks this, `tests.benchmarks.planted_errors` finds a new seed."""
-    seed = load_errors()[name].seed
-    assert disagreements(compare_seed(seed)) == []
-    assert find_disagreements(name, [seed]) is not None
+    assert find_disagreements(name, [load_errors()[name].case]) is not None

@@ -17,7 +17,7 @@ from tests.support.oracle.outages import outage_truths
 from tests.support.oracle.replicas import replica_truths
 from tests.support.oracle.requests import request_truths
 from tests.support.oracle.run import Run, observe
-from tests.support.oracle.scenarios import draw_scenario, to_toml
+from tests.support.oracle.scenarios import draw_scenario, load_cases, to_toml
 from tests.support.oracle.truth import MS, Grade, Truth
 
 SOURCES = (
@@ -85,5 +85,23 @@ def compare_seed(seed: int) -> list[Comparison]:
     return compare_run(observe_scenario(to_toml(draw_scenario(seed))))
 
 
+def compare_case(name: str) -> list[Comparison]:
+    return compare_run(observe_scenario(to_toml(load_cases()[name])))
+
+
+def compare_scenario(scenario: str) -> list[Comparison]:
+    """Compare the figures of the scenario with this seed, or with this name in ``cases.toml``."""
+    return compare_seed(int(scenario)) if scenario.isdigit() else compare_case(scenario)
+
+
 def disagreements(comparisons: list[Comparison]) -> list[str]:
     return [str(comparison) for comparison in comparisons if comparison.grade is Grade.WRONG]
+
+
+def known_disagreements(comparisons: list[Comparison]) -> list[str]:
+    """Return the figures that are wrong only about requests in flight at the end of a fault."""
+    return [str(comparison) for comparison in comparisons if comparison.grade is Grade.KNOWN]
+
+
+def all_disagreements(comparisons: list[Comparison]) -> list[str]:
+    return disagreements(comparisons) + known_disagreements(comparisons)

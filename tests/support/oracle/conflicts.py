@@ -14,7 +14,7 @@ def were_concurrent(run: Run, earlier: Operation, later: Operation) -> bool:
     return later.invoke_ns <= end_ns(earlier) or any(
         fault.start_ns <= earlier.invoke_ns
         and later.invoke_ns <= fault.end_ns
-        and (earlier.node in fault.nodes) != (later.node in fault.nodes)
+        and fault.disconnects(earlier.node, later.node)
         for fault in run.faults
         if fault.sides
     )

@@ -73,7 +73,8 @@ def _repair(run: Run, write: Operation, healed_ns: float) -> Repair:
     low_ns = max(stored) if is_certain else healed_ns
     if was_purged(run, key):  # the replicas can become equal without ever getting the write
         equal_ns = _equal_ns(run, key, healed_ns)
-        return Repair(key, min(low_ns, equal_ns), equal_ns if high_ns == inf else high_ns)
+        last_ns = max((t for t in (high_ns, equal_ns) if t < inf), default=inf)
+        return Repair(key, min(low_ns, equal_ns), last_ns)
     return Repair(key, low_ns, high_ns)
 
 

@@ -128,6 +128,10 @@ class ShardedReader(CoreReader):
     def raw_logs(self, core):
         return {group.name: group.core.replica.log._data for group in core.groups}
 
+    def role(self, core):
+        memberships = {RaftReader().role(group.core).members for group in core.groups}
+        return Role("replica", members=memberships.pop() if len(memberships) == 1 else frozenset())
+
 
 class PrimaryBackupReader(CoreReader):
     def raw_keys(self, core):

@@ -5,7 +5,9 @@ from dataclasses import dataclass, replace
 from math import inf
 
 from tests.support.oracle.cores import Role
-from tests.support.oracle.run import BLOCKING, Fault, Run, end_ns, is_ok, latency_ns
+from tests.support.oracle.faults import Fault
+from tests.support.oracle.quorums import reachable_nodes
+from tests.support.oracle.run import Run, end_ns, is_ok, latency_ns
 from tests.support.oracle.truth import (
     ABSENT,
     MS,
@@ -18,7 +20,6 @@ from tests.support.oracle.truth import (
 )
 
 SINGLE_LEADER = ("raft", "primary_backup")
-UNREACHABLE = (*BLOCKING, "replace")
 RECOVERY_WINDOW_NS = 500 * MS  # the recovered service must be observed for so long
 STEPS = ("detected", "elected", "redirected", "first-write", "recovered", "old-leader-back")
 
@@ -37,11 +38,12 @@ class Failover:
     fault: Fault
     old: Leadership
     new: Leadership | None  # None: the leader stayed in office
+    failed_ns: float  # when it could no longer reach a majority; infinite if it always could
 
     @property
     def resumed_ns(self) -> float:
         """The earliest time at which the cluster had a reachable leader again."""
-        return min(self.fault.end_ns, self.new.start_ns if self.new else inf)
+        return min(self.fault.healing_ns, self.new.start_ns if self.new else inf)
 
 
 def leaderships(run: Run) -> list[Leadership]:
@@ -61,24 +63,36 @@ def _find_failover(run: Run, fault: Fault) -> Failover | None:
     old = max(earlier, key=lambda leadership: leadership.term, default=None)
     if old is None:
         return None
-    away = {
-        node
-        for f in run.faults
-        if f.start_ns <= fault.start_ns < f.end_ns and f.kind in UNREACHABLE
-        for node in f.nodes
-    }
-    if old.node not in fault.nodes and 2 * len(away) < len(run.first_members):
+    # A process may end some time after the injection.
+    times_ns = {fault.start_ns}
+    for node in fault.down:
+        times_ns.add(run.nodes[node].role.first(fault.start_ns, lambda role: role.name == "down"))
+    failed_ns = inf
+    for time_ns in times_ns if fault.blocks else ():
+        if 2 * len(reachable_nodes(run, old.node, time_ns)) <= len(run.first_members):
+            failed_ns = min(failed_ns, time_ns)
+    if old.node not in fault.nodes and failed_ns == inf:
         return None
     if run.nodes[old.node].role.at(fault.start_ns - 1).name != "leader":
         return None
-    return Failover(fault, old, next((new for new in terms if new.term > old.term), None))
+    return Failover(
+        fault, old, next((new for new in terms if new.term > old.term), None), failed_ns
+    )
 
 
 def find_failovers(run: Run) -> list[Failover]:
-    """Return the crashes, pauses and partitions that took the leader from the other nodes."""
-    faults = [fault for fault in run.faults if fault.kind in UNREACHABLE and fault.kind != "stop"]
-    found = (_find_failover(run, fault) for fault in faults)
-    return [each for each in found if each is not None and each.old.node in each.fault.nodes]
+    """Return the faults that took the leader from the other nodes without a handover."""
+    failovers = []
+    for fault in run.faults:
+        found = None if fault.is_graceful else _find_failover(run, fault)
+        if found and found.old.node in fault.nodes and found.failed_ns < found.resumed_ns:
+            failovers.append(found)
+    return failovers
+
+
+def has_failover_report(fault: Fault) -> bool:
+    """Return whether the steps after a fault are reported even if it changes no leader."""
+    return bool(fault.down or fault.paused) or fault.kind == "partition"
 
 
 def failover_truths(run: Run) -> Truths:
@@ -93,7 +107,8 @@ def failover_truths(run: Run) -> Truths:
     if run.protocol == "raft":
         truths["elections"] = exactly(
             sum(
-                after.name == "candidate" and after.term > before.term
+                # A single node wins within the step in which it becomes a candidate.
+                after.name in ("candidate", "leader") and after.term > before.term
                 for record in run.nodes.values()
                 for time_ns, before, after in record.role.changes()
                 if run.history.load_start_ns < time_ns < run.end_ns
@@ -109,7 +124,8 @@ def failover_truths(run: Run) -> Truths:
         failover = _find_failover(run, fault)
         of_fault = _leader_steps(run, failover) if failover else _other_steps(run, fault)
         of_fault["recovered"] = _recovery(run, fault, of_fault["first-write"])
-        is_certain = fault.kind in BLOCKING and not _is_disturbed(run, fault, failover)
+        is_certain = has_failover_report(fault) and fault is not run.member_change
+        is_certain = is_certain and not _is_disturbed(run, fault, failover)
         for name, truth in of_fault.items():
             steps[name].append(truth if is_certain or truth is ABSENT else _optional(truth))
     return truths | {name: greatest(steps[name]) for name in STEPS}
@@ -159,7 +175,7 @@ def _leader_steps(run: Run, failover: Failover) -> Truths:
     detected = _step(
         run,
         fault,
-        min(t for t in earliest_ns + resumed_ns if t >= fault.start_ns),
+        min((t for t in earliest_ns + resumed_ns if t >= fault.start_ns), default=inf),
         min(began_ns, default=inf),
     )
     if new is None:
@@ -193,7 +209,9 @@ def _leader_steps(run: Run, failover: Failover) -> Truths:
         "first-write": _step(run, fault, written_ns),
         "old-leader-back": _step(run, fault, back_ns),
     }
-    if fault.kind == "stop":  # the old leader follows the new one before it shuts down
+    if (
+        fault.is_graceful and old.node in fault.down
+    ):  # the old leader follows the new one before it shuts down
         down_ns = run.nodes[old.node].role.first(fault.start_ns, lambda role: role.name == "down")
         back_ns = run.nodes[old.node].role.first(
             down_ns, lambda role: role.name == "follower" and role.leader not in ("", old.node)
@@ -231,8 +249,8 @@ def _other_steps(run: Run, fault: Fault) -> Truths:
     suspected_ns = inf
     for node, record in run.nodes.items():
         others = fault.nodes if node not in fault.nodes else frozenset()
-        if fault.sides and node in fault.nodes:
-            others = frozenset(run.nodes) - fault.nodes
+        if fault.dropped_links:
+            others = frozenset(peer for peer in run.nodes if fault.disconnects(node, peer))
         for time_ns, before, after in record.role.changes():
             if time_ns > fault.start_ns and (after.suspected - before.suspected) & others:
                 suspected_ns = min(suspected_ns, time_ns)

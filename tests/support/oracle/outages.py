@@ -6,11 +6,13 @@ from math import inf
 from statistics import median
 
 from replication.history import Operation
-from tests.support.oracle.failovers import find_failovers
+from tests.support.oracle.failovers import find_failovers, has_failover_report
+from tests.support.oracle.quorums import has_untouched_quorum, intervals_without_quorum
 from tests.support.oracle.requests import KINDS, LATENCY_TOLERANCE_NS, healthy_latencies_ns, of_kind
-from tests.support.oracle.run import BLOCKING, Run, end_ns, is_ok, latency_ns
+from tests.support.oracle.run import Run, end_ns, is_served, latency_ns
 from tests.support.oracle.truth import (
     ABSENT,
+    MS,
     NOTICEABLE_NS,
     TIME_TOLERANCE_NS,
     Truth,
@@ -20,6 +22,8 @@ from tests.support.oracle.truth import (
 
 # With fewer failures in a row, a run need not tell the loss of a quorum from chance.
 CONCLUSIVE_FAILURES = 41
+# For so long after a fault, nodes may still suspect each other or work off a backlog.
+AFTERMATH_NS = 1000 * MS
 
 
 @dataclass(frozen=True)
@@ -38,7 +42,7 @@ def outage_truths(run: Run) -> Truths:
         truths[f"{kind}-outage-resolution"] = _resolution(run, is_write)
         if not run.faults:
             truths[f"failover-{kind}-outage"] = ABSENT
-        elif any(fault.kind in BLOCKING for fault in run.faults):
+        elif any(has_failover_report(fault) for fault in run.faults):
             truths[f"failover-{kind}-outage"] = outage
     return truths
 
@@ -62,8 +66,8 @@ def _resolution(run: Run, is_write: bool) -> Truth:
 def _find_gaps(run: Run, is_write: bool) -> list[Gap]:
     requests = of_kind(run.measured, is_write)
     fastest_ns = min(healthy_latencies_ns(run, is_write))
-    slow = [op for op in requests if not is_ok(op) or latency_ns(op) > fastest_ns]
-    served_ns = sorted(end_ns(op) for op in requests if is_ok(op))
+    slow = [op for op in requests if not is_served(op) or latency_ns(op) > fastest_ns]
+    served_ns = sorted(end_ns(op) for op in requests if is_served(op))
     return [
         Gap(
             last_ns,
@@ -78,9 +82,10 @@ def _find_gaps(run: Run, is_write: bool) -> list[Gap]:
 def _longest_outage(run: Run, is_write: bool) -> Truth:
     """Return the longest interval without a served request.
 
-    It *may* be reported if a request in it failed or was slow. It *must not be denied* if the
-    cluster had no leader or no quorum in it, and a request failed or waited noticeably. The figure
-    may be absent if requests were too rare to show whether the cluster served them in a fault.
+    It *may* be reported if a request in it failed or was slow, unless a healthy quorum was ready
+    all the time. It *must not be denied* if the cluster had no leader or no quorum in it, and a
+    request failed or waited noticeably. The figure may be absent if requests were too rare to show
+    whether the cluster served them in a fault.
     """
     if not of_kind(run.measured, is_write):
         return Truth(0, 0, may_be_absent=True)
@@ -88,7 +93,7 @@ def _longest_outage(run: Run, is_write: bool) -> Truth:
     usual_ns = median(healthy_latencies_ns(run, is_write))
     reads_locally = not is_write and run.settings.get("default_read") == "local"
     leaderless = [] if reads_locally else _intervals_without_leader(run)
-    quorumless = [] if reads_locally else _intervals_without_quorum(run, is_write)
+    quorumless = intervals_without_quorum(run, is_write)
     low_ns = high_ns = 0.0
     is_required = is_unobserved = False
     bound_max = None
@@ -101,10 +106,10 @@ def _longest_outage(run: Run, is_write: bool) -> Truth:
             for _, up_ns in leaderless
             for op in gap.waiting
         )
-        is_fast = all(is_ok(op) and latency_ns(op) <= usual_ns for op in gap.waiting)
-        if is_fast and not follows_failover:
+        is_fast = all(is_served(op) and latency_ns(op) <= usual_ns for op in gap.waiting)
+        if (is_fast and not follows_failover) or _is_chance(run, gap):
             continue
-        victims = [op for op in gap.waiting if not is_ok(op) or latency_ns(op) > noticeable_ns]
+        victims = [op for op in gap.waiting if not is_served(op) or latency_ns(op) > noticeable_ns]
         failover_ns = _unserved_ns(run, gap, victims, leaderless)
         no_quorum_ns = _unserved_ns(run, gap, victims, quorumless)
         low_ns = max(low_ns, failover_ns, no_quorum_ns)
@@ -139,7 +144,7 @@ def _unserved_ns(
             from_ns = (
                 down_ns if is_injection else max(down_ns, min(op.intended_ns for op in waited))
             )
-            until_ns = max([up_ns, *(end_ns(op) for op in waited if is_ok(op))])
+            until_ns = max([up_ns, *(end_ns(op) for op in waited if is_served(op))])
             length_ns = min(until_ns, gap.end_ns, run.end_ns) - max(from_ns, gap.start_ns)
             longest_ns = max(longest_ns, length_ns)
     return longest_ns if longest_ns >= NOTICEABLE_NS else 0
@@ -153,35 +158,25 @@ def _intervals_without_leader(run: Run) -> list[tuple[float, float]]:
     intervals = []
     for failover in find_failovers(run):
         fault, old = failover.fault, failover.old
-        last_ns = [fault.start_ns]
-        if fault.sides and run.protocol == "primary_backup":
+        last_ns = [failover.failed_ns]
+        if fault.dropped_links and run.protocol == "primary_backup":
             if not run.settings["fencing"]:
                 continue
             served = [
                 op
                 for op in run.measured
-                if is_ok(op) and (op.kind.is_write or run.settings["default_read"] != "local")
+                if is_served(op) and (op.kind.is_write or run.settings["default_read"] != "local")
             ]
             last_ns += [end_ns(op) for op in served if op.node == old.node and op.term == old.term]
         intervals.append((max(last_ns), failover.resumed_ns))
     return intervals
 
 
-def _intervals_without_quorum(run: Run, is_write: bool) -> list[tuple[float, float]]:
-    """Return the intervals in which too few nodes were running and connected for such requests."""
-    intervals: list[tuple[float, float]] = []
-    count = len(run.history.nodes)
-    if run.protocol == "dynamo":
-        needed = run.settings["w" if is_write else "r"]
-    elif run.protocol in ("raft", "sharded", "epaxos"):
-        needed = count // 2 + 1
-    else:
-        return intervals
-    # A node that shuts down gracefully still serves requests for a while.
-    faults = [fault for fault in run.faults if fault.kind in BLOCKING and fault.kind != "stop"]
-    edges = sorted({edge for fault in faults for edge in (fault.start_ns, fault.end_ns)})
-    for start_ns, until_ns in pairwise(edges):
-        away = {node for f in faults if f.start_ns <= start_ns < f.end_ns for node in f.nodes}
-        if count - len(away) < needed and needed > 1:
-            intervals.append((start_ns, until_ns))
-    return intervals
+def _is_chance(run: Run, gap: Gap) -> bool:
+    """Return whether the cluster was available, and the gap's requests went to its faulty part."""
+    if len(gap.waiting) >= CONCLUSIVE_FAILURES:
+        return False
+    if run.history.closed_loop:  # all of its clients may be waiting for that part
+        return False
+    since_ns = min(gap.start_ns, *(op.intended_ns for op in gap.waiting)) - AFTERMATH_NS
+    return has_untouched_quorum(run, max(since_ns, run.start_ns), min(gap.end_ns, run.end_ns))

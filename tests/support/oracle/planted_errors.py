@@ -2,7 +2,7 @@
 
 The error exists only in the process that plants it (``tests.support.planting``):
 
-    python -m tests.support.oracle.planted_errors NAME SEED [SEED ...]
+    python -m tests.support.oracle.planted_errors NAME CASE_OR_SEED ...
 """
 
 import json
@@ -20,7 +20,7 @@ from tests.support.planting import ROOT, Bug, Edit, plant
 class PlantedError:
     name: str
     edit: Edit
-    seed: int  # of a drawn scenario that shows the error
+    case: str  # the scenario of cases.toml that shows the error
 
     def as_bug(self) -> Bug:
         return Bug(self.name, "figures", "", self.name, "", (self.edit,))
@@ -29,26 +29,26 @@ class PlantedError:
 def load_errors() -> dict[str, PlantedError]:
     tables = tomllib.loads(Path(__file__).with_suffix(".toml").read_text(encoding="utf-8"))
     return {
-        name: PlantedError(name, Edit(table["file"], table["old"], table["new"]), table["seed"])
+        name: PlantedError(name, Edit(table["file"], table["old"], table["new"]), table["case"])
         for name, table in tables.items()
     }
 
 
-def find_disagreements(name: str, seeds: Iterable[int]) -> tuple[int, list[str]] | None:
-    """Return the first seed at which a figure is wrong with the error planted, and the figures."""
-    command = [sys.executable, "-m", "tests.support.oracle.planted_errors", name, *map(str, seeds)]
+def find_disagreements(name: str, scenarios: Iterable[str]) -> tuple[str, list[str]] | None:
+    """Return the first case or seed with a wrong figure under the error, and those figures."""
+    command = [sys.executable, "-m", "tests.support.oracle.planted_errors", name, *scenarios]
     output = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout
     return tuple(json.loads(output)) if output else None
 
 
-def main(name: str, *seeds: str) -> None:
+def main(name: str, *scenarios: str) -> None:
     plant(load_errors()[name].as_bug())
     # The analysis must be imported after the error is planted.
-    from tests.support.oracle.compare import compare_seed, disagreements
+    from tests.support.oracle.compare import all_disagreements, compare_scenario
 
-    for seed in map(int, seeds):
-        if wrong := disagreements(compare_seed(seed)):
-            print(json.dumps([seed, wrong]))
+    for scenario in scenarios:
+        if wrong := all_disagreements(compare_scenario(scenario)):
+            print(json.dumps([scenario, wrong]))
             return
 
 

@@ -5,6 +5,7 @@ from math import inf
 
 from replication.history import Operation, Phase
 from tests.support.oracle.cores import Stored, Version
+from tests.support.oracle.failovers import leaderships
 from tests.support.oracle.run import Run, end_ns
 from tests.support.oracle.truth import (
     ABSENT,
@@ -138,13 +139,15 @@ def _replicated_ns(run: Run, write: Operation) -> tuple[float, float]:
 def _membership_truths(run: Run) -> Truths:
     """Return the time until the first or the last member knew that a change was done."""
     change = run.member_change
-    if change is None:
+    if change is None or run.members == run.first_members:
         return {"member-change": exactly(None)}
     times_ns = [
         run.nodes[node].role.first(change.start_ns, lambda role: role.members == run.members)
         for node in run.nodes
     ]
     last_ns = max((at_ns for at_ns in times_ns if at_ns < inf), default=inf)
+    if any(change.is_active(leadership.start_ns) for leadership in leaderships(run)):
+        last_ns += COMMAND_NS  # one more attempt finds the new leader
     low_ns, high_ns = min(times_ns) - change.start_ns, last_ns + COMMAND_NS - change.start_ns
     truth = duration(low_ns, high_ns, run.end_ns - change.start_ns)
     return {"member-change": replace(truth, may_be_absent=low_ns == inf)}

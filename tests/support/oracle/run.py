@@ -1,34 +1,32 @@
 """Simulates a scenario under observation, and indexes the raw facts of the run."""
 
 from collections import defaultdict
-from dataclasses import dataclass, replace
+from collections.abc import Mapping
+from dataclasses import replace
 from functools import cached_property
 from math import inf
 from typing import Any
 from unittest.mock import patch
 
 from replication.history import History, Operation, Outcome, Phase
+from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
 from replication.protocol import Family
 from replication.simulation import execute
 from tests.support.oracle.cores import READERS, Version
+from tests.support.oracle.faults import observe_fault
 from tests.support.oracle.observer import NodeRecord, Observer
 
-BLOCKING = ("kill", "stop", "pause", "wipe", "partition")  # requests may wait for their end
 MEMBER_CHANGES = ("join", "leave", "replace")
-
-
-@dataclass(frozen=True)
-class Fault:
-    kind: str
-    start_ns: int
-    end_ns: float  # of a crash: when its nodes ran again
-    nodes: frozenset[str]
-    sides: list[list[str]]
 
 
 def is_ok(operation: Operation) -> bool:
     return operation.outcome is Outcome.OK
+
+
+def is_served(operation: Operation) -> bool:
+    """A compare-and-set that found another value got its answer too."""
+    return is_ok(operation) or operation.is_refused_conflict
 
 
 def end_ns(operation: Operation) -> float:
@@ -58,7 +56,9 @@ class Run:
     injection times of the faults. It uses no event, sample, counter or progress report.
     """
 
-    def __init__(self, history: History, nodes: dict[str, NodeRecord]) -> None:
+    def __init__(
+        self, history: History, nodes: dict[str, NodeRecord], resolved: Mapping[int, ResolvedFault]
+    ) -> None:
         self.history = history
         self.protocol, self.settings = history.backend, history.settings
         self.nodes = nodes
@@ -70,7 +70,11 @@ class Run:
         final = (op.invoke_ns for op in self.operations if op.phase is Phase.FINAL)
         # From here on, the runner's reads may repair the replicas.
         self.final_reads_ns = min(final, default=history.settle_end_ns)
-        self.faults = [self._fault(f) for f in history.faults if f.injected_ns is not None]
+        injected = [record for record in history.faults if record.injected_ns is not None]
+        self.faults = [
+            observe_fault(record, resolved[record.number], nodes, len(injected) == 1)
+            for record in injected
+        ]
         self.faults.sort(key=lambda fault: fault.start_ns)
         first_ns = self.faults[0].start_ns if self.faults else inf
         load = [op for op in self.operations if op.phase is not Phase.FINAL and not op.is_preload]
@@ -79,17 +83,6 @@ class Run:
         self.member_change = next((f for f in self.faults if f.kind in MEMBER_CHANGES), None)
         joins = self.member_change is not None and self.member_change.kind != "leave"
         self.first_members = frozenset(history.nodes[:-1] if joins else history.nodes)
-
-    def _fault(self, record: Any) -> Fault:
-        healed_ns = inf if record.healed_ns is None else record.healed_ns
-        if record.kind in ("kill", "stop", "wipe"):
-            roles = self.nodes[record.nodes[0]].role
-            down_ns = roles.first(record.injected_ns, lambda role: role.name == "down")
-            restarted_ns = roles.first(down_ns, lambda role: role.name != "down")
-            # A second fault may keep the node down for longer.
-            healed_ns = restarted_ns if len(self.history.faults) == 1 else healed_ns
-        nodes = frozenset(record.nodes)
-        return Fault(record.kind, record.injected_ns, healed_ns, nodes, record.sides)
 
     @cached_property
     def versions(self) -> dict[str, dict[Version, float]]:
@@ -116,11 +109,15 @@ class Run:
     @cached_property
     def members(self) -> frozenset[str]:
         """The members at the end of the run."""
-        members = set(self.history.nodes)
-        for fault in self.faults:
-            if fault.kind in ("leave", "replace"):
-                members -= fault.nodes
-        return frozenset(members)
+        change = self.member_change
+        if change is None:
+            return self.first_members
+        members = frozenset(self.history.nodes)
+        if change.kind != "join":
+            members -= change.nodes
+        roles = (role for record in self.nodes.values() for role in record.role.values)
+        has_failed = change.end_ns < inf and all(role.members != members for role in roles)
+        return self.first_members if has_failed else members
 
     def replicas(self, key: str, time_ns: float = inf) -> frozenset[str]:
         """Return the nodes that are meant to store ``key``, before or after a membership change."""
@@ -139,5 +136,5 @@ def observe(plan: Plan, family: Family) -> Run:
         return world
 
     with patch.object(execute, "make_world", make_observed_world):
-        history = execute.simulate(plan, family, watcher=observer, closely=True).history
-    return Run(history, observer.nodes)
+        result = execute.simulate(plan, family, watcher=observer, closely=True)
+    return Run(result.history, observer.nodes, result.resolved)

@@ -1,47 +1,113 @@
 """Draws ordinary scenarios: those that a user would write to ask about one or two faults."""
 
 import json
+import tomllib
+from functools import cache
+from pathlib import Path
 from random import Random
 from typing import Any
 
-Table = dict[str, Any]
+from replication.backends.registry import load_backend
+from replication.errors import ConfigError
+from replication.plan.fault_kinds import FaultKind
+from replication.plan.plan import Plan
+from replication.plan.scenario import read_scenario
+from replication.plan.validation.support import check_support, refusals
+from tests.support.oracle.fault_draws import Table, draw_fault, fault_forms
+from tests.support.oracle.loss_scenarios import draw_loss_scenario
 
 PROTOCOL_WEIGHTS = {
-    "raft": 7,
-    "dynamo": 8,
-    "primary_backup": 2,
+    "raft": 2,
+    "dynamo": 2,
+    "primary_backup": 1,
     "multi_leader": 1,
     "sharded": 1,
     "epaxos": 1,
 }
 LEADERLESS = ("dynamo", "epaxos")
-SINGLE_LEADER = ("raft", "primary_backup")
 REGIONS = (["Frankfurt", "Dublin", "London"], ["us-east", "us-west", "eu-west"])
-FAULT_WEIGHTS = {"kill": 6, "pause": 3, "partition": 5, "delay": 1, "disk": 1, "stop": 1}
-MEMBER_CHANGES = ("join", "leave", "replace")
+# The faults of the built-in comparison are drawn twice as often as the others.
+COMMON_FORMS = ({"kind": "kill"}, {"kind": "pause"}, {"kind": "partition", "shape": "isolate"})
+ATTEMPTS_MAX = 500
+QUESTION = "Are its figures true?"
+
+
+@cache
+def load_cases() -> dict[str, Table]:
+    """Return the scenarios of ``cases.toml`` by name."""
+    cases = tomllib.loads(Path(__file__).with_name("cases.toml").read_text(encoding="utf-8"))
+    return {name: {"title": name, "question": QUESTION} | case for name, case in cases.items()}
 
 
 def draw_scenario(seed: int) -> Table:
-    """Return the tables of a scenario file. It runs one system for about five virtual seconds."""
+    """Return the tables of a scenario file. It runs one system for about five virtual seconds.
+
+    Every third seed is likely to lose data. The others go through ``first_faults`` in turn, so
+    that a sweep misses no fault by chance.
+    """
+    if seed % 3 == 0:
+        return draw_loss_scenario(seed)
+    protocol, form = first_faults()[(seed - seed // 3) % len(first_faults())]
     rng = Random(seed)
-    protocol = _pick(rng, PROTOCOL_WEIGHTS)
-    # Independent choices would rarely lose a write, so every eighth scenario invites a loss.
-    invites_loss = seed % 8 == 7
-    if invites_loss:
-        protocol = rng.choice(["dynamo", "dynamo", "dynamo", "primary_backup", "multi_leader"])
+    for _ in range(ATTEMPTS_MAX):
+        tables = _draw_tables(rng, seed, protocol, form)
+        try:
+            read_plan(tables)
+        except ConfigError as error:
+            refusal = error
+        else:
+            return tables
+    raise AssertionError(f"no valid {form} for {protocol}; extend fault_draws.py: {refusal}")
+
+
+def read_plan(tables: Table) -> Plan:
+    """Return the plan of a scenario. Raises ConfigError if `replication simulate` refuses it."""
+    plan = read_scenario(tables, "oracle", "oracle.toml").plan
+    check_support(plan, "oracle.toml")
+    return plan
+
+
+@cache
+def first_faults() -> list[tuple[str, Table | None]]:
+    """Return each protocol with each form of fault that it supports, and with no fault."""
+    pairs = []
+    for protocol, weight in PROTOCOL_WEIGHTS.items():
+        pairs += [(protocol, form) for form in (None, *_supported_forms(protocol))] * weight
+    Random(0).shuffle(pairs)
+    return pairs
+
+
+@cache
+def _supported_forms(protocol: str) -> list[Table]:
+    """Return the forms that ``protocol`` accepts with its default settings."""
+    backend = load_backend(protocol)
+    tables = {"title": protocol, "question": QUESTION, "cluster": {backend.family.value: protocol}}
+    plan = read_plan(tables | {"workload": {"arrival": {"kind": "closed"}}})
+    refused = refusals(backend, plan.backends[backend.family].settings)
+    forms = [*COMMON_FORMS]
+    for kind in FaultKind:
+        if kind not in refused and not (kind.needs_leader and protocol in LEADERLESS):
+            forms += fault_forms(kind)
+    return forms
+
+
+def _draw_tables(rng: Random, seed: int, protocol: str, form: Table | None) -> Table:
     side = "leaderless" if protocol in LEADERLESS else "leader"
-    cluster: Table = {"nodes": rng.choice([3, 3, 5]), side: protocol}
+    cluster: Table = {"nodes": rng.choice([1, 2, 3, 3, 3, 3, 3, 4, 5, 5]), side: protocol}
     if rng.random() < 0.25:
-        cluster["regions"] = rng.choice(REGIONS)
+        cluster["regions"] = rng.choice(REGIONS)[: cluster["nodes"]]
     settings = _draw_settings(rng, protocol)
-    faults, end_ms = _draw_faults(rng, protocol, cluster["nodes"], settings)
-    if invites_loss:
-        settings, faults, end_ms = _draw_loss(rng, protocol)
-    if any(fault["kind"] in MEMBER_CHANGES for fault in faults):
+    if protocol == "dynamo" and cluster["nodes"] < 3:
+        settings["n"] = cluster["nodes"]
+    forms = [form] if form else []
+    if form and rng.random() < 0.45:
+        forms.append(rng.choice(_supported_forms(protocol)))
+    faults, end_ms = _draw_faults(rng, forms, cluster)
+    if any(FaultKind(fault["kind"]).spec.adds_member for fault in faults):
         cluster["spares"] = 1
     return {
         "title": f"Drawn scenario {seed}",
-        "question": "Are its figures true?",
+        "question": QUESTION,
         "run": {
             "side": side,
             "seed": seed,
@@ -51,13 +117,9 @@ def draw_scenario(seed: int) -> Table:
         },
         "cluster": cluster,
         side: {protocol: settings},
-        "workload": _draw_workload(rng, protocol, settings, "regions" in cluster),
+        "workload": _draw_workload(rng, settings, "regions" in cluster),
         "fault": faults,
     }
-
-
-def _pick(rng: Random, weights: dict[str, int]) -> str:
-    return rng.choices([*weights], [*weights.values()])[0]
 
 
 def _draw_settings(rng: Random, protocol: str) -> Table:
@@ -89,7 +151,7 @@ def _draw_settings(rng: Random, protocol: str) -> Table:
     return {"split_at": "k0008"} if protocol == "sharded" else {}
 
 
-def _draw_workload(rng: Random, protocol: str, settings: Table, has_regions: bool) -> Table:
+def _draw_workload(rng: Random, settings: Table, has_regions: bool) -> Table:
     writes = rng.choice([0.05, 0.2, 0.5, 0.5, 0.9])
     mix = {"get": round(1 - writes, 2), "put": writes}
     if "purge" in settings:
@@ -113,66 +175,25 @@ def _draw_workload(rng: Random, protocol: str, settings: Table, has_regions: boo
     return workload
 
 
-def _draw_faults(
-    rng: Random, protocol: str, nodes: int, settings: Table
-) -> tuple[list[Table], int]:
-    """Return up to two faults, and the time in milliseconds at which the last one ends."""
-    weights = dict(FAULT_WEIGHTS)
-    if protocol == "dynamo":
-        weights |= {"wipe": 3, "clock": 1}
-    if protocol in ("raft", "dynamo"):
-        weights |= {"join": 1, "replace": 1, "leave": int(nodes > 3)}
+def _draw_faults(rng: Random, forms: list[Table], cluster: Table) -> tuple[list[Table], int]:
+    """Return a fault of each form, and the time in milliseconds at which the last one ends."""
     faults: list[Table] = []
     at_ms, end_ms = rng.randrange(500, 1800), 2000
-    for _ in range(rng.choice([0, 1, 1, 1, 1, 1, 1, 2, 2, 2])):
-        kind, for_ms = _pick(rng, weights), rng.choice([400, 1000, 1500, 2000])
-        fault: Table = {"kind": kind, "at": f"{at_ms}ms"}
-        if kind != "join":
-            roles = ["leader", "leader", "follower"] if protocol in SINGLE_LEADER else []
-            fault["target"] = rng.choice(roles or [f"n{rng.randint(1, nodes)}"])
-        if kind == "wipe" and faults and settings["w"] == 1 and "target" in faults[0]:
-            fault["target"] = faults[0]["target"]  # it may have the only copy of a write
-        fault |= _draw_parameters(rng, kind)
+    for form in forms:
+        kind, for_ms = FaultKind(form["kind"]), rng.choice([400, 1000, 1500, 2000])
+        fault = draw_fault(rng, form, cluster) | {"at": f"{at_ms}ms"}
+        if faults and "target" in fault and rng.random() < 0.15:
+            fault["target"] = "previous"
+        if not kind.is_momentary:
+            fault["for"] = f"{for_ms}ms"
         faults.append(fault)
         end_ms = max(end_ms, at_ms + for_ms)
-        if kind in MEMBER_CHANGES:
+        # The truths assume that no fault follows a membership change.
+        if kind.spec.changes_members:
             break
-        fault["for"] = f"{for_ms}ms"
         # The second fault overlaps the first one, or follows it.
         at_ms += rng.choice([for_ms * 3 // 4, for_ms + rng.randrange(300, 1000)])
     return faults, end_ms
-
-
-def _draw_loss(rng: Random, protocol: str) -> tuple[Table, list[Table], int]:
-    """Return settings and faults with which a system loses writes, and when the faults end."""
-    at_ms = rng.randrange(500, 1000)
-    target = "leader" if protocol == "primary_backup" else f"n{rng.randint(1, 3)}"
-    first = {"kind": "partition", "target": target, "at": f"{at_ms}ms", "for": "1500ms"}
-    if protocol == "primary_backup":
-        return {"mode": "async", "fencing": rng.choice([True, False])}, [first], at_ms + 1500
-    if protocol == "multi_leader":
-        return {"versions": rng.choice(["hlc", "lww"])}, [first], at_ms + 1500
-    settings = {"w": 1, "r": rng.choice([1, 2]), "versions": rng.choice(["lww", "lww", "dvv"])}
-    cause = rng.choice(["conflict", "wipe", "purge"])
-    if cause == "wipe":
-        wipe = {"kind": "wipe", "target": target, "at": f"{at_ms + 1200}ms", "for": "600ms"}
-        return settings, [first, wipe], at_ms + 1800
-    if cause == "purge":
-        settings |= {"hints": "off", "purge": "time", "tombstone_grace": "400ms"}
-        first["kind"] = "kill"
-    return settings, [first], at_ms + 1500
-
-
-def _draw_parameters(rng: Random, kind: str) -> Table:
-    if kind == "partition":
-        return {"shape": "isolate"}
-    if kind == "delay":
-        return {"delay": rng.choice(["20ms", "100ms"])}
-    if kind == "disk":
-        return {"effect": "slow", "delay": rng.choice(["10ms", "60ms"])}
-    if kind == "clock":
-        return {"offset": rng.choice(["-500ms", "500ms"])}
-    return {}
 
 
 def to_toml(scenario: Table) -> str:

@@ -212,6 +212,8 @@ class VersionGraph:
     replacements: list[tuple[int, ...]]
     final: list[int]  # versions that members stored at the end, or that final reads returned
     purged: list[int]  # tombstones that were purged, unless the nodes lost that with their data
+    # A purged tombstone, and a version from before the purge that the same node stored after it.
+    returned: list[tuple[int, int]] = field(default_factory=list)
 
 
 @dataclass(slots=True)

@@ -5,8 +5,9 @@ makes another version, which is identified by its dot, or else by the version th
 """
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
+from itertools import chain
 from typing import TypeAlias
 
 from replication.history import History, Phase, VersionGraph
@@ -24,6 +25,7 @@ class _Purge:
 
     version: int
     position: int  # in ``_Node.undo_log``
+    versions_before: int  # how many versions the run had by then
     # From the node's last report before it lost the purge, to its restart.
     lost_during_ns: tuple[int, int] | None = None
 
@@ -33,7 +35,7 @@ class _Node:
     applied: dict[str, int] = field(default_factory=dict)  # with a total order: by key
     merged: dict[_Place, _Versions] = field(default_factory=dict)  # otherwise
     undo_log: list[tuple[_Place, _Versions]] = field(default_factory=list)  # of ``merged``
-    purges: list[_Purge] = field(default_factory=list)
+    purges: dict[_Place, list[_Purge]] = field(default_factory=dict)
     reported_ns: int = 0
 
     def roll_back_to(self, restored: dict[_Place, _Versions], time_ns: int) -> None:
@@ -48,16 +50,17 @@ class _Node:
                 differing.discard(place)
             else:
                 differing.add(place)
-        for purge in self.purges:
+        for purge in chain(*self.purges.values()):
             if purge.position >= len(self.undo_log) and purge.lost_during_ns is None:
                 purge.lost_during_ns = self.reported_ns, time_ns
         self.applied, self.merged = {}, restored
 
 
 class _GraphBuilder:
-    def __init__(self, purged_ids: Collection[str]) -> None:
+    def __init__(self, purged_ids: Mapping[NodeId, Collection[str]]) -> None:
         self.write_ids: list[str] = []
         self.replacements: dict[tuple[int, ...], None] = {}
+        self.returned: set[tuple[int, int]] = set()
         self.versions_by_write: dict[str, list[int]] = {}
         self.nodes: dict[NodeId, _Node] = defaultdict(_Node)
         self._numbers: dict[tuple[str, Dot | int | None], int] = {}
@@ -70,7 +73,7 @@ class _GraphBuilder:
             if isinstance(change, Applied):
                 self._apply(node, change)
             elif isinstance(change, Merged):
-                self._merge(node, change)
+                self._merge(node, change, self._purged_ids.get(name, ()))
             elif isinstance(change, Superseded):
                 own = node.merged.get((change.space, change.key), {})
                 successors = [self._number(write_id, dot) for dot, write_id in change.successors]
@@ -110,7 +113,7 @@ class _GraphBuilder:
         current = [node.applied.get(key) for node in self.nodes.values()]
         return max(reversed(versions), key=current.count)
 
-    def _merge(self, node: _Node, change: Merged) -> None:
+    def _merge(self, node: _Node, change: Merged, purged_ids: Collection[str]) -> None:
         place = change.space, change.key
         before = node.merged.get(place, {})
         after = {dot: before[dot] for dot in change.stored if dot in before}
@@ -124,11 +127,21 @@ class _GraphBuilder:
             self._replace(candidates, after.values())
         else:
             for dot, version in before.items():
-                if dot not in after and self.write_ids[version] in self._purged_ids:
-                    node.purges.append(_Purge(version, len(node.undo_log)))
+                if dot not in after and self.write_ids[version] in purged_ids:
+                    purge = _Purge(version, len(node.undo_log), len(self.write_ids))
+                    node.purges.setdefault(place, []).append(purge)
         if self._purged_ids:
             node.undo_log.append((place, before))
+            for dot in after.keys() - before.keys():
+                self._record_return(after[dot], node.purges.get(place, []))
         node.merged[place] = after
+
+    def _record_return(self, version: int, purges: list[_Purge]) -> None:
+        for purge in reversed(purges):
+            if version >= purge.versions_before:
+                break
+            if purge.lost_during_ns is None:
+                self.returned.add((purge.version, version))
 
     def _replace(self, versions: Iterable[int], successors: Collection[int]) -> None:
         for version in versions:
@@ -149,7 +162,7 @@ class _GraphBuilder:
         """
         by_version = defaultdict(list)
         for node in self.nodes.values():
-            for purge in node.purges:
+            for purge in chain(*node.purges.values()):
                 by_version[purge.version].append(purge.lost_during_ns)
         for version, spans in by_version.items():
             lost = [span for span in spans if span is not None]
@@ -165,10 +178,10 @@ def build_version_graph(
     Returns None if the nodes don't report, or have a version that they did not report. A user's
     subclass of a built-in protocol may store versions in its own way.
     """
-    purged_ids: set[str] = set()
+    purged_ids: dict[NodeId, set[str]] = defaultdict(set)
     for event in history.events:
         if event.name == "tombstone_purged":
-            purged_ids.update(event.fields["write_ids"])
+            purged_ids[event.node].update(event.fields["write_ids"])
     builder = _GraphBuilder(purged_ids)
     for report in reports:
         builder.add(report)
@@ -184,8 +197,8 @@ def build_version_graph(
             return None
         if final.isdisjoint(versions):
             final.add(builder.most_applied(key, versions))
-    purged = sorted(builder.lasting_purges())
-    return VersionGraph(builder.write_ids, [*builder.replacements], sorted(final), purged)
+    purged, returned = sorted(builder.lasting_purges()), sorted(builder.returned)
+    return VersionGraph(builder.write_ids, [*builder.replacements], sorted(final), purged, returned)
 
 
 def _final_write_keys(history: History) -> dict[str, str]:

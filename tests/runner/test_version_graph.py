@@ -90,7 +90,8 @@ def test_a_purged_delete_is_lost_only_with_all_its_disks_at_once(are_wiped_toget
     script = Script(promises=LAST_WRITE_WINS)
     other = script.write("c2", "other", 0, 1)
     put, delete = script.write("c1", "k", 2, 3), script.write("c1", "k", 4, 5, DELETE)
-    script.event(6, "n1", "tombstone_purged", key="k", write_ids=[delete])
+    for node in "n1", "n2":
+        script.event(6, node, "tombstone_purged", key="k", write_ids=[delete])
     script.final("k")
     script.final("other", other)
     other_key = Merged("other", (("n1", 1),), [(("n1", 1), other, True)])
@@ -100,6 +101,15 @@ def test_a_purged_delete_is_lost_only_with_all_its_disks_at_once(are_wiped_toget
         turns.append(("n2", [other_key]))
     turns.append(("n2", [EMPTY_DISK]))
     assert lost_after(script, *turns) == ([put, delete] if are_wiped_together else [])
+
+
+def test_a_delete_is_undone_even_if_its_node_has_restarted_since_the_purge():
+    script = Script(promises=LAST_WRITE_WINS)
+    put, delete = script.write("c1", "k", 2, 3), script.write("c1", "k", 4, 5, DELETE)
+    script.event(6, "n1", "tombstone_purged", key="k", write_ids=[delete])
+    script.final("k", last := script.write("c1", "k", 20, 21))
+    changes = [stored(put), stored(delete), DROPPED, Restored([]), stored(put), stored(last)]
+    assert lost_after(script, ("n1", changes)) == [delete]
 
 
 def test_nodes_that_store_a_version_without_reporting_it_give_no_graph():

@@ -18,7 +18,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from itertools import groupby
 
-from replication.analysis.checks.lineage import Lineage, undone_delete_writes
+from replication.analysis.checks.lineage import Lineage
 from replication.analysis.checks.lost_writes import LostWrites, find_lost_writes, lost_writes
 from replication.analysis.checks.proven_losses import LostWrite, writes_newer_than_final_state
 from replication.checker import phrases
@@ -252,7 +252,7 @@ def _describe_proof(view: View, loss: LostWrite) -> str:
     if loss.read is not None:
         at = phrases.format_time(view, loss.read.invoke_ns)
         return f" {loss.read.client}'s read at {at} shows that the store lacked it."
-    if loss.write.index in view.cached(undone_delete_writes):
+    if loss.is_undone:
         return " A value that it had deleted came back after its tombstone was purged."
     return " No node kept it, or a write that had replaced it."
 

@@ -53,7 +53,7 @@ class LossCause(StrEnum):
 def lost_write_cause(view: View, loss: LostWrite) -> LossCause:
     """Return why the store dropped a write."""
     write, promises = loss.write, view.history.promises
-    if write.index in view.cached(undone_delete_writes):
+    if loss.is_undone:
         return LossCause.RESURRECTED
     if view.history.version_graph is None:
         is_newer = write.index in view.cached(writes_newer_than_final_state)
@@ -79,7 +79,7 @@ def find_loss_cause(view: View, write: Operation, winner: Operation | None) -> L
     if is_rolled_back and not is_back and winner and _was_discarded_for(view, write, winner):
         return _conflict_cause(view, write, winner)  # the winner was lost afterwards
     if is_rolled_back or is_back or promises.keeps_siblings or winner is None:
-        if _was_lost_before_any_conflict(view, write):
+        if was_lost_before_any_conflict(view, write):
             return LossCause.LOST_DISK
         if is_back:
             return LossCause.RESURRECTED
@@ -87,7 +87,7 @@ def find_loss_cause(view: View, write: Operation, winner: Operation | None) -> L
             return LossCause.LOST_SIBLING
         return LossCause.ROLLED_BACK if is_rolled_back else LossCause.UNEXPLAINED
     cause = _conflict_cause(view, write, winner)
-    if cause is not LossCause.OVERWRITTEN_UNREAD and _was_lost_before_any_conflict(view, write):
+    if cause is not LossCause.OVERWRITTEN_UNREAD and was_lost_before_any_conflict(view, write):
         return LossCause.LOST_DISK
     return cause
 
@@ -154,7 +154,7 @@ def _was_outranked(view: View, write: Operation) -> bool:
     return write.write_id not in purged and lost_to_higher_timestamp(view, write)
 
 
-def _was_lost_before_any_conflict(view: View, write: Operation) -> bool:
+def was_lost_before_any_conflict(view: View, write: Operation) -> bool:
     """Return whether ``write`` was lost with a disk, and no node had discarded it by then."""
     if write.write_id in view.cached(first_drop_events) or not _followed_by_data_loss(view, write):
         return False

@@ -20,7 +20,7 @@ from replication.analysis.checks.proven_losses import (
 )
 from replication.analysis.checks.truncations import truncated_acknowledged_writes
 from replication.checker.view import NEVER, View, by_completion, end_ns
-from replication.history import Operation, Outcome, VersionGraph
+from replication.history import Operation, OperationKind, Outcome, VersionGraph
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,13 +32,12 @@ class LostWrites:
 def find_lost_writes(view: View) -> LostWrites:
     """Return the lost writes of a run. Call this through ``View.cached``."""
     graph = view.history.version_graph
-    losses = [LostWrite(delete) for delete in view.cached(undone_delete_writes).values()]
     # What clients were left with is checked even if the nodes report, as they may have a bug.
-    losses += view.cached(losses_in_final_state)
+    losses = losses_in_final_state(view)
     if graph is not None:
         losses += _observed_losses(view, graph)
     else:
-        losses += _truncated_writes(view)
+        losses += _losses_in_events(view)
         losses += losses_in_earlier_reads(view)
     losses.sort(key=lambda loss: by_completion(loss.write))
     by_index = {loss.write.index: loss for loss in losses}
@@ -59,8 +58,10 @@ def _missing_writes(view: View) -> Iterator[Operation]:
             yield write
 
 
-def _truncated_writes(view: View) -> Iterator[LostWrite]:
-    """Yield the writes that nodes report as rolled back. An aborted run has no other proof."""
+def _losses_in_events(view: View) -> Iterator[LostWrite]:
+    """Yield the losses that nodes report as events. An aborted run has no other proof."""
+    for delete in view.cached(undone_delete_writes).values():
+        yield LostWrite(delete, is_undone=True)
     for event in view.events_named("log_truncated"):
         for write in truncated_acknowledged_writes(view, event):
             if write.write_id not in view.final_ids:
@@ -87,6 +88,25 @@ def _observed_losses(view: View, graph: VersionGraph) -> Iterator[LostWrite]:
             yield LostWrite(write)
         elif done_ns[winner] < write.invoke_ns:
             yield LostWrite(write, older=view.writes[ids[winner]])
+    yield from _undone_deletes(view, graph, replaced)
+
+
+def _undone_deletes(
+    view: View, graph: VersionGraph, replaced: Mapping[int, list[int]]
+) -> Iterator[LostWrite]:
+    """Yield the last delete of each value that came back after the tombstone was purged."""
+    lineage, deletes = view.cached(Lineage), defaultdict(list)
+    for tombstone, version in graph.returned:
+        delete, value = (view.writes.get(graph.write_ids[each]) for each in (tombstone, version))
+        if delete is None or value is None or delete.outcome is not Outcome.OK:
+            continue
+        if value.kind is OperationKind.DELETE or value.invoke_ns > end_ns(delete):
+            continue
+        is_older = _done_ns(view, graph.write_ids[version]) < delete.invoke_ns
+        if (is_older and lineage.by_timestamp) or version in _reachable([tombstone], replaced, ()):
+            deletes[value.index].append(delete)
+    for of_value in deletes.values():
+        yield LostWrite(max(of_value, key=by_completion), is_undone=True)
 
 
 def _done_ns(view: View, write_id: str) -> int:

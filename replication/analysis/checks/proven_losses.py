@@ -32,10 +32,11 @@ class LostWrite:
     write: Operation
     older: Operation | None = None  # the older write for which a node dropped it
     read: Operation | None = None  # a read before the end that proves the loss
+    is_undone: bool = False  # it is a delete, whose value came back after a purge
 
 
 def losses_in_final_state(view: View) -> list[LostWrite]:
-    """Return the writes that no final version can have replaced. Call through ``View.cached``."""
+    """Return the writes that no final version can have replaced."""
     lost = [*view.cached(writes_newer_than_final_state).values()]
     if view.history.promises.keeps_siblings:
         lost += _missing_siblings(view)

@@ -12,7 +12,11 @@ from replication.analysis.checks import conflicts, elements
 from replication.analysis.checks.lineage import (
     ancestor_writes,
 )
-from replication.analysis.checks.loss_causes import were_separated_by_partition
+from replication.analysis.checks.loss_causes import (
+    LossCause,
+    was_lost_before_any_conflict,
+    were_separated_by_partition,
+)
 from replication.analysis.checks.proven_losses import (
     writes_newer_than_final_state,
 )
@@ -35,7 +39,10 @@ def discarded_writes(view: View) -> list[Operation]:
     for index, write in missing.items():
         if may_race and index not in newer and view.cached(_build_update_race_predicate)(write):
             continue
-        if conflicts.loss_cause(view, write).has_winner:
+        cause = conflicts.loss_cause(view, write)
+        if cause is LossCause.OVERWRITTEN_UNREAD and was_lost_before_any_conflict(view, write):
+            continue
+        if cause.has_winner:
             discarded.append(write)
     return sorted(discarded, key=by_completion)
 

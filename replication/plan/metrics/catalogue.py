@@ -252,7 +252,7 @@ METRICS: tuple[Metric, ...] = (
                "findings.isolation.counts.levels_held", unit=Unit.LEVEL, better=_MORE),
         Metric("failed-visible", "failed writes that became visible", "conflicts.failed_visible",
                counts_anomalies=True),
-        Metric("unknown-visible", "writes with unknown outcome that took effect",
+        Metric("unknown-visible", "writes with unknown outcome that became visible",
                "conflicts.unknown_visible", better=_NEITHER),
         Metric("deletes-undone", "deletes undone by a stale replica",
                "conflicts.repairs.deletes_undone", counts_anomalies=True),

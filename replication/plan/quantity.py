@@ -57,7 +57,7 @@ def with_refused_share(value: float, share: float) -> float:
     return result
 
 
-def is_none_seen(metric: str, value: float) -> bool:
+def is_none_seen(metric: str, value: float | None) -> bool:
     """Return whether a value counts the losses that reads prove, and they proved none."""
     is_loss = metric_path(metric).startswith("conflicts.")
     return is_loss and value == 0 and isinstance(value, LowerBound)

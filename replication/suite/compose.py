@@ -60,7 +60,7 @@ from replication.wording.notes import Note, Priority
 RUNS_ANCHOR = "runs"  # of the list of all runs
 REPRODUCE, SEE_ALSO = "Reproduce", "See also"
 _REPORT_METRICS = {
-    "failover": (MAIN_METRIC, "write-outage", LOSS_METRIC),
+    "failover": (MAIN_METRIC, "write-outage", LOSS_METRIC, "lost-updates"),
     "recovery": tuple(CATCH_UP_COLUMNS.values()),
     "conflicts": ("lost-elements", "lost-increments", "updates-completed", "update-p99"),
 }

@@ -20,6 +20,7 @@ from replication.suite.results import Results
 
 _ENDED_EARLY = "the runs ended before the duration did; raise run.duration or run.settle"
 _TIMED_OUT = "requests timed out, so the latency is a lower bound; raise run.operation_timeout"
+_ONLY_PROVEN = "the count is a lower bound, because it includes only what reads prove"
 
 
 class Quantifier(Enum):
@@ -127,6 +128,8 @@ def _evaluate(condition: Condition, results: Results, needs_settings: bool) -> E
     if outcomes:
         left, side = base_metric(condition.left.metric), operands[0].runs[0].side
         reason = _TIMED_OUT if is_request_latency(side, left) else _ENDED_EARLY
+        if metric_unit(left) is Unit.COUNT:
+            reason = _ONLY_PROVEN
     else:
         reason = "no two runs have the same seed, and are both measured or both simulated"
     return Evaluation(condition, (), reason)

@@ -1,7 +1,9 @@
 """The texts of a suite: their references become numbers, and statements are tested first."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 
+from replication.analysis.headline.counts import qualify_as_seen
 from replication.report.documents.model import Line, Span, plain_text
 from replication.report.documents.series import Figure, describe_source
 from replication.suite.claims import claims_about_the_systems, judge_claim
@@ -17,12 +19,14 @@ def fill_text(
     *,
     is_neutral: bool = False,
     with_source: bool = True,
+    rests_on_none_seen: bool = False,
 ) -> Line | None:
     """Return a text with its references replaced by linked numbers and their intervals.
 
     Return None if the text is empty, or refers to a result that does not exist or that was
     obtained without its variant's settings: the text would then describe something else. A text
-    that ``is_neutral`` names no setting, so it accepts such results.
+    that ``is_neutral`` names no setting, so it accepts such results. A text that quotes or rests on
+    a count of "none seen" ends with a remark that says so.
     """
     line: list[Span] = []
     figures: list[Figure] = []
@@ -36,13 +40,20 @@ def fill_text(
             figure = results.figure(part, simulated=simulated)
             if figure is None or (results.cases[part.case_id].generic and not is_neutral):
                 return None
-            line += figure.with_interval()
+            if figure.is_none_seen:
+                line.append(replace(figure.number(), text="0"))
+                rests_on_none_seen = True
+            else:
+                line += figure.with_interval()
             figures.append(figure)
         elif kind == "system":
             line.append(Span(results.system(part)))
         else:
             pieces = enumerate(part.split("`"))
             line += (Span(piece, "code" if index % 2 else "") for index, piece in pieces)
+    if rests_on_none_seen and line:
+        ending = "" if line[-1].style else line.pop().text
+        line.append(Span(qualify_as_seen(ending)))
     if figures and with_source:
         line.append(Span(f" ({describe_source(figures)})", "note"))
     return line if text.strip() else None
@@ -75,7 +86,17 @@ def true_statement(
         return None
     if any(2 * sum(each.outcomes) <= len(each.outcomes) for each in trial.evaluations):
         return None
-    return fill_text(statement.text, results, with_source=with_source)
+    none_seen = _rests_on_none_seen(trial, results)
+    return fill_text(statement.text, results, with_source=with_source, rests_on_none_seen=none_seen)
+
+
+def _rests_on_none_seen(trial: Trial, results: Results) -> bool:
+    for evaluation in trial.evaluations:
+        for reference in evaluation.condition.references:
+            figure = results.figure(reference)
+            if figure and figure.is_none_seen:
+                return True
+    return False
 
 
 def conclusion_lines(results: Results) -> Iterator[Line]:

@@ -10,7 +10,7 @@ from itertools import groupby, zip_longest
 
 from rich.cells import cell_len
 
-from replication.analysis.metrics.lookup import AT_LEAST, NO_OUTAGE
+from replication.analysis.metrics.lookup import AT_LEAST, NO_OUTAGE, NONE_SEEN
 from replication.analysis.worst_run import WorstRun
 from replication.plan.metrics import Unit, find_metric, metric_unit
 from replication.report.charts.grid import (
@@ -37,7 +37,7 @@ _NARROW_VALUE, _WIDE_VALUE = len("100 %"), len(NO_OUTAGE)
 _DURATION_VALUE = len("410 ms")
 _COUNT_WITH_DENOMINATOR = len("100 of 1,000")
 _CAPACITY_VALUE = len("at least 10,000/s")
-_LABEL_WIDTH_MIN = 16
+_LABEL_WIDTH_MIN = 15
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,7 +113,8 @@ def control_notes(chart: ChartTable, results: Results) -> Iterator[str]:
 def _widths(chart: ChartTable, results: Results, width: int) -> list[int]:
     """Return the width of the labels, then that of each column with the gap before it.
 
-    Spare room goes to the labels first, and then to headings that would be wrapped.
+    Spare room goes to the labels first, and then to headings that would be wrapped. A grid that
+    is too wide gets narrower gaps.
     """
     columns, rows = grid_columns(chart, results), planned_rows(chart, results)
     widths = []
@@ -134,6 +135,8 @@ def _widths(chart: ChartTable, results: Results, width: int) -> list[int]:
             value = max(value, CAUSE_WIDTH)
         headings = [*column.title.split(), column.note]
         widths.append(_GAP + max([value, *map(cell_len, headings)]))
+    if _LABEL_WIDTH_MIN + sum(widths) > width:
+        widths = [each - 1 for each in widths]
     labels = (
         _label(plain_label(row.label, results), row_note(row, results))
         if row.label
@@ -163,7 +166,10 @@ def _heading_lines(columns: Sequence[Column], widths: Sequence[int]) -> Iterator
         rule = ["-" * room] if name else []
         centered = [align_center(text, room) for text in _wrap(name, room)]
         groups.append(([*centered, *rule], room + _GAP))
-    titles = [(_wrap(column.title, width - _GAP), width) for column, width in sized]
+    titles = []
+    for column, width in sized:
+        room = max([width - _GAP, *map(cell_len, column.title.split())])
+        titles.append((_wrap(column.title, room), width))
     for cells in (groups, titles):
         # Headings of different heights end on the same line.
         for depth in range(max(len(texts) for texts, _ in cells), 0, -1):
@@ -197,7 +203,7 @@ def _row_lines(row: Row, values: Sequence[Span], widths: Sequence[int]) -> Itera
 def _align_value(text: str, width: int) -> str:
     """Pad a value to its column, and abbreviate a lower bound that would not fit: "≥14.3ms"."""
     if cell_len(text) >= width:
-        text = text.replace(f"{AT_LEAST} ", "≥")
+        text = text.replace(f"{AT_LEAST} ", "≥").replace(NONE_SEEN, "0 seen")
     if cell_len(text) >= width and text.startswith("≥"):
         text = text.replace(" ", "", 1)
     return align_right(f" {text}", width)

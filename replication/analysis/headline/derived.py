@@ -1,10 +1,10 @@
-"""The sentences that compare the systems of a scenario without an answer template.
+"""The sentences that compare the systems where a scenario's answer template doesn't.
 
-A lost write, an outage or a stale read is given for every system as soon as one had it, so that the
-reader sees the contrast. The same holds if it is the scenario's first metric.
+Lost data is given for every system as soon as one lost any, so that the reader sees the contrast.
+Without a template, so are outages, stale reads and the scenario's first metric.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Sequence, Set
 
 from replication.analysis.findings import SideFindings
 from replication.analysis.headline.harms import Severity, headline_harms
@@ -12,7 +12,12 @@ from replication.analysis.metrics.lookup import metric_value, with_companions
 from replication.plan.metrics import Unit, find_metric, metric_label
 from replication.wording.phrases import upper_first
 
-_LOST_WRITES = "[{system} lost {lost-writes} of {acknowledged-writes:acknowledged write}]."
+_LOSSES = {
+    "lost-writes": "[{system} lost {lost-writes} of {acknowledged-writes:acknowledged write}].",
+    "lost-updates": "[{system} had {lost-updates:lost update}].",
+    "lost-increments": "[{system} lost {lost-increments:increment}].",
+    "lost-elements": "[{system} lost {lost-elements:element}].",
+}
 _WRITE_OUTAGE = "[{system} was unavailable for writes for {write-outage}]."
 _READ_OUTAGE = "[{system} was unavailable for reads for {read-outage}]."
 _BOTH_OUTAGES = (
@@ -21,7 +26,7 @@ _BOTH_OUTAGES = (
 _STALE_READS = "[{system} returned {stale-reads:stale read}]."
 _LATENCY = "The median write took [{write-p50} with {system}]. "
 _LATENCY += "The median read took [{read-p50} with {system}]."
-_CONTRASTED = ("lost-writes", "write-outage", "read-outage", "stale-reads")
+_CONTRASTED = (*_LOSSES, "write-outage", "read-outage", "stale-reads")
 
 
 def derive_templates(
@@ -34,9 +39,7 @@ def derive_templates(
     subjects = {harm.kind for harm in harms} | {first.name if first else ""}
     if not first and not harms and has_faults:
         subjects |= {"write-outage", "read-outage"}  # to state that the fault caused none
-    templates = {}
-    if "lost-writes" in subjects:
-        templates[Severity.DATA_LOSS] = _LOST_WRITES
+    templates = {Severity.DATA_LOSS: _loss_template(subjects)}
     if outages := _outage_template(sides, subjects):
         templates[Severity.UNAVAILABILITY] = outages
     if "stale-reads" in subjects:
@@ -53,6 +56,15 @@ def derive_templates(
         # With regions, the latency depends on where the leader happens to be.
         templates[Severity.LATENCY] += " [The leader of {system} was in {leader-region}]."
     return templates
+
+
+def derive_loss_template(sides: Collection[SideFindings], named: Set[str]) -> str:
+    """Return the template for the lost data that the metrics ``named`` don't show."""
+    return _loss_template({harm.kind for side in sides for harm in headline_harms(side, named)})
+
+
+def _loss_template(subjects: Collection[str]) -> str:
+    return " ".join(sentence for metric, sentence in _LOSSES.items() if metric in subjects)
 
 
 def _outage_template(sides: Collection[SideFindings], subjects: Collection[str]) -> str:

@@ -13,7 +13,8 @@ from replication.analysis.headline.availability import (
     describe_no_outage,
     describe_partial_availability,
 )
-from replication.analysis.headline.derived import derive_templates
+from replication.analysis.headline.counts import count_in_sentence, qualify_as_seen
+from replication.analysis.headline.derived import derive_loss_template, derive_templates
 from replication.analysis.headline.harms import (
     UNAVAILABLE,
     Harm,
@@ -23,7 +24,6 @@ from replication.analysis.headline.harms import (
     harms_hidden_by_medians,
     headline_harms,
 )
-from replication.analysis.headline.losses import reveal_hidden_losses
 from replication.analysis.headline.sentences import (
     Clause,
     Placeholder,
@@ -46,8 +46,9 @@ from replication.plan.metrics import (
     SYSTEM,
     find_metric,
 )
+from replication.plan.quantity import is_none_seen
 from replication.wording.amounts import format_rate
-from replication.wording.phrases import join_names, plural, pluralize, upper_first
+from replication.wording.phrases import join_names, plural, upper_first
 
 BUSY_MACHINE_WARNING = "This machine was too busy: latencies and success rates are unreliable."
 CONTROL_RUN_PREFIX = "Control run, without faults:"
@@ -75,7 +76,11 @@ def build_headline(
             if phrases := [harm.phrase for harm in find_harms(side)]:
                 sentences.append(f"It {_join_phrases(phrases)}.")
     served = [side for side in sides.values() if not side.problems]
-    templates = {Severity.GUARANTEE: template} if template else derive_templates(served, measures)
+    if template:
+        losses = derive_loss_template(served, metric_names_in(_applicable(template, served)))
+        templates = {Severity.GUARANTEE: template, Severity.DATA_LOSS: losses}
+    else:
+        templates = derive_templates(served, measures)
     forms = {severity: _applicable(text, served) for severity, text in templates.items()}
     whole_form = [sentence for form in forms.values() for sentence in form]
     named = metric_names_in(whole_form)
@@ -154,7 +159,7 @@ def _applicable(template: str, sides: Collection[SideFindings]) -> list[Sentence
     """Return the sentences of a template whose conditions hold, and whose metrics are valid."""
     form = [
         sentence
-        for sentence in reveal_hidden_losses(parse_template(template), sides)
+        for sentence in parse_template(template)
         if not sentence.conditions or any(_meets_conditions(sentence, side) for side in sides)
     ]
     if any(side.has_unreliable_timing for side in sides):
@@ -216,6 +221,8 @@ def _fill_sentence(
     ]
     if None not in texts:
         text = "".join(filter(None, texts))
+        if any(is_none_seen(m.name, metric_value(s, m.name)) for m in metrics for s in subjects):
+            text = qualify_as_seen(text)
         # A system's name, such as "etcd", keeps its case.
         yield text if text.startswith(tuple(side.title for side in sides)) else upper_first(text)
     yield from (describe_no_outage(side, outages, metrics_in(template)) for side in unaffected)
@@ -313,10 +320,12 @@ def _format_value(field: Placeholder, side: SideFindings, *, short: bool, is_tot
         return ""
     if value and (metric := find_metric(name)) and metric.is_outage:
         return describe_outage(side, name)
+    if not noun and is_none_seen(name, value):
+        return "0"
     if not noun:
         return "0 ms" if is_no_outage(name, value) else format_metric(name, value)
     if noun == "time" and value in _TIMES:
         return _TIMES[int(value)]
     if value or noun == "time" or is_total:
-        return f"{value:,.0f}" if short and noun != "time" else pluralize(value, noun)
+        return count_in_sentence(value, "" if short and noun != "time" else noun)
     return "none" if short else f"no {plural(noun)}"

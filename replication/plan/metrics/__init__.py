@@ -13,7 +13,7 @@ The answer of a scenario is a sentence template with metric names as placeholder
 
 Text in brackets is repeated for each side, separated by commas. ``{system}`` is the side's title,
 ``{leader-region}`` the region of its leader. A noun after a colon follows the number in singular or
-plural ("1 key", "36 keys"). A sentence with ``{if lost-updates or lww-discarded}`` appears only if
+plural ("1 key", "36 keys"). A sentence with ``{if lost-updates or lost-writes}`` appears only if
 one of these metrics is above 0. ``analysis.headline`` fills in the template.
 
 A metric whose name begins with ``fault-`` covers all faults; ``fault2-`` selects the second one.

@@ -96,6 +96,9 @@ class Metric:
     operation: str = ""  # READ or WRITE, if it is about only one of them
     # It is a number or a fraction of lost, stale, resurrected, duplicated or inconsistent data.
     counts_anomalies: bool = False
+    # It counts what one mechanism does, and no harm to the application. A design without that
+    # mechanism has 0, so tables compare it only if the scenario names it.
+    counts_mechanism: bool = False
     digits: int | None = None  # significant digits, if it rests on too few requests for three
     denominator: Denominator | None = None
     phrase: CountPhrase | None = None

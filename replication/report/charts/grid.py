@@ -12,6 +12,7 @@ from replication.analysis.metrics.lookup import find_worst_run, format_metric, m
 from replication.analysis.worst_run import WORST_RUN_NOTE, WorstRun
 from replication.checker.findings import Verdict, worst_verdict
 from replication.plan.metrics import PreferredDirection, Unit, find_metric, metric_unit
+from replication.plan.quantity import LowerBound
 from replication.report.charts import plot
 from replication.report.charts.requests import load_axis, request_legend, request_marks
 from replication.report.charts.svg import LinearScale
@@ -235,7 +236,10 @@ def _covering_cell(column: Column, runs: Sequence[Run]) -> GridCell:
     if column.draw == "total":
         values = (metric_value(run.side, column.metric) for run in runs)
         if counts := [value for value in values if value is not None]:
-            total = Span(format_metric(column.metric, sum(counts)), "strong")
+            amount = sum(counts)
+            if any(isinstance(count, LowerBound) for count in counts):
+                amount = LowerBound(amount)
+            total = Span(format_metric(column.metric, amount), "strong")
             anomaly = find_worst_run(column.metric, counts)
             if anomaly is None or not anomaly.frequency:
                 return GridCell(total, is_zero=not any(counts))

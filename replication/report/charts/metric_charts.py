@@ -22,10 +22,8 @@ from replication.report.documents.tables import (
 from replication.wording.amounts import MILLISECOND_NS, format_duration_ns, format_exact_ms
 
 LOSS_METRICS = (
-    "lost-or-discarded",
     "lost-writes",
     "lost-updates",
-    "lww-discarded",
     "lost-elements",
     "lost-increments",
 )
@@ -35,7 +33,7 @@ _TIMEOUTS = "A curve ends below 100 % by the requests that timed out. "
 
 
 def bar_chart(title: str, rows: Sequence[Result]) -> Chart | None:
-    """Return a bar for each row: its value, with a dot for each run. Data loss is red.
+    """Return a bar for each row: its value, with a dot for each run. Lost data has its own colours.
 
     If all values are 0, the chart has only a caption that says so.
     """
@@ -54,11 +52,13 @@ def bar_chart(title: str, rows: Sequence[Result]) -> Chart | None:
     ]
     if all(is_zero(series, metric) for _, series, metric, _ in present):
         return Chart(title, Markup(), Table([], []), f"Zero in every run. {caption}")
+    if all(figure.is_none_seen or is_zero(series, m) for _, series, m, figure in present):
+        return Chart(title, Markup(), Table([], []), f"None seen in any run. {caption}")
     caption = f"{caption} {worst_run_note(figure for *_, figure in present)}".strip()
     bars = [
         plot.Bar(
             label,
-            "loss" if metric_path(metric) in map(metric_path, LOSS_METRICS) else series.family,
+            _bar_class(series, metric),
             figure.shown.value,
             str(figure.estimate if figure.is_estimate else figure.text_with_frequency)
             + _control_note(series, metric),
@@ -74,6 +74,13 @@ def bar_chart(title: str, rows: Sequence[Result]) -> Chart | None:
             [(svg.element("circle", cx=11, cy=6, r=4, class_="sample"), "one run")]
         )
     return Chart(title, html, Table(["", "Value"], data, content="numbers"), caption)
+
+
+def _bar_class(series: Series, metric: str) -> str:
+    path = metric_path(metric)
+    if path == metric_path("lost-updates"):
+        return "overwritten"
+    return "loss" if path in map(metric_path, LOSS_METRICS) else series.family
 
 
 def _varies(figure: Figure) -> bool:

@@ -13,6 +13,7 @@ from itertools import pairwise
 from markupsafe import Markup
 
 from replication.analysis.findings import RunFindings, SideFindings
+from replication.analysis.headline.losses import describe_losses
 from replication.checker.findings import Verdict
 from replication.report.charts import lanes, plot, series_timelines, svg
 from replication.report.charts.series_timelines import fault_bands, seconds
@@ -20,14 +21,13 @@ from replication.report.charts.witness_chart import witness_anchor
 from replication.report.documents.formats import format_time, verdict_symbol
 from replication.report.documents.model import Chart
 from replication.wording.amounts import format_exact_ms, format_rate
-from replication.wording.phrases import pluralize
 
 BARS_MAX = 240
 OUTCOMES = {
     "kept": "ok",
     "unknown": "unknown",
     "fail": "fail",
-    "loss": "acknowledged, then lost or overwritten",
+    **series_timelines.LOSS_MEANINGS,
 }
 _OUTCOMES_HEIGHT = 96
 _LATENCY_HEIGHT = 150
@@ -94,6 +94,9 @@ class _OutcomePanels:
         layers = [series_timelines.outcome_layers(side, ("reads", "writes")) for side in self.sides]
         self.bar_s, stacks = series_timelines.stack_bars(self.sides, layers, BARS_MAX)
         self.stacks = {side.family: stack for side, stack in zip(self.sides, stacks, strict=True)}
+        self.drawn_losses = {
+            css for css in series_timelines.LOSS_MEANINGS if any(own[css] for own in layers)
+        }
         # After an outage the backlog is served at once, and that peak must not flatten the rest
         # of the run. Higher bars are clipped and labelled with their rate.
         rates = sorted(bar.total() / self.bar_s for stack in stacks for bar in stack if bar) or [1]
@@ -101,9 +104,10 @@ class _OutcomePanels:
         self.y = plot.linear_axis(min(rates[-1], usual * 1.4), "{:,.10g}/s".format, 3)
 
     def title(self, side: SideFindings) -> str:
-        lost = sum(count for _, count in side.conflicts.losses_over_time)
-        losses = f": {pluralize(lost, 'acknowledged write')} lost or overwritten" if lost else ""
-        return side.title + (losses if any(side.operations.values()) else ": nothing was measured")
+        if not any(side.operations.values()):
+            return f"{side.title}: nothing was measured"
+        losses = describe_losses(side) if self.drawn_losses else ""
+        return f"{side.title}: {losses}" if losses else side.title
 
     def marks(self, side: SideFindings) -> Iterator[str]:
         stack = self.stacks[side.family]
@@ -117,8 +121,8 @@ class _OutcomePanels:
             yield plot.label(self.x, self.y, top, f"▲ {format_rate(peak)}", "start", below=True)
 
     def legend(self) -> list[tuple[str, str]]:
-        has_losses = any(side.conflicts.losses_over_time for side in self.sides)
-        meanings = {css: text for css, text in OUTCOMES.items() if css != "loss" or has_losses}
+        unused = series_timelines.LOSS_MEANINGS.keys() - self.drawn_losses
+        meanings = {css: text for css, text in OUTCOMES.items() if css not in unused}
         return [(plot.swatch(css), text) for css, text in {**meanings, "fault": "fault"}.items()]
 
 

@@ -5,6 +5,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from math import ceil
 
 from replication.analysis.findings import SideFindings
+from replication.analysis.headline.losses import describe_losses
+from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.report.charts import plot
 from replication.report.documents.model import Cell, Chart, Span, Table
 from replication.report.documents.series import Run, Series, comparable
@@ -15,6 +17,10 @@ BUCKET_NS = 100_000_000  # of ``Availability.buckets``
 _BARS_MAX = 40
 _HEIGHT = 70
 _LOSS_HEIGHT_MIN = 0.03  # of the frame: a single lost write stays visible among thousands
+_ONE_RUN = "The counts are writes of one run: the worst, if any run lost data."
+# The layers of lost data, by CSS class.
+LOSS_MEANINGS = {"loss": "lost write", "overwritten": "lost update"}
+_LOSS_METRICS = {"loss": "lost-writes", "overwritten": "lost-updates"}
 Layers = Mapping[str, Counter[int]]  # CSS class -> count in each bucket; stacked in this order
 
 
@@ -31,32 +37,44 @@ def outcome_layers(side: SideFindings, kinds: Iterable[str]) -> Layers:
         for index, counts in enumerate(group.buckets, warmup_buckets):
             for layer, count in zip(layers.values(), counts, strict=True):
                 layer[index] += count
-    lost = _by_bucket(side, side.conflicts.losses_over_time)
-    return {"loss": lost, **layers, "kept": layers["kept"] - lost}
+    lost = loss_layers(side)
+    return {**lost, **layers, "kept": layers["kept"] - lost["loss"] - lost["overwritten"]}
+
+
+def loss_layers(side: SideFindings) -> Layers:
+    """Return the lost writes and the lost updates, by the time of their acknowledgement."""
+    report = side.conflicts
+    both = _by_bucket(side, report.losses_over_time)
+    writes = _by_bucket(side, report.lost_writes_over_time)
+    # The findings of earlier releases have one series for all kinds of loss.
+    if report.lost_count and not writes:
+        writes = both
+    return {"loss": writes, "overwritten": both - writes if report.lost_update_count else Counter()}
 
 
 def writes_chart(title: str, all_series: Sequence[Series], typical_by: str) -> Chart | None:
-    """Return the outcomes of writes over time, with the lost ones in red.
+    """Return the outcomes of writes over time, with the lost writes and the lost updates.
 
-    Each panel shows the run that has the shown value of the metric ``typical_by``.
+    Each panel shows the run with the worst loss, as tables do. If none lost data, it shows the run
+    that has the shown value of the metric ``typical_by``.
     """
 
     def layers(side: SideFindings) -> Layers:
         found = outcome_layers(side, ["writes"])
         return {
-            **{css: found[css] for css in ("loss", "kept")},
+            **{css: found[css] for css in (*LOSS_MEANINGS, "kept")},
             "unserved": found["fail"] + found["unknown"],
         }
 
     def typical(series: Series) -> Run:
-        return series.typical_run(typical_by)
+        return _worst_loss_run(series) or series.typical_run(typical_by)
 
     meanings = {
         "kept": "acknowledged and kept",
-        "loss": "acknowledged, then lost",
+        **LOSS_MEANINGS,
         "unserved": "refused or timed out",
     }
-    counted = "The counts are writes of one run, and include lost writes of its warm-up."
+    counted = f"{_ONE_RUN} They include the losses of its warm-up."
     return _stacked_chart(title, all_series, typical, layers, meanings, counted)
 
 
@@ -65,27 +83,24 @@ def conflicts_chart(title: str, all_series: Sequence[Series]) -> Chart | None:
 
     def layers(side: SideFindings) -> Layers:
         return {
-            "loss": _by_bucket(side, side.conflicts.losses_over_time),
+            **loss_layers(side),
             "sibling": _by_bucket(side, side.conflicts.siblings_over_time),
         }
 
-    meanings = {"sibling": "kept as a sibling", "loss": "acknowledged, then lost"}
-    counted = "The counts are writes of one run: the worst, if any run lost writes."
-    return _stacked_chart(title, all_series, worst_conflict_run, layers, meanings, counted)
+    meanings = {"sibling": "kept as a sibling", **LOSS_MEANINGS}
+    return _stacked_chart(title, all_series, worst_conflict_run, layers, meanings, _ONE_RUN)
 
 
 def worst_conflict_run(series: Series) -> Run:
     """Return the run with the worst loss, or with the median number of siblings if none lost."""
-    for metric in (
-        "lost-elements",
-        "lost-increments",
-        "lww-discarded",
-        "lost-updates",
-        "lost-writes",
-    ):
+    return _worst_loss_run(series) or series.typical_run("sibling-sets")
+
+
+def _worst_loss_run(series: Series) -> Run | None:
+    for metric in ("lost-writes", "lost-updates", "lost-elements", "lost-increments"):
         if (figure := series.figure(metric)) and figure.shown.value:
             return figure.shown.run
-    return series.typical_run("sibling-sets")
+    return None
 
 
 def _by_bucket(side: SideFindings, counts: Iterable[tuple[int, int]]) -> Counter[int]:
@@ -108,6 +123,8 @@ def _stacked_chart(
     shown = [(series, run) for series, run in runs if any(layers_of(run.side).values())]
     if not shown:
         return None
+    if all(run.side.conflicts.lost_update_count is None for _, run in shown):
+        meanings = {css: text for css, text in meanings.items() if css != "overwritten"}
     layers = [layers_of(run.side) for _, run in shown]
     bar_s, stacks = stack_bars([run.side for _, run in shown], layers, _BARS_MAX)
     x = plot.linear_axis(len(stacks[0]) * bar_s, "{:g} s".format, 7)
@@ -118,16 +135,22 @@ def _stacked_chart(
     rows: list[list[Cell]] = []
     for (series, run), panel, stack in zip(shown, layers, stacks, strict=True):
         marks = [*fault_bands(run.side, x), *stacked_marks(x, y, stack, bar_s, meanings)]
-        lost = panel["loss"].total()
-        heading = f"{series.name}: {lost or 'none'} lost"
+        losses = describe_losses(run.side)
+        heading = f"{series.name}: {losses}" if losses else series.name
         html += plot.draw_plot(x, y, marks, title=heading, height=_HEIGHT)
-        totals = (Span(f"{panel[css].total():,}", "", run.href) for css in meanings)
+        totals = (Span(_layer_total(run.side, panel, css), "", run.href) for css in meanings)
         rows.append([series.name, *totals])
     caption = f"{counted} A bar covers {bar_s:g} s. {source_note(all_series)}"
     if empty := [series.name for series, run in runs if not any(run is r for _, r in shown)]:
-        caption += f" There were no such writes for {'; '.join(empty)}."
+        caption += f" No such writes were seen for {'; '.join(empty)}."
     columns = ["", *(meaning.capitalize() for meaning in meanings.values())]
     return Chart(title, html, Table(columns, rows, content="numbers"), caption)
+
+
+def _layer_total(side: SideFindings, layers: Layers, css: str) -> str:
+    if metric := _LOSS_METRICS.get(css):
+        return format_metric(metric, metric_value(side, metric))
+    return f"{layers[css].total():,}"
 
 
 def stack_bars(
@@ -162,8 +185,10 @@ def stacked_marks(
         across, bottom = (index * bar_s, (index + 0.9) * bar_s), 0.0
         for css, count in bar.items():
             height = count / bar_s if rates else count
-            top = bottom + max(height, _LOSS_HEIGHT_MIN * y.scale.high if css == "loss" else 0)
-            tooltip = f"{across[0]:.1f} s: {count:,} {meanings[css]}"
+            top = bottom + max(
+                height, _LOSS_HEIGHT_MIN * y.scale.high if css in LOSS_MEANINGS else 0
+            )
+            tooltip = f"{across[0]:.1f} s: {meanings[css]} ({count:,})"
             yield plot.area(x, y, across, (bottom, top), css, tooltip)
             bottom = top
 

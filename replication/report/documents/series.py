@@ -26,6 +26,7 @@ from replication.plan.quantity import (
     LowerBound,
     Quantity,
     bounded_median,
+    is_none_seen,
     refused_share,
     with_refused_share,
 )
@@ -113,7 +114,18 @@ class Figure:
     def shown(self) -> Sample:
         """The value that reports show: the worst run's for an anomaly, and else the median."""
         worst = self.worst
-        return self.median if worst is None else self.samples[worst.position]
+        if worst is None:
+            return self.median
+        sample = self.samples[worst.position]
+        # A run that has only a lower bound may have been worse.
+        if any(isinstance(each.value, LowerBound) for each in self.samples):
+            return replace(sample, value=LowerBound(sample.value))
+        return sample
+
+    @property
+    def is_none_seen(self) -> bool:
+        """Whether the metric is a count, which is 0 only because no read proves more."""
+        return is_none_seen(base_metric(self.metric), self.shown.value)
 
     @property
     def worst(self) -> WorstRun | None:
@@ -191,7 +203,8 @@ class Figure:
             return ""
         samples = [self.shown] if self.frequency else self._middle
         sides = combine_seeds([sample.run.side for sample in samples])
-        return describe_denominator(self.metric, sides, with_noun=with_noun)
+        text = describe_denominator(self.metric, sides, with_noun=with_noun)
+        return text.replace(" of ", " in ", 1) if self.is_none_seen else text
 
     def ends(self) -> tuple[Span, Span]:
         """Return the lowest and the highest value, as links to their runs."""

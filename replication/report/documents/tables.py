@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from replication.analysis.worst_run import WORST_RUN_NOTE
 from replication.plan.metrics import find_metric, metric_path
 from replication.plan.metrics import metric_label as catalogue_label
+from replication.plan.quantity import upper_limit
 from replication.report.documents.model import Cell, Span, Table
 from replication.report.documents.series import (
     RANDOM_NODE,
@@ -90,9 +91,9 @@ def source_note(all_series: Iterable[Series]) -> str:
 
 
 def is_zero(series: Series, metric: str) -> bool:
-    """Return whether a series has a metric, and it is 0 in every run that has it."""
+    """Return whether a series has a metric, and it is exactly 0 in every run that has it."""
     figure = series.figure(metric)
-    return figure is not None and not any(sample.value for sample in figure.samples)
+    return figure is not None and not any(upper_limit(sample.value) for sample in figure.samples)
 
 
 def describe_zero_rows(labels: Iterable[str]) -> str:

@@ -40,9 +40,8 @@ CONFLICT_METRICS = (
     ("Kept: siblings from blind writes", "blind-siblings"),
     ("Merged: sibling sets that a client resolved", "sibling-sets-resolved"),
     ("Unresolved: keys with siblings at the end", "siblings-left"),
-    ("Lost: to a concurrent read-modify-write (lost updates)", "lost-updates"),
-    ("Lost: to last-write-wins, in addition to lost updates", "lww-discarded"),
-    ("Lost: dropped by the store", "lost-writes"),
+    ("Lost updates: overwritten by a client that had not read them", "lost-updates"),
+    ("Lost writes: dropped by the store", "lost-writes"),
     ("Updates acknowledged, including the warm-up", "acknowledged-updates"),
     ("Result: items missing at the end", "lost-elements"),
     ("Result: percentage of acknowledged items missing", "lost-elements-share"),
@@ -51,10 +50,9 @@ CONFLICT_METRICS = (
 )
 
 _LOSS_NOTE = (
-    "A lost write counts in one row only. If two read-modify-writes overlap in time and one "
-    "overwrites the other, that is a lost update, which also happens on a single node. The row "
-    "for last-write-wins counts the other writes that it discarded, such as those from opposite "
-    "sides of a partition."
+    "A write counts once: as a lost write if the store dropped it, and otherwise as a lost update. "
+    "Updates are lost if they overlap in time, which also happens on a single node, or if a client "
+    "reads a stale value, as in a network partition."
 )
 _BLIND_NOTE = (
     "Concurrent writes overlapped in time, were separated by a partition, or followed a stale "
@@ -82,27 +80,33 @@ def conflict_blocks(all_series: Sequence[Series]) -> Iterator[Block]:
 
 
 def _losses_by_period(series: Series) -> Line:
-    """Return when the lost writes of the worst run were acknowledged, if it had a fault."""
+    """Return when the worst run's lost writes and updates were acknowledged, if it had a fault."""
     run = series_timelines.worst_conflict_run(series)
     faults = [fault for fault in run.side.faults if fault.injected_ns is not None]
     figures = (series.figure(metric) for metric in LOSS_METRICS)
     has_losses = any(figure and figure.shown.value for figure in figures)
     if not faults or not has_losses or not run.side.conflicts.losses_over_time:
         return []
-    start_ns = min(fault.injected_ns or 0 for fault in faults)
-    end_ns = max(fault.healed_ns or run.side.load_end_ns for fault in faults)
-    counts: Counter[int] = Counter()
+    spans = [(fault.injected_ns or 0, fault.healed_ns or run.side.load_end_ns) for fault in faults]
+    counts: Counter[str] = Counter()
     for bucket_ns, count in run.side.conflicts.losses_over_time:
         middle_ns = bucket_ns + series_timelines.BUCKET_NS // 2
-        counts[(middle_ns >= start_ns) + (middle_ns >= end_ns)] += count
+        if any(start_ns <= middle_ns < end_ns for start_ns, end_ns in spans):
+            counts["during"] += count
+        else:
+            counts["before" if middle_ns < min(spans)[0] else "after"] += count
     before, during, after = (
-        Span(f"{counts[i]:,}", "strong", run.href, run.command) for i in range(3)
+        Span(f"{counts[period]:,}", "strong", run.href, run.command)
+        for period in ("before", "during", "after")
     )
     which = " of the worst run" if len(series.runs) > 1 else ""
+    periods = "before the fault", "during it", "after it"
+    if len(faults) > 1:
+        periods = "before the faults", "during one", "between or after them"
     return [
-        Span(f"{series.name}: of the lost writes{which}, "),
-        *(before, Span(" were acknowledged before the fault, ")),
-        *(during, Span(" during it and "), after, Span(" after it.")),
+        Span(f"{series.name}: of the lost writes and updates{which}, "),
+        *(before, Span(f" were acknowledged {periods[0]}, ")),
+        *(during, Span(f" {periods[1]} and "), after, Span(f" {periods[2]}.")),
     ]
 
 

@@ -10,6 +10,7 @@ from operator import attrgetter
 from typing import Any
 
 from replication.analysis.findings import SideFindings
+from replication.analysis.headline.losses import describe_losses
 from replication.analysis.metrics.lookup import AT_LEAST, NO_OUTAGE, describe_refused
 from replication.analysis.records.data import ConcurrentPair, Conflict, ConvergenceReport
 from replication.analysis.records.service import Failover, FailoverPrediction, Percentiles
@@ -118,18 +119,20 @@ def _conflict_sentences(side: SideFindings) -> Iterable[str]:
         yield "No operation was measured."
     elif not report.pair_count and not report.sibling_sets and not report.vanished_count:
         yield "No concurrent versions were seen."
-    losses = {
-        "lost writes": report.lost_count or 0,
-        "lost updates": report.lost_update_count or 0,
-        "discarded by last-write-wins": report.lww_discarded_count or 0,
-    }
+    if report.lost_count or report.lost_update_count:
+        yield f"Data loss: {describe_losses(side)}."
+    if report.lww_discarded_count:
+        yield (
+            f"Last-write-wins discarded {pluralize(report.lww_discarded_count, 'write')}. "
+            "That loses data only if the write was a read-modify-write, or the winner was older."
+        )
     siblings = {
         "concurrent writes": report.concurrent_siblings or 0,
         "blind writes": report.blind_siblings or 0,
     }
     for label, counts in (
-        ("Data loss by kind", losses),
-        ("Data loss by cause", report.losses_by_cause or report.vanished_by_cause),
+        ("Data loss by cause", report.losses_by_cause),
+        ("Writes overwritten unread, by cause", report.vanished_by_cause),
         ("Siblings by cause", siblings),
         ("Sibling sets by outcome", report.ended),
         ("Sibling sets resolved, by client", report.resolvers),
@@ -169,7 +172,7 @@ def _conflict_tables(side: SideFindings) -> Iterable[Table]:
     yield from table(
         "Keys with the most conflicts",
         report.worst_keys,
-        "key; lost writes = vanished; deletes undone = undone; differs at the end = differs;"
+        "key; overwritten unread = vanished; deletes undone = undone; differs at the end = differs;"
         "unacknowledged writes applied = appeared; stale reads = stale_reads; "
         "most siblings = sibling_count_max; sibling sets = sibling_sets; pairs",
     )

@@ -5,26 +5,17 @@ from collections.abc import Iterator, Sequence
 from itertools import chain, permutations
 
 from replication.analysis.findings import RunFindings, SideFindings
-from replication.plan.fault_kinds import fault_spec
-from replication.protocol import Family
+from replication.analysis.metrics.lookup import is_lower_bound, metric_value
 from replication.report.documents.formats import format_time
 from replication.wording.amounts import format_duration_ns
 from replication.wording.notes import Note, Priority, distinct_notes
 from replication.wording.phrases import pluralize
 
 _NUMBERED_FAULT = re.compile(r"\bfault(\d+)-")
-_COUNTS_DISCARDED = re.compile("discarded|lost-updates|lost-writes")
 _COUNTS_DIVERGENCE = re.compile("converged|differing")
 _LOSSES_ARE_LOWER_BOUNDS = (
-    "Lost writes are lower bounds, and don't rank the systems: an overwritten write can be proved "
-    "lost only from a leader's log order."
-)
-_DISCARDED_UPDATES = (
-    "A write counts as discarded only if a single node would not have overwritten it too."
-)
-_DISCARDED_PUTS = (
-    "A write that a later put overwrote does not count as discarded, unless a partition "
-    "separated the two."
+    'A loss with "at least" or "none seen" counts only what reads prove, so it does not rank the '
+    "systems. A later write can hide a loss; more keys make that rarer."
 )
 
 
@@ -44,8 +35,10 @@ def explain_figures(runs: Sequence[RunFindings]) -> list[Note]:
 
 def _explain_losses(run: RunFindings, side: SideFindings) -> Iterator[tuple[str, str]]:
     conflicts = side.conflicts
-    if conflicts.lost_count and any(fault_spec(fault.kind).loses_data for fault in side.faults):
-        yield "losses-lower-bound", _LOSSES_ARE_LOWER_BOUNDS
+    for metric in ("lost-writes", "lost-updates"):
+        has_loss = any(metric_value(each, metric) for each in run.sides.values())
+        if has_loss and is_lower_bound(side, metric):
+            yield "losses-lower-bound", _LOSSES_ARE_LOWER_BOUNDS
     for event in side.standbys if conflicts.lost_count else ():
         if event.asynchronous:
             at = format_time(event.at_ns, side.load_start_ns)
@@ -53,15 +46,6 @@ def _explain_losses(run: RunFindings, side: SideFindings) -> Iterator[tuple[str,
                 "no-standby",
                 f"At {at}, the primary {event.node} of {side.title} went on without a standby.",
             )
-    counted = (conflicts.lww_discarded_count or 0) + (conflicts.lost_update_count or 0)
-    if (
-        conflicts.lww_discarded_count is not None
-        and (side.family == Family.LEADER or _COUNTS_DISCARDED.search(_quoted_metrics(run)))
-        and conflicts.dropped_by_timestamp > len(side.nodes) * counted
-    ):
-        # Only read-modify-write workloads have a count of lost updates.
-        rule = _DISCARDED_PUTS if conflicts.lost_update_count is None else _DISCARDED_UPDATES
-        yield "dropped-versions", f"{side.title} had more conflicts than discarded writes. {rule}"
 
 
 def _explain_durations(run: RunFindings, side: SideFindings) -> Iterator[tuple[str, str]]:

@@ -25,7 +25,7 @@ _PHASES: dict[str, str] = {
 _FIRST_PHASES = _PHASES | {StepName.ELECTED: "Failure detection and leader election"}
 _MARGIN = 1.15  # the timeline goes on after the last phase
 MAIN_METRIC = "fault-failed-or-slow"
-LOSS_METRIC = "lost-or-discarded"
+LOSS_METRIC = "lost-writes"
 CLIENT_METRICS = (
     *((metric_label(name), name) for name in ("baseline-failed-or-slow", MAIN_METRIC)),
     ("… that failed or timed out", "fault-failed"),
@@ -34,7 +34,7 @@ CLIENT_METRICS = (
     ("Write downtime (RTO)", "write-outage"),
     ("Read downtime", "read-outage"),
     ("Acknowledged writes lost (RPO)", LOSS_METRIC),
-    ("… that the store rolled back or dropped", "lost-writes"),
+    (metric_label("lost-updates"), "lost-updates"),
     ("Writes acknowledged during the fault", "fault-writes-acknowledged"),
     ("Reads acknowledged during the fault", "fault-reads-acknowledged"),
     ("Requests that failed", "failed-operations"),

@@ -7,6 +7,7 @@ from replication.analysis.findings import SideFindings
 from replication.analysis.headline.harms import Severity, harms_hidden_by_medians, largest_harms
 from replication.analysis.metrics.lookup import (
     AT_LEAST,
+    NONE_SEEN,
     combine_seeds,
     format_metric,
     have_mixed_disks,
@@ -38,8 +39,8 @@ _GROUP_NOTES = {
         "ranks as the slowest request."
     ),
     MetricGroup.FAULTS: "Covers the requests that were due while a fault was active.",
-    MetricGroup.DATA: "A lost write was dropped by the store; the count is a lower bound. "
-    "A lost update was overwritten by another client, which also happens on a single node.",
+    MetricGroup.DATA: "A lost write was dropped by the store. A lost update was overwritten by a "
+    "client that had not read it, which also happens on a single node.",
     MetricGroup.FAILOVER: (
         "Times are measured from the injection of the fault. With several faults, the maximum is "
         "shown."
@@ -195,6 +196,8 @@ def _expand_metrics(columns: Columns, requested: Sequence[str]) -> Iterator[Metr
     groups = dict.fromkeys(group for side in sides for group in side.client_groups)
     named = (metric for name in requested if (metric := find_metric(name)) and metric.name == name)
     for metric in dict.fromkeys([*METRICS, *named]):
+        if metric.counts_mechanism and metric.name not in requested:
+            continue
         if metric.path.startswith(BY_REGION):
             for name in regions:
                 label = metric.label_for(region=formats.sanitize_prose(name))
@@ -299,9 +302,9 @@ def _is_informative(texts: Sequence[str]) -> bool:
 
     A count of 0 is not, on its own or next to a dash (not applicable).
     """
-    if len(texts) == 1:
-        return texts[0] not in (DASH, "0")
-    return len({*texts}) > 1 and {*texts} != {DASH, "0"}
+    if {*texts} <= {DASH, "0", NONE_SEEN}:
+        return False
+    return len(texts) == 1 or len({*texts}) > 1
 
 
 def _comparison_note(metric: Metric, values: list[float | None]) -> str:

@@ -397,7 +397,12 @@ def _view_query(view: str, measures: Iterable[Metric]) -> str:
 
 
 _VIEW_METRICS = {
-    "comparison": [m for m in METRICS if m.is_primary or m.subject is MetricGroup.COST],
+    # Users' queries may select the column lww_discarded.
+    "comparison": [
+        m
+        for m in METRICS
+        if m.is_primary or m.subject is MetricGroup.COST or m.name == "lww-discarded"
+    ],
     "failover_report": [m for m in METRICS if m.subject is MetricGroup.FAILOVER],
     "conflict_report": [m for m in METRICS if m.subject is MetricGroup.DATA],
 }

@@ -32,22 +32,41 @@ def test_lost_updates_are_not_reported_as_lost_writes() -> None:
     side = raft("elements", 227, lost=227)
     side.conflicts.lost_update_count = 227
     assert build_headline(LOST, {"leader": side}) == (
-        "Raft lost 227 elements. It had 227 lost updates (clients overwrote each other)."
+        "Raft lost 0 of 541 acknowledged writes. It had 227 lost updates."
     )
     asked = "[{system} had {lost-updates:lost update}]."
     assert build_headline(asked, {"leader": side}) == "Raft had 227 lost updates."
 
 
-def test_a_replaced_sentence_keeps_its_other_metrics() -> None:
+def test_a_mechanism_is_counted_only_if_the_template_names_it() -> None:
     side = raft()
     side.conflicts.lww_discarded_count = 48
-    side.availability["writes"].fail = 3
-    assert build_headline(
-        "[{system} lost {lost-writes} and refused {failed-writes}].", {"leader": side}
-    ) == (
-        "Raft lost 0 of 541 acknowledged writes and discarded 48 by last-write-wins. "
-        "Writes that definitely failed: 3 with Raft."
-    )
+    assert "48" not in build_headline(LOST, {"leader": side}) + build_headline("", {"leader": side})
+    assert "48" in build_headline("[{system} discarded {lww-discarded}].", {"leader": side})
+
+
+@pytest.mark.parametrize("template", ["", LOST, "[{system} took {write-p50}]."])
+def test_a_loss_of_one_side_is_given_for_both(template: str) -> None:
+    first, second = raft(), raft()
+    first.conflicts.lost_update_count = 0
+    second.title, second.conflicts.lost_update_count = "Dynamo", 17
+    headline = build_headline(template, {"leader": first, "leaderless": second})
+    assert "Raft had no lost updates, Dynamo 17." in headline
+
+
+@pytest.mark.parametrize(
+    ("template", "count", "sentence"),
+    [
+        ("", 3, "Raft lost at least 3 of 541 acknowledged writes."),
+        (LOST, 0, "Raft lost 0 of 541 acknowledged writes, as far as reads show."),
+        ("[{system} lost {lost-writes:write}].", 1, "Raft lost at least 1 write."),
+        ("[{system} lost {lost-writes:write}].", 0, "Raft lost no writes, as far as reads show."),
+    ],
+)
+def test_a_lower_bound_is_not_stated_as_exact(template: str, count: int, sentence: str) -> None:
+    side = raft()
+    side.conflicts.lost_count, side.conflicts.lower_bounds = count, ["lost_count"]
+    assert build_headline(template, {"leader": side}) == sentence
 
 
 def test_a_sentence_that_counts_every_loss_is_kept() -> None:
@@ -89,5 +108,4 @@ def test_a_counter_scenario_that_asks_for_lost_writes_reports_its_lost_increment
     history = Path(findings.folder or "") / "leaderless" / "history.jsonl"
     lost = recount.lost_increments(recount.read_records(history))
     assert lost > 0
-    assert findings.answer.startswith(f"Raft lost no increments, Dynamo {lost}.")
-    assert "Dynamo 0" not in findings.answer
+    assert f"Raft had no lost updates, Dynamo {lost}." in findings.answer

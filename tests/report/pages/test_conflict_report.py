@@ -9,7 +9,6 @@ from replication.analysis.records.data import KeyEvent, KeyHistory
 from replication.report.documents.model import plain_text
 from replication.report.documents.series import Run, Series
 from replication.report.pages import conflict_report
-from replication.report.pages.explanations import explain_figures
 from replication.report.storage.run_directory import read_findings
 from replication.suite.results import read_results
 from tests.support import findings_sample
@@ -98,11 +97,3 @@ def test_each_sibling_has_a_row_with_its_version():
         ["", "b", "{n2:1}"],
         ["It heals.", "", ""],
     ]
-
-
-def test_the_note_on_discarded_writes_has_no_second_count():
-    run = findings_sample.leader_crash()
-    conflicts = run.sides["leader"].conflicts
-    conflicts.lww_discarded_count, conflicts.dropped_by_timestamp = 31, 1_725
-    [note] = [note for note in explain_figures([run]) if note.kind == "dropped-versions"]
-    assert not re.search(r"\d", note.text)

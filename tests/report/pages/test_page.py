@@ -116,7 +116,7 @@ def test_a_long_run_merges_buckets_into_wider_bars() -> None:
     text = render_html(run)
     assert len(text.encode()) < PAGE_BYTES_MAX
     bars = re.findall(
-        r"<title>([\d.]+) s: ([\d,]+) ok</title>", run_timelines.outcomes_chart(run).html
+        r"<title>([\d.]+) s: ok \(([\d,]+)\)</title>", run_timelines.outcomes_chart(run).html
     )
     assert len(bars) <= 2 * run_timelines.BARS_MAX
     assert sum(int(count.replace(",", "")) for _, count in bars) == 2 * 2 * 30 * 36_000
@@ -249,11 +249,12 @@ def test_lost_writes_are_marked_where_they_were_acknowledged() -> None:
     assert marks(run_timelines.outcomes_chart(run), "loss") == []
     side = run.sides["leaderless"]
     at_ns = side.load_start_ns + 3_000_000_000
-    side.conflicts.losses_over_time = [(at_ns, 3)]
+    side.conflicts.losses_over_time = side.conflicts.lost_writes_over_time = [(at_ns, 3)]
+    side.conflicts.lost_count = 3
     chart = run_timelines.outcomes_chart(run)
     (bar,) = marks(chart, "loss")
     assert float(bar.get("x")[:-1]) == percent_at(run, at_ns)
-    assert "3 acknowledged writes lost or overwritten" in chart.html
+    assert "3 lost writes" in chart.html
 
 
 @pytest.mark.long

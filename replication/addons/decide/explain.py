@@ -39,6 +39,7 @@ from replication.addons.decide.trials import (
     trial_rate,
 )
 from replication.analysis.metrics.lookup import format_metric
+from replication.plan.quantity import upper_limit
 from replication.plan.regions import ROUND_TRIP_SOURCE
 from replication.report.documents.model import plain_text
 from replication.report.pages.rows import median_and_range
@@ -152,7 +153,7 @@ def describe_runs(advice: Advice) -> Iterator[str]:
     if not best.has_leader:
         yield "There is no failover, but requests to a machine that fails silently time out."
     if summary := summarize_partition(work, trials):
-        lost = summary.lost_writes_text if summary.lost_writes else "none"
+        lost = summary.lost_writes_text if upper_limit(summary.lost_writes) else "none"
         yield (
             f"{leader_region(work)} isolated for {format_exact_ms(partition_ms(work))}. Its "
             f"clients: {describe_side(summary.isolated)}. Clients elsewhere: "

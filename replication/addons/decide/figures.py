@@ -19,6 +19,7 @@ from replication.addons.decide.trials import (
     outage_or_infinity,
     summarize_metric,
 )
+from replication.analysis.headline.counts import count_in_sentence
 from replication.backends.measured import LOSS, OUTAGE, Measurement, find_measurement
 from replication.backends.models import load_models
 from replication.protocol import MILLISECOND_NS, SECOND_NS
@@ -140,7 +141,8 @@ def design_losses(needs: Needs, candidate: Candidate, trials: Sequence[Trial]) -
         basis = f"a write is on {candidate.copies} machines before it is acknowledged"
         yield _loss(False, Provenance.DERIVED, basis)
     if (partition := summarize_partition(needs, trials)) and partition.lost_writes:
-        text, basis = pluralize(partition.lost_writes, "write"), _partition_basis(partition.runs)
+        text = count_in_sentence(partition.lost_writes, "write")
+        basis = _partition_basis(partition.runs)
         basis += f", of which {partition.runs_with_losses} lost writes"
         yield Figure(partition.lost_writes, text, _trial_provenance(trials), basis)
 

@@ -8,9 +8,10 @@ from statistics import median
 from replication.addons.decide.candidates import leader_region, node_names, rank_leaders, region_of
 from replication.addons.decide.needs import Needs
 from replication.addons.decide.trials import PARTITION, Trial, outage_or_infinity, partition_ms
-from replication.analysis.metrics.lookup import metric_value
+from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.analysis.worst_run import with_frequency
 from replication.plan.metrics import WRITE
+from replication.plan.quantity import bounded_max
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,7 +30,7 @@ class PartitionSummary:
     others: SideAvailability  # the clients in all other regions
     # The longest outage on the side with most of the nodes; of equal sides, on the better one.
     outage_ns: float
-    lost_writes: int  # the most in one run
+    lost_writes: float  # the most in one run; it may be a ``LowerBound``
     runs_with_losses: int
     runs: int
     trial: Trial  # the run that lost the most writes; of several, the one with the longest outage
@@ -37,7 +38,8 @@ class PartitionSummary:
     @property
     def lost_writes_text(self) -> str:
         """The most lost writes, with the number of runs that lost any."""
-        return with_frequency(f"{self.lost_writes:,}", self.runs_with_losses, self.runs)
+        count = format_metric("lost-writes", self.lost_writes)
+        return with_frequency(count, self.runs_with_losses, self.runs)
 
 
 def isolated_nodes(needs: Needs) -> int:
@@ -57,15 +59,16 @@ def summarize_partition(needs: Needs, trials: Sequence[Trial]) -> PartitionSumma
     excess = 2 * isolated_nodes(needs) - len(node_names(needs))
     outage_ns = isolated_ns if excess > 0 else others_ns if excess else min(isolated_ns, others_ns)
     worst = max(runs, key=lambda run: (_count(run, "lost-writes"), _count(run, "write-outage")))
-    lost_writes = _count(worst, "lost-writes")
+    lost_writes = bounded_max(_count(run, "lost-writes") for run in runs)
     with_losses = sum(_count(run, "lost-writes") > 0 for run in runs)
     return PartitionSummary(
         _median(isolated), _median(others), outage_ns, lost_writes, with_losses, len(runs), worst
     )
 
 
-def _count(run: Trial, metric: str) -> int:
-    return round(metric_value(run.side, metric) or 0)
+def _count(run: Trial, metric: str) -> float:
+    value = metric_value(run.side, metric)
+    return 0 if value is None else value
 
 
 def _side_availability(needs: Needs, run: Trial, *, isolated: bool) -> SideAvailability:

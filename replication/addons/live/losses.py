@@ -5,9 +5,9 @@ request for the key is nevertheless answered. With a single leader only the late
 since no other replica will be asked; otherwise all count, including crashed and fallback nodes. A
 delete is lost if a read returns the value that it deleted.
 
-The rule for replacement is that of ``analysis.checks.durability`` and ``conflicts``: a write may be
-replaced by one that had read it, directly or transitively. Where puts overwrite, it may also be
-replaced by one that did not end before it began.
+A write may be replaced by one that had read it, directly or transitively. Where puts overwrite, a
+blind put may also be replaced by one that did not end before it began. A read-modify-write may not,
+whatever the design: that is a **lost update**.
 
 A **stale read** misses a write that was acknowledged before the read began, and that is newer than
 every version it returned (``analysis.metrics.staleness``).
@@ -19,10 +19,24 @@ from dataclasses import dataclass, field
 
 from replication.history import NodeEvent, Operation, OperationKind, Outcome
 from replication.history.record import effective_end_ns
+from replication.plan.model import Update
+from replication.plan.plan import Plan
+from replication.plan.workload import GeneratedWorkload
 from replication.promises import Promises
 from replication.protocol import NodeId
 
 WATCHED_WRITES_MAX = 300  # writes per key that are watched for loss; older ones are assumed safe
+
+
+def has_updates(plan: Plan) -> bool:
+    """Return whether the scenario's writes are read-modify-writes.
+
+    The page's clients also read before a blind put (``Update.REPLACE``), only to avoid siblings.
+    """
+    workload = plan.workload
+    if not isinstance(workload, GeneratedWorkload):
+        return False
+    return workload.read_before_write or workload.update not in (None, Update.REPLACE)
 
 
 @dataclass(slots=True)
@@ -59,11 +73,8 @@ class LossDetector:
         """Create a detector. Set ``updates`` if the workload's writes are read-modify-write."""
         self._one_leader = promises.has_leader
         # If set, a write is replaced only by one that had read it.
-        self._replaced_only_if_read = promises.keeps_siblings or (
-            updates and not promises.one_order
-        )
-        self._is_last_write_wins = not (promises.one_order or promises.keeps_siblings)
-        self._lww_dropped: set[str] = set()  # writes that a node dropped for a higher timestamp
+        self._replaced_only_if_read = promises.keeps_siblings or updates
+        self._can_lose_updates = updates and not promises.keeps_siblings
         self._keys: dict[str, _KeyState] = {}
         self._lost: set[str] = set()
         self._leader: tuple[int, NodeId] = (0, "")  # the latest, with its term
@@ -132,17 +143,14 @@ class LossDetector:
                 key.watched.pop(write_id, None)
                 yield write
 
-    def record_version_dropped(self, event: NodeEvent) -> None:
-        """Record that a node discarded a write in favour of one with a higher timestamp."""
-        self._lww_dropped.add(event.fields["dropped"]["write_id"])
-
-    def is_discarded_by_last_write_wins(self, write: Operation) -> bool:
-        """Return whether a missing write was discarded by last-write-wins conflict resolution."""
-        if not self._is_last_write_wins:
+    def is_lost_update(self, write: Operation) -> bool:
+        """Return whether a client overwrote a missing write; otherwise the store dropped it."""
+        was_rolled_back = self._one_leader and write.node != self._leader[1]
+        if was_rolled_back or not self._can_lose_updates:
             return False
         key = self._keys[write.key]
         versions = {version for stored in key.stored.values() for version in stored}
-        return key.may_overwrite(versions, write) or write.write_id in self._lww_dropped
+        return key.may_overwrite(versions - {write.write_id}, write)
 
     def detect_losses(self, now_ns: int) -> Iterator[tuple[int, Operation]]:
         """Yield (time in ns, write) for each acknowledged write that is newly known to be lost."""

@@ -214,8 +214,8 @@ class FactEmitter:
 
     def _emit_loss(self, time_ns: int, write: Operation) -> None:
         value = self._written_label(write)
-        discarded = self._losses.is_discarded_by_last_write_wins(write)
-        fate = "last-write-wins discarded it" if discarded else "it is lost"
+        overwritten = self._losses.is_lost_update(write)
+        fate = "another client overwrote it (a lost update)" if overwritten else "it is lost"
         description = f"had its write of {value} acknowledged, but {fate}"
         if self._carts is not None:
             description = f"added {value} to the cart and got an ok, but {fate}"
@@ -228,7 +228,7 @@ class FactEmitter:
             words=description if value else "had a delete acknowledged, but the value is back",
             value=value,
             since=write.complete_ns,
-            discarded=discarded,
+            overwritten=overwritten,
         )
 
     def emit_events(self, events: Iterable[NodeEvent]) -> None:
@@ -237,8 +237,6 @@ class FactEmitter:
             kind, fields = event.name, event.fields
             if kind == "commands_executed":
                 continue  # statistics, which would displace the captions of other events
-            if kind == "version_dropped":
-                self._losses.record_version_dropped(event)
             if kind == "role_changed":
                 role, term, leader = fields["role"], fields["term"], fields["leader"] or ""
                 self._emit_role(event.time_ns, event.node, role, term, leader)

@@ -19,7 +19,7 @@ from threading import Thread
 from typing import Any, TypeVar, cast
 
 from replication.addons.live.library import InstalledScenarios
-from replication.addons.live.losses import LossDetector
+from replication.addons.live.losses import LossDetector, has_updates
 from replication.addons.live.observations import (
     INACTIVE_ROLES,
     KEY_LABELS,
@@ -206,7 +206,7 @@ class RealClusterObserver:
         self._promises = load_backend(choice.path).promises(choice.settings, len(plan.nodes))
         # Key ranges have separate leaders, whose changes produce no events.
         self._has_range_leaders = state.family is Family.LEADER and not self._promises.has_leader
-        self._facts = FactEmitter(LossDetector(self._promises, updates=True))
+        self._facts = FactEmitter(LossDetector(self._promises, updates=has_updates(plan)))
         self._delivered_until_ns = 0
         self._driver = LoadDriver(self)
         self._control = ControlClient(state.endpoints, state.secret)

@@ -10,7 +10,7 @@ from google.protobuf.message import Message
 
 from replication.addons.live.accounts import BalanceTracker, NamedAccountsWorkload
 from replication.addons.live.carts import CartTracker, is_cart_plan
-from replication.addons.live.losses import LossDetector
+from replication.addons.live.losses import LossDetector, has_updates
 from replication.addons.live.observations import (
     INACTIVE_ROLES,
     Fact,
@@ -76,7 +76,7 @@ class SimulatedClusterObserver:
         self.cluster = VirtualCluster(self.world)
         self._loop = VirtualLoop(self.world.timeline)
         self._execution = Execution(plan, family, self.cluster, earlier, None)
-        updates = getattr(plan.workload, "update", None) is not None
+        updates = has_updates(plan)
         self._money = BalanceTracker() if isinstance(plan.workload, NamedAccountsWorkload) else None
         # A replay of a failed run keeps its own workload, whose sets are not carts.
         self._carts = CartTracker() if is_cart_plan(plan) and inspector is None else None

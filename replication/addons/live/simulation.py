@@ -201,7 +201,7 @@ def _leader_side_plan(plan: Plan) -> Plan:
     assert isinstance(plan.workload, GeneratedWorkload), (
         "a plan that shows logs generates its workload"
     )
-    return replace(plan, workload=replace(plan.workload, update=None))
+    return replace(plan, workload=replace(plan.workload, update=None, read_before_write=False))
 
 
 def adapt_for_viewing(plan: Plan) -> Plan:
@@ -229,6 +229,7 @@ def adapt_for_viewing(plan: Plan) -> Plan:
         clients=len(clients),
         value_bytes=0,
         update=Update.ADD if is_cart else Update.REPLACE,
+        read_before_write=getattr(plan.workload, "read_before_write", False),
     )
     is_bank = isinstance(plan.workload, TransferWorkload)
     if is_bank:

@@ -51,6 +51,7 @@ def test_unreplicated_write_is_lost_when_the_primary_crashes() -> None:
     """The fact names the client, the value, and the time of the acknowledgement."""
     facts = run_live(3700, scenario="async-loses-writes")
     (lost,) = events(facts["leader"], "write_lost")
+    assert not lost["overwritten"]
     answers = [fact for fact in facts["leader"] if fact["f"] == "ended" and fact["c"] == lost["n"]]
     receipt = next(fact for fact in answers if fact["t"] == lost["since"])
     assert (receipt["value"], receipt["key"]) == (lost["value"], lost["key"])
@@ -93,8 +94,8 @@ def test_loss_count_matches_the_checkers() -> None:
     history.workload = "set"
     live = run_live(8000, scenario="shopping-cart")
     lost = events(live["leaderless"], "write_lost")
-    assert build_conflict_report(View(history)).lww_discarded_count == len(lost) > 0
-    assert all(event["discarded"] for event in lost)
+    assert build_conflict_report(View(history)).lost_update_count == len(lost) > 0
+    assert all(event["overwritten"] for event in lost)
 
 
 @pytest.mark.parametrize(
@@ -119,8 +120,8 @@ def test_crash_of_all_nodes_loses_nothing(settings: list[str]) -> None:
 class KeyHistory:
     """Builds a history of operations on one key; times are in milliseconds."""
 
-    def __init__(self, **promises: Any) -> None:
-        self.losses = LossDetector(Promises("", **promises), updates=False)
+    def __init__(self, *, updates: bool = False, **promises: Any) -> None:
+        self.losses = LossDetector(Promises("", **promises), updates=updates)
         self.count = 0
 
     def write(self, name: str, begin: int, end: int, *based_on: str, delete: bool = False) -> None:
@@ -175,6 +176,18 @@ def test_write_read_by_a_later_writer_is_not_lost() -> None:
     assert history.set_contents(50, n1="c", n2="c") == []
     assert history.read(60, 70, "c") is None
     assert history.set_contents(70) == []
+
+
+@pytest.mark.parametrize("has_leader", [True, False])
+@pytest.mark.parametrize(("updates", "lost"), [(True, ["a"]), (False, [])])
+def test_a_race_loses_an_update_but_no_blind_put_in_both_designs(has_leader, updates, lost) -> None:
+    history = KeyHistory(updates=updates, has_leader=has_leader, one_order=has_leader)
+    history.losses.record_leader("n1", 1)
+    history.write("a", 0, 10)
+    history.write("b", 5, 15)
+    assert history.set_contents(20, n1="b", n2="b") == []
+    history.read(30, 40, "b")
+    assert history.set_contents(40) == lost
 
 
 def test_only_the_latest_leader_decides_what_is_lost() -> None:

@@ -1,4 +1,4 @@
-// The banner that reports one side's lost writes and stale reads.
+// The banner that reports one side's lost writes, lost updates and stale reads.
 const formatList = names => names.length > 2 ? `${names.at(-1)} and ${names.length - 1} more` : names.join(" and ");
 
 function describeLoss(lost) {               // names the client and the acknowledged values that were lost
@@ -19,7 +19,7 @@ export function drawLoss(section, lost, staleReads, totals) {
   section.classList.toggle("stale", staleReads.length > 0 && !lost.length);
   if (lost.length) details.append(span("", describeLoss(lost)), span("reads", staleReads.length ? reads : ""));
   else if (staleReads.length) details.append(span("", `${staleReads.at(-1).n} ${staleReads.at(-1).brief}`));
-  const kind = lost.every(write => write.discarded) ? "DISCARDED" : "LOST"; // by last-write-wins
+  const kind = lost.every(write => write.overwritten) ? "OVERWRITTEN" : "LOST";
   box.replaceChildren(span("count", lost.length ? `✕ ${lost.length} ${kind}` : staleReads.length ? reads : "Nothing lost"), details);
 }
 

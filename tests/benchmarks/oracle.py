@@ -4,6 +4,8 @@
     uv run python -m tests.benchmarks.oracle --seeds 17 --show
 
 It prints each wrong figure, and how often each metric was right, a true lower bound, or absent.
+A second table has the lost writes and lost updates of each protocol.
+
 With `--show` it prints the scenario, which `replication simulate` runs, and all its figures. The
 exit code is 1 if a figure is wrong, except for the known disagreements of docs/development.md.
 """
@@ -20,7 +22,12 @@ from tests.support.oracle.compare import (
     known_disagreements,
 )
 from tests.support.oracle.scenarios import draw_scenario, to_toml
-from tests.support.oracle.truth import Grade
+from tests.support.oracle.truth import ABSENT, Grade
+
+LOSS_COLUMNS = (
+    *("scenarios", "with a loss", "with lost-writes", "with lost-updates"),
+    *("lost-writes", "lost-updates", "exact", "range", "wrong"),
+)
 
 
 def parse_seeds(text: str) -> list[int]:
@@ -56,6 +63,31 @@ def print_table(grades: dict[str, Counter[Grade]], above_zero: Counter[str]) -> 
         print(f"{metric:28}" + "".join(f"{count:8}" for count in row))
 
 
+def count_losses(comparisons: list[Comparison]) -> Counter[str]:
+    """Return one scenario's part of the table of losses. A range adds its lower end to a total."""
+    counts = Counter({"scenarios": 1})
+    for each in comparisons:
+        if each.metric not in ("lost-writes", "lost-updates"):
+            continue
+        counts["wrong"] += each.grade is Grade.WRONG
+        if each.truth is not ABSENT:
+            counts["exact" if each.truth.low == each.truth.high else "range"] += 1
+            counts[each.metric] = int(each.truth.low)
+            counts[f"with {each.metric}"] = int(each.truth.low > 0)
+            counts["with a loss"] |= each.truth.low > 0
+    return counts
+
+
+def print_losses(by_protocol: dict[str, Counter[str]]) -> None:
+    """Print how many scenarios lost data, how much, and how many of the truths were exact."""
+    print(f"\n{'protocol':14}", *LOSS_COLUMNS, sep="  ")
+    for name, counts in [
+        *sorted(by_protocol.items()),
+        ("all", sum(by_protocol.values(), Counter())),
+    ]:
+        print(f"{name:14}", *(f"{counts[title]:{len(title)}}" for title in LOSS_COLUMNS), sep="  ")
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
     parser.add_argument("--seeds", type=parse_seeds, default="1-100", help="such as 3,10-19")
@@ -64,6 +96,7 @@ def main() -> int:
     options = parser.parse_args()
     grades: dict[str, Counter[Grade]] = defaultdict(Counter)
     above_zero: Counter[str] = Counter()
+    losses: dict[str, Counter[str]] = defaultdict(Counter)
     wrong_seeds, known_count = [], 0
     for seed, comparisons in zip(
         options.seeds, compare_seeds(options.seeds, options.jobs), strict=True
@@ -71,8 +104,10 @@ def main() -> int:
         for comparison in comparisons:
             grades[comparison.metric][comparison.grade] += 1
             above_zero[comparison.metric] += bool(comparison.value)
+        scenario = draw_scenario(seed)
+        losses[scenario["cluster"][scenario["run"]["side"]]] += count_losses(comparisons)
         if options.show:
-            print(to_toml(draw_scenario(seed)))
+            print(to_toml(scenario))
             print(*(f"# {each.grade}: {each}" for each in comparisons), sep="\n")
         elif wrong := disagreements(comparisons):
             print(*(f"seed {seed}: {line}" for line in wrong), sep="\n", flush=True)
@@ -83,6 +118,7 @@ def main() -> int:
             known_count += 1
     if not options.show:
         print_table(grades, above_zero)
+        print_losses(losses)
         print(f"\n{len(wrong_seeds)} of {len(options.seeds)} scenarios have a wrong figure")
         print(f"{known_count} have a known disagreement about requests at the end of a fault")
         if wrong_seeds:

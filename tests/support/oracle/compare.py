@@ -13,18 +13,22 @@ from tests.support.oracle.conflicts import conflict_truths
 from tests.support.oracle.convergence import convergence_truths
 from tests.support.oracle.data import data_truths
 from tests.support.oracle.failovers import failover_truths
+from tests.support.oracle.losses import loss_truths
 from tests.support.oracle.outages import outage_truths
 from tests.support.oracle.replicas import replica_truths
 from tests.support.oracle.requests import request_truths
 from tests.support.oracle.run import Run, observe
 from tests.support.oracle.scenarios import draw_scenario, load_cases, to_toml
 from tests.support.oracle.truth import MS, Grade, Truth
+from tests.support.oracle.updates import update_truths
 
 SOURCES = (
     request_truths,
     outage_truths,
     failover_truths,
     data_truths,
+    loss_truths,
+    update_truths,
     conflict_truths,
     replica_truths,
     convergence_truths,

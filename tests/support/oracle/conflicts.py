@@ -5,7 +5,9 @@ from itertools import combinations
 from math import inf
 
 from replication.history import Operation
+from tests.support.oracle.cores import Version
 from tests.support.oracle.run import Run, end_ns
+from tests.support.oracle.stores import Change
 from tests.support.oracle.truth import Truth, Truths
 
 
@@ -37,8 +39,8 @@ def conflict_truths(run: Run) -> Truths:
         for op in run.operations
         if len(op.seen) > 1
     }
-    written = (each.write_ids for record in run.nodes.values() for each in record.written)
-    most_stored = max(map(len, [*all_sets, *written]), default=1)
+    most_stored = max(map(len, all_sets), default=1)
+    most_in_memory = max((len(change.after.write_ids) for change in _merges(run)), default=1)
     most_read = max(map(len, read_sets), default=1)
     sets_max = len(read_sets.union(*stored_sets.values()))
     # The final reads may still merge siblings, and a purge may drop them.
@@ -50,11 +52,47 @@ def conflict_truths(run: Run) -> Truths:
         left_max += sets_max > 0 and len(set().union(*finals)) > 1
     return {
         "siblings-left": Truth(left_min, left_max),
-        "most-siblings": Truth(most_stored, max(most_stored, most_read)),
+        "most-siblings": Truth(most_stored, max(most_in_memory, most_read)),
         "sibling-sets": Truth(len(stored_sets), sets_max),
+        "sibling-sets-resolved": _resolved_sets(run, sets_max),
         "concurrent-writes": _concurrent_writes(run),
         **_sibling_causes(run, all_sets, read_sets),
     }
+
+
+def _merges(run: Run) -> list[Change]:
+    merges = []
+    for record in run.nodes.values():
+        for changes in record.changes.values():
+            merges += [change for change in changes if not change.is_purge]
+    return sorted(merges, key=lambda change: change.time_ns)
+
+
+def _resolved_sets(run: Run, sets_max: int) -> Truth:
+    """Count how often a client's write took the place of several siblings.
+
+    That certainly ends a conflict if the client had read them all, and no node has a sibling that
+    the write lacks. Otherwise the conflict may count as going on.
+    """
+    certain, possible = set(), set()
+    siblings: dict[str, set[Version]] = defaultdict(set)  # by key, since the last certain end
+    for change in _merges(run):
+        replaced = change.before.write_ids - change.after.write_ids
+        if len(replaced) > 1:
+            possible.add(frozenset(replaced))
+        if len(change.after.write_ids) > 1:
+            siblings[change.key].update(change.after.versions)
+        elif len(replaced) > 1:
+            (write_id,) = change.after.write_ids
+            if not all(change.after.vector.covers(*each.dot) for each in siblings[change.key]):
+                continue
+            is_open = bool(siblings.pop(change.key))
+            # A purge or a lost disk may bring the siblings back.
+            finals = (record.keys[change.key].at(inf).write_ids for record in run.nodes.values())
+            is_undone = any(replaced & write_ids for write_ids in finals)
+            if is_open and not is_undone and replaced <= {*run.writes[write_id].based_on}:
+                certain.add(write_id)
+    return Truth(len(certain), min(len(possible), sets_max))
 
 
 def _concurrent_writes(run: Run) -> Truth:

@@ -9,9 +9,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from leader.multi_leader.keys import KEYS
 from leader.v1 import primary_backup_pb2, raft_pb2
-from replication.protocol import Put
 from replication.v1 import storage_pb2
 from replication.values.versions import Siblings, VersionVector, decode
 
@@ -47,11 +45,11 @@ def _write_id(message: Any) -> str:
     return f"{message.write_id.client_id}:{message.write_id.sequence}"
 
 
-def _from_version(version: Any) -> Stored:
+def from_version(version: Any) -> Stored:
     return Stored((Version(_write_id(version), version.tombstone),))
 
 
-def _from_siblings(siblings: Siblings, is_lww: bool) -> Stored:
+def from_siblings(siblings: Siblings, is_lww: bool) -> Stored:
     """Without last-write-wins, a tombstone has a timestamp only for its grace period."""
     versions = tuple(
         Version(_write_id(version), version.tombstone, dot, version.timestamp_ns if is_lww else 0)
@@ -81,10 +79,6 @@ class CoreReader:
     def stored(self, core: Any, key: str, raw: Any) -> Stored:
         raise NotImplementedError
 
-    def written(self, core: Any, puts: list[Put]) -> list[Stored]:
-        """Return the sibling sets in a step's disk writes. It may write a key repeatedly."""
-        return []
-
     def raw_logs(self, core: Any) -> dict[str, list[bytes]]:
         """Return the entries of each log, by its name."""
         return {}
@@ -105,7 +99,7 @@ class RaftReader(CoreReader):
         return core.replica.machine.versions.records
 
     def stored(self, core, key, raw):
-        return _from_version(core.replica.machine.get(key))
+        return from_version(core.replica.machine.get(key))
 
     def raw_logs(self, core):
         return {"": core.replica.log._data}
@@ -123,7 +117,7 @@ class ShardedReader(CoreReader):
         return {key: raw for machine in machines for key, raw in machine.versions.records.items()}
 
     def stored(self, core, key, raw):
-        return _from_version(core.groups.group_for_key(key).core.replica.machine.get(key))
+        return from_version(core.groups.group_for_key(key).core.replica.machine.get(key))
 
     def raw_logs(self, core):
         return {group.name: group.core.replica.log._data for group in core.groups}
@@ -138,7 +132,7 @@ class PrimaryBackupReader(CoreReader):
         return core.replica.database._versions
 
     def stored(self, core, key, raw):
-        return _from_version(raw)
+        return from_version(raw)
 
     def raw_logs(self, core):
         return {"": core.replica.log._data}
@@ -163,10 +157,7 @@ class MultiLeaderReader(CoreReader):
         return core.keys.siblings_by_key
 
     def stored(self, core, key, raw):
-        return _from_siblings(raw, core.keys.last_write_wins)
-
-    def written(self, core, puts):
-        return [self.stored(core, "", decode(put.value)) for put in puts if put.space == KEYS]
+        return from_siblings(raw, core.keys.last_write_wins)
 
 
 class DynamoReader(CoreReader):
@@ -175,7 +166,7 @@ class DynamoReader(CoreReader):
         return fallback | replica if fallback else replica
 
     def stored(self, core, key, raw):
-        return _from_siblings(decode(raw), not core._node.settings.versions.keeps_siblings)
+        return from_siblings(decode(raw), not core._node.settings.versions.keeps_siblings)
 
     def role(self, core):
         node = core._node
@@ -199,7 +190,7 @@ class EPaxosReader(CoreReader):
         return core.replica.machine.versions
 
     def stored(self, core, key, raw):
-        return _from_version(storage_pb2.Version.FromString(raw))
+        return from_version(storage_pb2.Version.FromString(raw))
 
 
 READERS: dict[str, CoreReader] = {

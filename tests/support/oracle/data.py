@@ -1,74 +1,92 @@
-"""The true lost writes and stale reads, from the stores of the nodes."""
+"""The true discarded writes, undone deletes and stale reads, from the stores of the nodes."""
 
 from collections import defaultdict
 from math import inf
 
-from replication.history import Operation, OperationKind
+from replication.history import Operation, OperationKind, Outcome
 from tests.support.oracle.conflicts import were_concurrent
 from tests.support.oracle.replicas import (
     includes,
     is_outranked,
-    is_rolled_back,
     versions_of,
     was_purged,
 )
 from tests.support.oracle.requests import due_in_faults
 from tests.support.oracle.run import Run, end_ns, is_ok
+from tests.support.oracle.survival import final_states, reachable
 from tests.support.oracle.truth import ABSENT, Truth, Truths, exactly
 
 
 def data_truths(run: Run) -> Truths:
     truths = {"acknowledged-writes": exactly(len(run.acknowledged))}
-    return truths | _loss_truths(run) | _staleness_truths(run)
+    return truths | _mechanism_truths(run) | _staleness_truths(run)
 
 
-def _loss_truths(run: Run) -> Truths:
-    lost = [_is_lost(run, write) for write in run.acknowledged]
+def _mechanism_truths(run: Run) -> Truths:
     discarded = [_is_discarded(run, write) for write in run.acknowledged]
-    truths = {}
+    if run.history.workload != "register":
+        discarded = _with_discarded_branches(run, discarded)
+    truths = {
+        "lww-discarded": Truth(discarded.count(True), len(discarded) - discarded.count(False))
+    }
     if run.protocol == "dynamo":
         # Deletes that one value undoes together may count as one.
         undone = [write for write in run.writes.values() if _resurrected(run, write)]
         truths["deletes-undone"] = Truth(len({write.key for write in undone}), len(undone))
-    for name, flags in ("lost-writes", lost), ("lww-discarded", discarded):
-        truths[name] = Truth(flags.count(True), len(flags) - flags.count(False))
     return truths
+
+
+def _with_discarded_branches(run: Run, discarded: list[bool | None]) -> list[bool | None]:
+    """Adapt the verdicts on the acknowledged writes to a counter, a set or a list.
+
+    A discarded value takes with it the earlier updates that only it had. A write that overlapped
+    another client's update may count as a race instead.
+    """
+    based_on = {write_id: write.based_on for write_id, write in run.writes.items()}
+    overwritten = set()
+    for graph, (finals, *_) in final_states(run):
+        if any(version.timestamp_ns for version in run.versions[graph.key]):
+            overwritten |= {version.write_id for version in reachable(finals, graph.replaced)}
+            overwritten -= reachable((version.write_id for version in finals), based_on)
+    verdicts = []
+    for write, verdict in zip(run.acknowledged, discarded, strict=True):
+        is_open = _raced(run, write) if verdict else write.write_id in overwritten
+        verdicts.append(None if is_open else verdict)
+    return verdicts
+
+
+def _raced(run: Run, write: Operation) -> bool:
+    """Return whether a write overlapped another client's read-modify-write of its key."""
+    read_ns = {}  # by client
+    for op in run.operations:
+        if op.key != write.key or op.client == write.client:
+            continue
+        if not op.kind.is_write:
+            read_ns[op.client] = op.invoke_ns
+        elif read_ns.get(op.client, inf) <= end_ns(write):
+            may_be_pending = op.outcome is Outcome.UNKNOWN
+            if may_be_pending or end_ns(op) >= write.invoke_ns:
+                return True
+    return False
 
 
 def _resurrected(run: Run, write: Operation) -> set[str]:
     """Return the deleted values that a node stored after it had purged the tombstone of a write."""
     returned: set[str] = set()
-    for node, record in run.nodes.items() if write.kind is OperationKind.DELETE else ():
-        changes = record.keys[write.key].changes()
-        for position, (time_ns, before, after) in enumerate(changes):
-            is_purge = not after.versions and time_ns not in record.wiped_ns
-            # As in `was_purged`: a store without version vectors is empty until it replays its log.
-            if not is_purge or before.vector is None or write.write_id not in before.write_ids:
-                continue
-            # A node also drops the keys that it does not own.
-            placement = record.placement.at(time_ns)
-            if placement is not None and node not in placement(write.key):
+    for record in run.nodes.values() if write.kind is OperationKind.DELETE else ():
+        changes = record.changes[write.key]
+        for position, purge in enumerate(changes):
+            if all(tombstone.write_id != write.write_id for tombstone in purge.purged):
                 continue
             returned |= {
                 version.write_id
-                for _, _, refilled in changes[position:]
-                for version in refilled.versions
+                for change in changes[position:]
+                for version in change.after.versions
                 if not version.is_tombstone
                 and run.writes[version.write_id].invoke_ns < end_ns(write)
-                and includes(run, write.key, before, version)
+                and includes(run, write.key, purge.before, version)
             }
     return returned
-
-
-def _was_undone_with_another(run: Run, delete: Operation) -> bool:
-    """Return whether the same value also undid a sibling of ``delete``, or a later delete."""
-    timelines = (record.keys[delete.key] for record in run.nodes.values())
-    stored = (each.write_ids for timeline in timelines for each in timeline.values)
-    return any(delete.write_id in ids and len(ids) > 1 for ids in stored) or any(
-        _resurrected(run, other) & _resurrected(run, delete)
-        for other in run.acknowledged
-        if other.key == delete.key and end_ns(other) > end_ns(delete)
-    )
 
 
 def _is_wiped(run: Run, write: Operation) -> bool:
@@ -81,34 +99,6 @@ def _is_wiped(run: Run, write: Operation) -> bool:
     ]
     is_kept = any(write.write_id in r.keys[write.key].at(inf).write_ids for r in run.nodes.values())
     return bool(ends) and all(ends) and not is_kept
-
-
-def _is_lost(run: Run, write: Operation) -> bool | None:
-    """Return whether the store dropped a write.
-
-    None: it was on a lost disk, but another write replaced it before or after that; or it is one
-    of several deletes that were undone together, or a delete whose key stayed empty without it.
-    """
-    if is_rolled_back(run, write):
-        return True
-    if _resurrected(run, write):
-        return None if _was_undone_with_another(run, write) else True
-    key, versions = write.key, versions_of(run, write)
-    if was_purged(run, key):
-        return False
-    finals = [run.nodes[node].keys[key].at(inf) for node in run.nodes]
-    if not versions or versions[0].dot is None:
-        # With a total order, one step may apply several writes, and show only the last.
-        kept = (run.writes[write_id] for final in finals for write_id in final.write_ids)
-        # A write that timed out may take effect long after its client gave up.
-        effective_ns = (end_ns(op) if is_ok(op) else _stored_first_ns(run, op) for op in kept)
-        return all(at_ns < write.invoke_ns for at_ns in effective_ns)
-    if any(includes(run, key, final, version) for final in finals for version in versions):
-        return None if _is_wiped(run, write) else False
-    if write.kind is OperationKind.DELETE and not any(final.versions for final in finals):
-        return None
-    was_replaced = any(r.wiped_ns for r in run.nodes.values()) and not _is_wiped(run, write)
-    return None if was_replaced else True
 
 
 def _is_discarded(run: Run, write: Operation) -> bool | None:
@@ -176,7 +166,13 @@ def _staleness_truths(run: Run) -> Truths:
     during = {op.index for op in due_in_faults(run)}
     counts = len(during & certain.keys()), len(during & possible.keys())
     truths["fault-stale-reads"] = Truth(*counts, may_be_absent=not during) if run.faults else ABSENT
+    truths["stale-share"] = _share(len(certain), len(possible), len(reads))
+    truths["fault-stale-share"] = _share(*counts, sum(read.index in during for read in reads))
     return truths
+
+
+def _share(low: int, high: int, total: int) -> Truth:
+    return Truth(low / total, high / total) if total else ABSENT
 
 
 def _stored_first_ns(run: Run, write: Operation) -> float:

@@ -6,9 +6,10 @@ from collections.abc import Callable
 from math import inf
 from typing import Any, Generic, TypeVar
 
-from replication.node.invariants import Invariants
+from replication.node.invariants import Invariants, Turn
 from replication.protocol import Persist, Put
 from tests.support.oracle.cores import CoreReader, Role, Stored
+from tests.support.oracle.stores import Change, StoreSpy
 
 T = TypeVar("T")
 
@@ -48,12 +49,22 @@ class NodeRecord:
         self.keys: dict[str, Timeline[Stored]] = defaultdict(lambda: Timeline(Stored()))
         # Whether the log has an entry: the id of a write, or else (log, position, bytes).
         self.entries: dict[Any, Timeline[bool]] = defaultdict(lambda: Timeline(False))
-        self.written: list[Stored] = []  # also what the same step overwrote
+        # By key, each operation in memory: also what the same step overwrote, or a crash undid.
+        self.changes: dict[str, list[Change]] = defaultdict(list)
+        self.purges: list[Change] = []
         self.wiped_ns: list[int] = []
         self.placement: Timeline[Any] = Timeline(None)
         # As of the last step, which may not be durable yet.
         self.raw_keys: dict[str, Any] = {}
         self.raw_logs: dict[str, list[bytes]] = {}
+
+
+def _last_commit_of(key: str, turn: Turn) -> Persist | None:
+    for effect in reversed(turn):
+        for write in effect.writes if isinstance(effect, Persist) else ():
+            if (write.key if isinstance(write, Put) else write.start) == key.encode():
+                return effect
+    return None
 
 
 class Observer(Invariants[Any]):
@@ -62,6 +73,7 @@ class Observer(Invariants[Any]):
     def __init__(self, reader: CoreReader) -> None:
         self.nodes: dict[str, NodeRecord] = defaultdict(NodeRecord)
         self.now_ns: Callable[[], int] = lambda: 0
+        self.stores = StoreSpy(lambda: self.now_ns())
         self._reader = reader
 
     def started(self, node, core):
@@ -69,25 +81,25 @@ class Observer(Invariants[Any]):
         record.raw_keys = dict.fromkeys(record.keys)
         record.raw_logs = {}
         keys, entries = self._changes(record, core)
-        self.released(node, core, (keys, dict.fromkeys(record.entries, False) | entries, []))
+        self.released(node, core, (keys, dict.fromkeys(record.entries, False) | entries))
 
     def stepped(self, node, core, turn):
         record = self.nodes[node]
+        for change in self.stores.take_changes():
+            record.changes[change.key].append(change)
+            if change.is_purge:
+                change.commit = _last_commit_of(change.key, turn)
+                record.purges.append(change)
         record.role.set(self.now_ns(), self._reader.role(core))
         record.placement.set(self.now_ns(), self._reader.placement(core))
         keys, entries = self._changes(record, core)
         if self._reader.is_polled:
-            self.released(node, core, (keys, entries, []))
+            self.released(node, core, (keys, entries))
             return None
-        if not keys and not entries:
-            return None
-        writes = (write for each in turn if isinstance(each, Persist) for write in each.writes)
-        puts = [write for write in writes if isinstance(write, Put)]
-        return keys, entries, self._reader.written(core, puts)
+        return (keys, entries) if keys or entries else None
 
     def released(self, node, core, token):
-        record, (keys, entries, written) = self.nodes[node], token
-        record.written += written
+        record, (keys, entries) = self.nodes[node], token
         for key, stored in keys.items():
             record.keys[key].set(self.now_ns(), stored)
         for entry, is_present in entries.items():
@@ -96,10 +108,13 @@ class Observer(Invariants[Any]):
     def stopped(self, node, wiped):
         record = self.nodes[node]
         record.role.set(self.now_ns(), Role())
+        for purge in record.purges:
+            if wiped or not self.stores.reached_disk(purge.commit):
+                purge.lost_ns = min(purge.lost_ns, self.now_ns())
         if wiped:
             record.wiped_ns.append(self.now_ns())
             nothing = dict.fromkeys(record.keys, Stored()), dict.fromkeys(record.entries, False)
-            self.released(node, None, (*nothing, []))
+            self.released(node, None, nothing)
 
     def _changes(self, record: NodeRecord, core: Any) -> tuple[dict[str, Stored], dict[Any, bool]]:
         """Return the keys and the log entries that changed since the node's last step."""

@@ -135,6 +135,7 @@ def observe(plan: Plan, family: Family) -> Run:
         observer.now_ns = lambda: world.now_ns
         return world
 
-    with patch.object(execute, "make_world", make_observed_world):
+    stores = observer.stores.installed(plan.backends[family].name)
+    with patch.object(execute, "make_world", make_observed_world), stores:
         result = execute.simulate(plan, family, watcher=observer, closely=True)
     return Run(result.history, observer.nodes, result.resolved)

@@ -379,6 +379,7 @@ def find_sibling_sets(view: View) -> SiblingSets:
             for affected in known:
                 if affected is not None and affected.ended_at_ns is None:
                     affected.live -= covered
+                    affected.live -= _obsolete_siblings(view, affected.live, resolver, at_ns)
                     if affected.live <= {resolver}:
                         affected.resolved_by, affected.ended_at_ns = resolver, at_ns
             continue
@@ -449,6 +450,20 @@ def _event_versions(records: Sequence[dict[str, Any]]) -> list[SeenVersion]:
 def _versions_read_by(view: View, write_id: str) -> set[str]:
     write = view.writes.get(write_id)
     return set() if write is None else set(write.based_on)
+
+
+def _obsolete_siblings(view: View, siblings: set[str], resolver: str, at_ns: int) -> set[str]:
+    """Return the siblings that were gone before ``resolver``: its ancestors, and purged tombstones.
+
+    A replica that catches up reports siblings that the others have replaced long before.
+    """
+    lineage, purged_ns, obsolete = view.cached(Lineage), view.cached(purged_deletes), set()
+    for write_id in siblings - {resolver}:
+        is_purged = write_id in purged_ns and purged_ns[write_id] <= at_ns
+        write = view.writes.get(write_id)
+        if is_purged or (write is not None and lineage.descends_from(resolver, write)):
+            obsolete.add(write_id)
+    return obsolete
 
 
 def is_unresolved(view: View, episode: SiblingSet) -> bool:

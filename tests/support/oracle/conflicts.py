@@ -8,7 +8,8 @@ from replication.history import Operation
 from tests.support.oracle.cores import Version
 from tests.support.oracle.run import Run, end_ns
 from tests.support.oracle.stores import Change
-from tests.support.oracle.truth import Truth, Truths
+from tests.support.oracle.truth import Truth, Truths, exactly
+from tests.support.oracle.updates import has_native_updates
 
 
 def were_concurrent(run: Run, earlier: Operation, later: Operation) -> bool:
@@ -24,6 +25,9 @@ def were_concurrent(run: Run, earlier: Operation, later: Operation) -> bool:
 
 def conflict_truths(run: Run) -> Truths:
     """Count siblings. Those that only a read merged, and no node stored together, may count."""
+    if has_native_updates(run):
+        # The store merges their versions, so no client sees a sibling.
+        return dict.fromkeys(["siblings-left", "sibling-sets", "sibling-sets-resolved"], exactly(0))
     stored_sets: dict[str, set[frozenset[str]]] = defaultdict(set)  # of the first siblings
     all_sets: set[frozenset[str]] = set()
     for record in run.nodes.values():
@@ -42,7 +46,8 @@ def conflict_truths(run: Run) -> Truths:
     most_stored = max(map(len, all_sets), default=1)
     most_in_memory = max((len(change.after.write_ids) for change in _merges(run)), default=1)
     most_read = max(map(len, read_sets), default=1)
-    sets_max = len(read_sets.union(*stored_sets.values()))
+    first_sets = read_sets.union(*stored_sets.values())
+    sets_max = len(first_sets)
     # The final reads may still merge siblings, and a purge may drop them.
     left_min = left_max = 0
     for key in run.versions:
@@ -54,7 +59,7 @@ def conflict_truths(run: Run) -> Truths:
         "siblings-left": Truth(left_min, left_max),
         "most-siblings": Truth(most_stored, max(most_in_memory, most_read)),
         "sibling-sets": Truth(len(stored_sets), sets_max),
-        "sibling-sets-resolved": _resolved_sets(run, sets_max),
+        "sibling-sets-resolved": _resolved_sets(run, first_sets),
         "concurrent-writes": _concurrent_writes(run),
         **_sibling_causes(run, all_sets, read_sets),
     }
@@ -68,18 +73,19 @@ def _merges(run: Run) -> list[Change]:
     return sorted(merges, key=lambda change: change.time_ns)
 
 
-def _resolved_sets(run: Run, sets_max: int) -> Truth:
+def _resolved_sets(run: Run, first_sets: set[frozenset[str]]) -> Truth:
     """Count how often a client's write took the place of several siblings.
 
     That certainly ends a conflict if the client had read them all, and no node has a sibling that
-    the write lacks. Otherwise the conflict may count as going on.
+    the write lacks. Otherwise the conflict may count as going on. Replicas may have begun it with
+    different ``first_sets`` of siblings, each of which may count.
     """
-    certain, possible = set(), set()
+    certain, merged_ns = set(), {}
     siblings: dict[str, set[Version]] = defaultdict(set)  # by key, since the last certain end
     for change in _merges(run):
         replaced = change.before.write_ids - change.after.write_ids
         if len(replaced) > 1:
-            possible.add(frozenset(replaced))
+            merged_ns[change.key] = change.time_ns
         if len(change.after.write_ids) > 1:
             siblings[change.key].update(change.after.versions)
         elif len(replaced) > 1:
@@ -92,7 +98,11 @@ def _resolved_sets(run: Run, sets_max: int) -> Truth:
             is_undone = any(replaced & write_ids for write_ids in finals)
             if is_open and not is_undone and replaced <= {*run.writes[write_id].based_on}:
                 certain.add(write_id)
-    return Truth(len(certain), min(len(possible), sets_max))
+    possible = 0
+    for write_ids in first_sets:
+        writes = [run.writes[write_id] for write_id in write_ids]
+        possible += all(write.invoke_ns < merged_ns.get(write.key, 0) for write in writes)
+    return Truth(len(certain), possible)
 
 
 def _concurrent_writes(run: Run) -> Truth:

@@ -15,9 +15,13 @@ from tests.support.oracle.requests import due_in_faults
 from tests.support.oracle.run import Run, end_ns, is_ok
 from tests.support.oracle.survival import final_states, reachable
 from tests.support.oracle.truth import ABSENT, Truth, Truths, exactly
+from tests.support.oracle.updates import has_native_updates
 
 
 def data_truths(run: Run) -> Truths:
+    if has_native_updates(run):
+        # A read returns their merged value, which names no write.
+        return dict.fromkeys(["lww-discarded", "stale-share", "fault-stale-share"], ABSENT)
     truths = {"acknowledged-writes": exactly(len(run.acknowledged))}
     return truths | _mechanism_truths(run) | _staleness_truths(run)
 

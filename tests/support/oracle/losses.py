@@ -10,6 +10,7 @@ from tests.support.oracle.run import Run, end_ns, is_ok
 from tests.support.oracle.stores import Change
 from tests.support.oracle.survival import KeyGraph, Vertex, final_states, reachable
 from tests.support.oracle.truth import ABSENT, Truth, Truths
+from tests.support.oracle.updates import has_native_updates
 
 _MISSING = {"counter": "lost-increments", "set": "lost-elements", "append": "lost-elements"}
 
@@ -52,7 +53,7 @@ class Losses:
     """Finds the losses of one key at a time, given its final versions."""
 
     def __init__(self, run: Run) -> None:
-        self.is_native = any(write.update for write in run.writes.values())
+        self.is_native = has_native_updates(run)
         self._is_counter = run.history.workload == "counter"
         self._writes = run.writes
         self._acknowledged: dict[str, set[str]] = defaultdict(set)  # by key

@@ -12,6 +12,11 @@ from tests.support.oracle.truth import ABSENT, Truths, exactly, fraction
 _NAMES = ("requested-updates", "updates-completed", "update-attempts", "update-p50", "update-p99")
 
 
+def has_native_updates(run: Run) -> bool:
+    """Return whether the store applies the updates of counters or sets itself."""
+    return any(write.update for write in run.writes.values())
+
+
 def update_truths(run: Run) -> Truths:
     if run.history.workload == "register" and not run.history.read_modify_write:
         return dict.fromkeys(_NAMES, ABSENT)

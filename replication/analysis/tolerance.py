@@ -43,16 +43,22 @@ def excluding_fault(view: View, violated: Finding) -> str:
     is_about_reads = violated.check in _READ_CHECKS
     if is_about_reads and view.history.excess_drift:
         return view.history.excess_drift
-    if violated.check == durability.CHECK.name and (power_loss := _power_loss(view)):
+    witnesses = violated.witnesses if is_about_reads else ()
+    # Replicas that merge their versions converge whatever they have forgotten. Logs need not.
+    must_hold = violated.check == convergence.CHECK.name and not view.history.promises.one_order
+    if not must_hold and (power_loss := _power_loss(view, witnesses)):
         return power_loss
-    return _disk_losses(view, violated.check, violated.witnesses if is_about_reads else ())
+    return _disk_losses(view, violated.check, witnesses)
 
 
-def _power_loss(view: View) -> str:
-    has_power_loss = any(window.fault.power_loss for window in view.faults)
-    return (
-        "a power loss without fsync" if has_power_loss and not view.history.promises.synced else ""
-    )
+def _power_loss(view: View, witnesses: Iterable[Witness] = ()) -> str:
+    """Describe a power loss if writes were not synced, and no witness precedes the first."""
+    losses = [window for window in view.faults if window.fault.power_loss]
+    if not losses or view.history.promises.synced:
+        return ""
+    if any(_ends_before(view, witness, losses[0].start_ns) for witness in witnesses):
+        return ""
+    return "a power loss without fsync"
 
 
 def _disk_losses(view: View, check: str, witnesses: Iterable[Witness] = ()) -> str:

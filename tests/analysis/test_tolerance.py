@@ -74,3 +74,47 @@ def test_a_node_that_stops_after_a_power_loss_without_syncs_is_no_error():
     assert side.problems
     assert side.beyond_tolerance == "a power loss without fsync"
     assert (side.verdict, side.errors) == (Verdict.UNKNOWN, [])
+
+
+def power_loss_history(system, target, *settings):
+    family = Family.LEADERLESS if system in ("dynamo", "epaxos") else Family.LEADER
+    fault = f'kind="disk",effect="lose-unsynced",target="{target}",at="800ms",for="200ms"'
+    overrides = [
+        f'run={{duration="2500ms",warmup="0s",settle="1s",side="{family}"}}',
+        f'cluster={{nodes=3,sync="off",{family}="{system}"}}',
+        'workload={arrival={kind="open",rate="40/s"},keys={count=6}}',
+        f"fault=[{{{fault}}}]",
+        "expect=[]",
+    ]
+    return simulate(load_scenario("steady", [*overrides, *settings]).plan, family).history
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("system", "target", "settings", "check"),
+    [
+        ("multi_leader", "all", [], "causal"),
+        ("raft", "majority", [], "convergence"),
+        ("raft", "all", ["workload.kind=counter"], "counter"),
+        ("sharded", "all", ["workload.kind=set"], "elements"),
+        ("primary_backup", "all", ["workload.kind=set"], "elements"),
+        ("epaxos", "all", ["workload.kind=counter"], "counter"),
+        ("dynamo", "all", ["workload.keys.count=500"], "durability"),
+    ],
+)
+def test_a_power_loss_without_syncs_violates_no_guarantee(system, target, settings, check):
+    side = analyse(power_loss_history(system, target, *settings))
+    assert side.findings[check].verdict is Verdict.VIOLATED
+    assert side.findings[check].beyond_tolerance == "a power loss without fsync"
+    assert side.verdict is not Verdict.VIOLATED
+
+
+@pytest.mark.long
+def test_a_power_loss_excuses_nothing_with_syncs_or_before_it():
+    history = power_loss_history("multi_leader", "all")
+    synced = replace(history, promises=replace(history.promises, synced=True))
+    end_ns = history.load_end_ns
+    later = replace(
+        history, faults=[replace(history.faults[0], injected_ns=end_ns, healed_ns=end_ns)]
+    )
+    assert analyse(synced).verdict is analyse(later).verdict is Verdict.VIOLATED

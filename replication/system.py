@@ -29,6 +29,7 @@ from replication.errors import NodeFailed as NodeFailed
 from replication.errors import ReplicationError
 from replication.history import LinkTotals, MachineReport, NodeEvent
 from replication.history.delays import Spans
+from replication.node.arrivals import Arrival
 from replication.node.progress import ProgressReport
 from replication.node.version_changes import VersionReport
 from replication.plan.model import ClockFault, LinkRule
@@ -88,6 +89,7 @@ class SystemObservations:
     conditions: str = ""  # real databases: the failover mechanism and non-default settings
     polled_every_ns: int = 0  # interval of leader polls for nodes without events, else 0
     simulated_disks: bool = False  # FUSE disks, whose syncs return immediately
+    arrivals: Sequence[Arrival] = field(default=(), kw_only=True)  # at restarted and new nodes
     sync_ns_p50: int | None = None  # disk sync latency
     sync_ns_p99: int | None = None
     # In order of time. They may be decoded on demand, so iterate over them only once.

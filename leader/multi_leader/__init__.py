@@ -34,8 +34,10 @@ from random import Random
 
 from leader.multi_leader.certified import CertifiedCore
 from leader.multi_leader.core import AsyncCore
+from leader.multi_leader.message_data import multi_leader_data_parts
 from leader.multi_leader.settings import Mode, MultiLeaderSettings, promises
 from leader.v1 import multi_leader_pb2
+from replication.node.arrivals import data_parts
 from replication.protocol import Backend, Core, Family, Membership
 from replication.v1 import storage_pb2
 
@@ -46,6 +48,8 @@ def create(membership: Membership, settings: MultiLeaderSettings, rng: Random) -
     core = CertifiedCore if settings.mode is Mode.CERTIFIED else AsyncCore
     return core(membership, settings, rng)
 
+
+data_parts.register(multi_leader_pb2.MultiLeaderMessage, multi_leader_data_parts)
 
 backend = Backend(
     name="multi_leader",

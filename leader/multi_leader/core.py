@@ -221,7 +221,7 @@ class AsyncCore:
             applied_index=sum(self.log.applied.values()),
             peers=peers,
             keys=len(self.keys.siblings_by_key),
-            counters=self._counters,
+            counters={**self._counters, "resyncs": self._snapshots.installed_count},
             catching_up=self._is_catching_up(),
         )
 

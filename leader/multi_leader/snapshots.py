@@ -50,6 +50,7 @@ class SnapshotTransfers:
         self._page_bytes = settings.copy_bytes_max
         self._suspect_after_ns = settings.relay_after_ns  # a peer silent for longer is suspected
         self._incoming: IncomingSnapshot | None = None
+        self.installed_count = 0
 
     def _is_suspected(self, now_ns: int, peer: Peer) -> bool:
         return now_ns - peer.heard_ns > self._suspect_after_ns
@@ -133,6 +134,7 @@ class SnapshotTransfers:
             self._keys.merge(key, siblings)
         self._keys.changes += self._log.advance_to_snapshot(snapshot.upto)
         self._incoming = None
+        self.installed_count += 1
 
     def _drop_deleted_versions(self, state: dict[str, Siblings], upto: Positions) -> None:
         """Drop the values that the sender of the snapshot ``state`` has deleted and purged.

@@ -50,13 +50,17 @@ sessions. A partitioned node may cause a failover when it returns. Members are f
 """
 
 from leader.primary_backup.core import PrimaryBackupCore
+from leader.primary_backup.message_data import primary_backup_data_parts
 from leader.primary_backup.settings import PrimaryBackupSettings, promises, redundancy
 from leader.v1 import primary_backup_pb2
 from replication.compat import old_names
+from replication.node.arrivals import data_parts
 from replication.protocol import Backend, Family
 from replication.v1 import storage_pb2
 
 __all__ = ["PrimaryBackupCore", "PrimaryBackupSettings", "backend"]
+
+data_parts.register(primary_backup_pb2.PrimaryBackupMessage, primary_backup_data_parts)
 
 backend = Backend(
     name="primary_backup",

@@ -73,12 +73,16 @@ Differences from the paper, and why:
 """
 
 from leader.raft.core import RaftCore, create
+from leader.raft.message_data import raft_data_parts
 from leader.raft.settings import DefaultRead, RaftSettings, promises
 from leader.v1 import raft_pb2
+from replication.node.arrivals import data_parts
 from replication.protocol import Backend, Family, majority_redundancy
 from replication.v1 import storage_pb2
 
 __all__ = ["DefaultRead", "RaftCore", "RaftSettings", "backend", "create"]
+
+data_parts.register(raft_pb2.RaftMessage, raft_data_parts)
 
 backend = Backend(
     name="raft",

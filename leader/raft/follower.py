@@ -91,6 +91,8 @@ def handle_install_snapshot(
         if snapshots.chunks_received(header) == header.chunks:
             replica.install_snapshot()
     behind = header.index > replica.commit_index
+    if behind and request.position == 0:
+        snapshots.record_offer(header, replica.now_ns)
     result = raft_pb2.InstallSnapshotResult(
         index=header.index,
         round=request.round,

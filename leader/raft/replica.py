@@ -301,6 +301,7 @@ class Replica:
             index=header.index,
             bytes=header.bytes,
             duration_ns=self.now_ns - incoming.began_ns,
+            timed_from_request=incoming.is_timed_from_request,
         )
         self.emit_event(event_pb2.Event(snapshot_installed=event))
 

@@ -97,6 +97,7 @@ class IncomingSnapshot:
     sender: NodeId
     began_ns: int
     chunks: Chunks = field(default_factory=Chunks)
+    is_timed_from_request: bool = False  # otherwise from a chunk's arrival, or from a restart
 
 
 class Snapshots:
@@ -112,6 +113,7 @@ class Snapshots:
         self.index: Index = 0  # of the complete snapshot, 0 without one
         self.size = 0  # in bytes
         self.incoming: IncomingSnapshot | None = None
+        self._offer: tuple[raft_pb2.Snapshot, int] | None = None  # and when it first came
         self._in_progress: _SnapshotInProgress | None = None
         # When to write the next chunk; None if no snapshot is being taken.
         self.due_ns: int | None = None
@@ -225,6 +227,11 @@ class Snapshots:
         incoming = self.incoming
         return len(incoming.chunks) if incoming is not None and incoming.header == header else 0
 
+    def record_offer(self, header: raft_pb2.Snapshot, now_ns: int) -> None:
+        """Start timing a transfer. The leader sends its first chunk when it has the response."""
+        if self._offer is None or self._offer[0] != header:
+            self._offer = header, now_ns
+
     def receive(
         self, header: raft_pb2.Snapshot, number: int, data: bytes, sender: NodeId, now_ns: int
     ) -> list[Write]:
@@ -246,6 +253,8 @@ class Snapshots:
     def _begin_incoming(self, header: raft_pb2.Snapshot, sender: NodeId, now_ns: int) -> None:
         machine = self._make_machine(self._settings)
         self.incoming = IncomingSnapshot(header, machine, sender, now_ns)
+        if self._offer is not None and self._offer[0] == header:
+            self.incoming.began_ns, self.incoming.is_timed_from_request = self._offer[1], True
 
     def _add_chunk(self, data: bytes) -> None:
         assert self.incoming is not None, "no snapshot is being received"

@@ -32,12 +32,16 @@ several.
 
 from leader.raft.settings import DefaultRead
 from leader.sharded.core import ShardedCore, create
+from leader.sharded.message_data import sharded_data_parts
 from leader.sharded.settings import ShardedSettings, promises
 from leader.v1 import sharded_pb2
+from replication.node.arrivals import data_parts
 from replication.protocol import Backend, CpuCosts, Family
 from replication.v1 import storage_pb2
 
 __all__ = ["DefaultRead", "ShardedCore", "ShardedSettings", "backend", "create"]
+
+data_parts.register(sharded_pb2.ShardedMessage, sharded_data_parts)
 
 backend = Backend(
     name="sharded",

@@ -93,14 +93,18 @@ Differences from the paper (DeCandia et al., SOSP 2007):
 """
 
 from leaderless.dynamo.core import DynamoCore
+from leaderless.dynamo.message_data import dynamo_data_parts
 from leaderless.dynamo.settings import DynamoSettings, promises
 from leaderless.v1 import dynamo_pb2
 from replication.compat import old_names
+from replication.node.arrivals import data_parts
 from replication.promises import WipeTolerance
 from replication.protocol import Backend, CpuCosts, Family
 from replication.v1 import storage_pb2
 
 __all__ = ["DynamoCore", "DynamoSettings", "backend"]
+
+data_parts.register(dynamo_pb2.DynamoMessage, dynamo_data_parts)
 
 backend = Backend(
     name="dynamo",

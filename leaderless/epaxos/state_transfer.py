@@ -30,6 +30,8 @@ class _Incoming:
     snapshot: int = 0  # its id; 0 until the first chunk arrives
     position: int = 0  # of the next chunk
     bytes: int = 0
+    # If false, a chunk for an earlier transfer may have been in flight at ``started_ns``.
+    is_timed_from_request: bool = False
 
 
 class StateTransfer:
@@ -39,6 +41,7 @@ class StateTransfer:
         self._replica = replica
         self._outgoing: dict[int, _Outgoing] = {}
         self._incoming: _Incoming | None = None
+        self._unanswered_requests = 0
 
     @property
     def is_receiving(self) -> bool:
@@ -82,15 +85,17 @@ class StateTransfer:
         if self._incoming is None and truncated.instance not in replica.log.committed:
             machine = StateMachine(replica.quorums.n)
             self._incoming = _Incoming(sender, replica.now_ns, replica.start_backoff(), machine)
+            self._incoming.is_timed_from_request = self._unanswered_requests == 0
             self._request_chunk(self._incoming)
 
     def on_chunk(self, sender: int, chunk: epaxos_pb2.StateChunk) -> StateMachine | None:
         """Add a chunk to the incoming snapshot; return the peer's state if it is now complete."""
         replica, incoming = self._replica, self._incoming
+        self._unanswered_requests -= 1
         if incoming is None or incoming.source != sender:
             return None
         if chunk.position == 0 and chunk.snapshot != incoming.snapshot:
-            incoming.snapshot, incoming.position = chunk.snapshot, 0
+            incoming.snapshot, incoming.position, incoming.bytes = chunk.snapshot, 0, 0
             incoming.machine = StateMachine(replica.quorums.n)
         if (chunk.snapshot, chunk.position) != (incoming.snapshot, incoming.position):
             return None
@@ -108,10 +113,12 @@ class StateTransfer:
             index=sum(chunk.checkpoint.executed) + len(chunk.checkpoint.also_executed),
             bytes=incoming.bytes,
             duration_ns=replica.now_ns - incoming.started_ns,
+            timed_from_request=incoming.is_timed_from_request,
         )
         replica.emit_event(event_pb2.Event(snapshot_installed=installed))
         return incoming.machine
 
     def _request_chunk(self, incoming: _Incoming) -> None:
+        self._unanswered_requests += 1
         request = epaxos_pb2.FetchState(snapshot=incoming.snapshot, position=incoming.position)
         self._replica.send([incoming.source], EPaxosMessage(fetch_state=request))

@@ -28,6 +28,7 @@ from replication.analysis.metrics.atomicity import with_atomicity
 from replication.analysis.metrics.background import (
     gossip_report,
     handoffs,
+    has_unreported_snapshots,
     member_changes,
     snapshots,
 )
@@ -149,6 +150,7 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         standbys=standby_events(view),
         leadership=leadership(view),
         snapshots=snapshots(view),
+        unmeasured=["snapshots"] if has_unreported_snapshots(view) else [],
         handoffs=handoffs(view),
         member_changes=member_changes(view),
         catch_up=catch_up_report(view),

@@ -103,6 +103,8 @@ class SideFindings:
     standbys: list[StandbyEvent] = field(default_factory=list)
     leadership: Leadership | None = None
     snapshots: list[SnapshotInstall] = field(default_factory=list)
+    # The fields that have no value, because the system does not report them.
+    unmeasured: list[str] = field(default_factory=list, kw_only=True)
     handoffs: list[Handoff] = field(default_factory=list)
     member_changes: list[MemberChange] = field(default_factory=list)
     # None: not exactly one node restarted or was replaced, or the nodes report no progress.

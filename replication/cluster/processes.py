@@ -28,8 +28,10 @@ from replication.cluster.machine import LocalMachine, Machine
 from replication.errors import ConfigError
 from replication.history import LinkTotals, NodeEvent
 from replication.history.delays import Spans, probe_spans_by_leg
-from replication.host.config import EVENTS_FILE, PROGRESS_FILE
+from replication.host.arrivals import decode_arrivals
+from replication.host.config import ARRIVALS_FILE, EVENTS_FILE, PROGRESS_FILE
 from replication.host.timers import TimerfdClock
+from replication.node.arrivals import Arrival
 from replication.node.progress import ProgressReport
 from replication.node.progress_file import decode_reports, decode_version_reports
 from replication.node.version_changes import VersionReport
@@ -224,6 +226,15 @@ def read_versions(folder: Path, zeros_ns: Mapping[NodeId, int]) -> Iterator[Vers
             lines = (folder / node / PROGRESS_FILE).read_bytes()
             by_node.append(decode_version_reports(lines, node, zero_ns))
     yield from heapq.merge(*by_node, key=lambda report: report[0])
+
+
+def read_arrivals(folder: Path, zeros_ns: Mapping[NodeId, int]) -> list[Arrival]:
+    """Return the data that restarted and new nodes received, timed as in ``read_events``."""
+    arrivals: list[Arrival] = []
+    for node, zero_ns in zeros_ns.items():
+        with suppress(FileNotFoundError):
+            arrivals += decode_arrivals((folder / node / ARRIVALS_FILE).read_bytes(), node, zero_ns)
+    return arrivals
 
 
 CONNECT_TIMEOUT_S = 10.0
@@ -474,6 +485,7 @@ class ProcessSystem:
             events=read_events(self._spec.folder, self._zeros_ns()),
             links=self._counters.link_totals(),
             link_bytes=self._counters.link_counts("bytes_sent"),
+            arrivals=read_arrivals(self._spec.folder, self._zeros_ns()),
             cpu_seconds=self._counters.cpu_seconds(),
             counters=self._counters.counters(),
             delays=self._delays,

@@ -74,6 +74,7 @@ class ReusedProcessSystem(PlannedProcessSystem):
 
     def observations(self) -> SystemObservations:
         observed = super().observations()
+        observed.arrivals = [*self._namespace.arrivals(observed.arrivals)]
         events = self._namespace.events(_events_of_run(observed.events))
         progress = [
             (time_ns, node, [*self._namespace.progress(reports)])

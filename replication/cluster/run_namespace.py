@@ -14,6 +14,7 @@ from replication.client.attempts import Attempt, AttemptSink
 from replication.cluster.links import AttemptTransport
 from replication.errors import OperationError
 from replication.history import NodeEvent
+from replication.node.arrivals import Arrival
 from replication.node.progress import KeyProgress, Progress
 from replication.node.version_changes import Restored, VersionChange
 from replication.protocol import StorageRequest, StorageResponse
@@ -48,6 +49,12 @@ class RunNamespace:
                 entry.key = entry.key.removesuffix(self.suffix)
                 self.restore_versions(entry.versions)
                 yield entry
+
+    def arrivals(self, arrivals: Iterable[Arrival]) -> Iterator[Arrival]:
+        for time_ns, node, parts in arrivals:
+            if time_ns >= 0:
+                own = [part._replace(write_ids=self._restore(part.write_ids)) for part in parts]
+                yield time_ns, node, own
 
     def events(self, events: Iterable[NodeEvent]) -> Iterator[NodeEvent]:
         for event in events:

@@ -249,6 +249,9 @@ class NodeCatchUp:
     missed_writes: list[int]
     link_bytes_per_s: int = 0  # bandwidth of each link to the node at that time; 0: no limit
     limit_end_ns: int | None = None  # time at which that limit ended
+    # The data that arrived on its links for the catch-up; empty: not recorded.
+    bytes_by_mechanism: dict[str, int] = field(default_factory=dict)
+    late_bytes: int = 0  # further copies of that data, which arrived after the catch-up
 
 
 @dataclass(slots=True)

@@ -105,6 +105,7 @@ STORE_FILE = "store.log"
 STORE_MARKER_FILE = "store.made"  # marker next to the store: records that a store was created
 EVENTS_FILE = "events.jsonl"
 PROGRESS_FILE = "progress.jsonl"
+ARRIVALS_FILE = "arrivals.jsonl"
 
 FORK_MESSAGE_BYTES_MAX = 4096  # of one message between a launcher and the fork server: a path
 TEMPORARY = "--temporary"  # the fork server's option to delete the nodes' folder at its end

@@ -16,7 +16,9 @@ from grpc_health.v1 import health_pb2_grpc
 
 from replication.backends.registry import load_backend
 from replication.errors import ConfigError, OperationError
+from replication.host.arrivals import ArrivalLog
 from replication.host.config import (
+    ARRIVALS_FILE,
     EVENTS_FILE,
     MESSAGE_BYTES_MAX,
     PROGRESS_FILE,
@@ -85,6 +87,7 @@ class HostProcess:
         folder, data_folder = Path(config.folder), Path(config.data_folder or config.folder)
         synced = config.sync == SYNC_ALWAYS
         self._store = Store(data_folder / STORE_FILE, config.sync)
+        may_be_behind = (folder / EVENTS_FILE).exists() or config.node not in config.members
         self._events = EventLog(folder / EVENTS_FILE, config.node)
         fault_rng = Random(f"{config.seed}/{config.node}/links")
         power_rng = Random(f"{config.seed}/{config.node}/power")
@@ -110,6 +113,10 @@ class HostProcess:
             client_addresses=config.client_addresses,
             wall_correction_ns=config.wall_correction_ns,
         )
+        self._arrivals = None
+        # A catch-up is measured only if the progress of all keys is known.
+        if may_be_behind and config.progress and config.key_stride == 1:
+            self._arrivals = ArrivalLog(folder / ARRIVALS_FILE, self.node.receive)
         if backend.hosted:
             hosted: HostedCore = core  # type: ignore[assignment]
             hosted.attach(data_folder, self.node.perform)
@@ -183,11 +190,11 @@ class HostProcess:
         )
         # The core runs before the first request can come.
         self.node.start(event_pb2.Event(node_started=started))
-        members = self._config.members
+        members, receiver = self._config.members, self._arrivals or self.node
         for peer, link in self._links.items():
             # A spare node may start late or never, so its links connect on demand.
             at_once = self._config.node in members and peer in members
-            link.start(self.node.receive, self.node.fail, connect_now=at_once)
+            link.start(receiver.receive, self.node.fail, connect_now=at_once)
         if self._config.probes:
             probing = send_probes(
                 self.node.executor, [*self._links.values()], self._config.cpu_share
@@ -269,6 +276,8 @@ class HostProcess:
             self._store.abandon()
         else:
             self._store.close()
+        if self._arrivals is not None:
+            self._arrivals.close()
         self._events.close()
         if self._progress is not None:
             self._progress.close()

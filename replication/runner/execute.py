@@ -560,7 +560,7 @@ class SideRun:
         if has_settled and has_all_keys and account.progress:
             history.catch_up = catch_up_from_progress(history, account.progress, members)
             history.node_catch_up = measure_node_catch_up(
-                history, account.progress, members, self.nemesis.resolved
+                history, account.progress, account.arrivals, members, self.nemesis.resolved
             )
         failures = map(str, self._system.failures)
         history.problems += [failure for failure in failures if failure not in history.problems]

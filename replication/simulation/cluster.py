@@ -249,6 +249,7 @@ class VirtualCluster:
             ],
             links=links,
             link_bytes=world.network.link_bytes(),
+            arrivals=world.arrivals,
             cpu_seconds={name: round(node.busy_ns / 1e9, 6) for name, node in world.nodes.items()},
             counters={
                 name: {key: status.counters[key] for key in sorted(status.counters)}

@@ -12,6 +12,7 @@ from google.protobuf.message import Message
 
 from replication.errors import InvalidRequest
 from replication.node.admission import RequestQueue
+from replication.node.arrivals import Arrival, data_parts
 from replication.node.invariants import Frame, Invariants
 from replication.node.message_kinds import message_kinds
 from replication.node.progress import ProgressReport
@@ -111,6 +112,7 @@ class World:
         self.watchers = [checks for checks in (auxiliary, watcher) if checks is not None]
         self.auxiliary = auxiliary
         self._traffic = traffic
+        self.arrivals: list[Arrival] = []  # recorded together with ``progress``
         # If set, it takes over the delivery of messages between nodes.
         self.delivery_hook: DeliveryHook | None = None
         self._rng = named_rng(seed, "starts")
@@ -144,6 +146,8 @@ class World:
             deliver = partial(self._buffer_and_deliver, peer)
         if self.settings.network.stale_answers > 0:
             deliver = partial(_record_and_deliver, self._stale_answers(peer, name), deliver)
+        if self.progress is not None:
+            deliver = partial(self._record_arrival, self.nodes[peer], deliver)
         if self.delivery_hook is not None:
             deliver = partial(self.delivery_hook, deliver)
         link = self.network.create_link(name, peer, deliver)
@@ -153,6 +157,13 @@ class World:
         elif self._traffic is not None:
             link.on_send = partial(self._traffic.on_peer_messages, name, peer)
         return link
+
+    def _record_arrival(self, node: VirtualNode, deliver: Deliver, frame: Frame) -> None:
+        if node.alive and (node.incarnation > 1 or node.name in self.spec.spares):
+            for message in frame[1]:
+                if parts := data_parts(message):
+                    self.arrivals.append((self.now_ns, node.name, parts))
+        deliver(frame)
 
     def _create_stale_answers(self, name: NodeId, peer: NodeId) -> StaleAnswers:
         rng = named_rng(self.seed, "stale answers", name, peer)

@@ -75,13 +75,13 @@ def compress_run(folder: Path) -> None:
 
 def delete_node_data(folder: Path) -> None:
     """Delete the largest files of a run's real nodes. Its analysis needs only the history."""
-    for path in _own_files(folder, ("*/*/store.log", "*/*/progress.jsonl")):
+    for path in _own_files(folder, ("*/*/store.log", "*/*/progress.jsonl", "*/*/arrivals.jsonl")):
         path.unlink()
 
 
 def delete_cluster_data(folder: Path) -> None:
     """Delete the same files of the clusters that the suite in ``folder`` has reused."""
-    for name in ("store.log", "progress.jsonl"):
+    for name in ("store.log", "progress.jsonl", "arrivals.jsonl"):
         for path in folder.glob(f"{CLUSTERS}/*-????????/n[0-9]*/{name}"):
             path.unlink()
 

@@ -523,11 +523,15 @@ class SnapshotInstalled(_message.Message):
     INDEX_FIELD_NUMBER: _builtins.int
     BYTES_FIELD_NUMBER: _builtins.int
     DURATION_NS_FIELD_NUMBER: _builtins.int
+    TIMED_FROM_REQUEST_FIELD_NUMBER: _builtins.int
     sender: _builtins.str
     index: _builtins.int
     bytes: _builtins.int
     duration_ns: _builtins.int
-    """time since the first chunk that this process received"""
+    timed_from_request: _builtins.bool
+    """The duration begins before the first chunk was sent. Otherwise it is a lower bound, as for a
+    transfer that was resumed after a restart.
+    """
     def __init__(
         self,
         *,
@@ -535,10 +539,11 @@ class SnapshotInstalled(_message.Message):
         index: _builtins.int = ...,
         bytes: _builtins.int = ...,
         duration_ns: _builtins.int = ...,
+        timed_from_request: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["bytes", b"bytes", "duration_ns", b"duration_ns", "index", b"index", "sender", b"sender"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["bytes", b"bytes", "duration_ns", b"duration_ns", "index", b"index", "sender", b"sender", "timed_from_request", b"timed_from_request"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -49,7 +49,7 @@ def test_after_a_crash_alone_the_time_is_the_convergence_time(backend, tmp_path)
     assert side.catch_up.missing_copies[0][1] == metric_value(side, "differing-at-heal")
     # It waited for a connection, which is no limit of the repair.
     assert side.catch_up.limited_by == ""
-    assert (metric_value(side, "catch-up-sent") is None) == (backend == "primary_backup")
+    assert metric_value(side, "catch-up-sent") > metric_value(side, "catch-up-missed")
     write_history(history, tmp_path)
     assert read_history(tmp_path).node_catch_up == history.node_catch_up
 

@@ -1,28 +1,27 @@
 """The recovery section of the failover report, against the simulator's own state."""
 
 from dataclasses import replace
-from functools import cache, partial
-from unittest.mock import patch
+from functools import cache
 
 import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import metric_value
+from replication.plan.metrics import unit_ns
 from replication.protocol import MILLISECOND_NS as MS
 from replication.report.charts.missing_copies import missing_copies_chart
 from replication.report.documents.model import Chart, Table, plain_text
 from replication.report.documents.series import Run
 from replication.report.documents.terminal import blocks_to_text
-from replication.simulation import execute
+from replication.report.pages.catch_up import CATCH_UP_COLUMNS
 from replication.suite.cases import Request
 from replication.suite.compose import section_blocks
 from replication.suite.results import start_results
 from replication.suite.terminal import answer_blocks
 from replication.suite.text import statement_trial
 from tests.support.harness.suites import part_of_suite, plan_suite, shipped_suite
-from tests.support.oracle.replicas import stored_ns
-from tests.support.oracle.run import observe
-from tests.support.oracle.truth import percentile
+from tests.support.oracle.catch_up import catch_up_truths, observe_with_traffic, repair_times_ns
+from tests.support.oracle.truth import Grade
 
 pytestmark = pytest.mark.long
 
@@ -42,28 +41,6 @@ DYNAMO_LIMITS = {
 BYTES_PER_S = 1_000_000
 
 
-class Traffic:
-    """Records the messages between nodes, with their receivers and arrival times."""
-
-    def __init__(self):
-        self.arrivals = []
-
-    def on_peer_messages(self, sender, receiver, messages, at_ns):
-        if at_ns is not None:
-            self.arrivals += ((receiver, at_ns, message) for message in messages)
-
-    def on_client_request(self, *_):
-        pass
-
-    on_client_response = on_client_request
-
-    def bytes_to(self, node, start_ns, end_ns, kind=""):
-        messages = (
-            m for to, at_ns, m in self.arrivals if to == node and start_ns <= at_ns <= end_ns
-        )
-        return sum(m.ByteSize() for m in messages if not kind or m.HasField(kind))
-
-
 @cache
 def planned_cases():
     cases = plan_suite(part_of_suite("failover", ["recovery"]))
@@ -72,17 +49,9 @@ def planned_cases():
 
 @cache
 def observed(variant):
-    case, traffic = planned_cases()[variant], Traffic()
-    with patch.object(execute, "simulate", partial(execute.simulate, traffic=traffic)):
-        run = observe(case.scenario.plan, case.family)
+    case = planned_cases()[variant]
+    run, traffic = observe_with_traffic(case.scenario.plan, case.family)
     return run, traffic, analyse(run.history)
-
-
-def true_repairs_ns(run, node, start_ns):
-    """Return when the node got each key of which it lacked a write at its start."""
-    last_writes = {write.key: write for write in run.acknowledged if write.invoke_ns <= start_ns}
-    times_ns = {key: stored_ns(run, node, write, start_ns) for key, write in last_writes.items()}
-    return {key: at_ns for key, at_ns in times_ns.items() if at_ns > start_ns}
 
 
 @pytest.mark.parametrize("variant", MECHANISMS)
@@ -98,38 +67,23 @@ def test_each_case_uses_its_mechanism_within_the_bandwidth(variant):
 
 
 @pytest.mark.parametrize("variant", MECHANISMS)
-def test_the_time_and_the_missing_copies_are_those_of_the_nodes_memory(variant):
-    run, _, side = observed(variant)
-    report = side.catch_up
-    start_ns = run.nodes[report.node].role.first(
-        run.history.faults[-1].injected_ns + MS, lambda role: role.name != "down"
-    )
-    repairs_ns = true_repairs_ns(run, report.node, start_ns)
-    time_ns = max(repairs_ns.values()) - start_ns
-    assert metric_value(side, "catch-up-time") == pytest.approx(time_ns, abs=5 * MS)
-    # One write may be in flight at the start.
-    size = len(min(repairs_ns)) + 4000
-    assert metric_value(side, "catch-up-missed") == pytest.approx(len(repairs_ns) * size, abs=size)
-    for at_ns, count in report.missing_copies:
-        fewest, most = (sum(t > at_ns - d for t in repairs_ns.values()) for d in (0, 5 * MS))
-        assert fewest - 1 <= count <= most + 1
-    answered = (op for op in run.measured if start_ns <= op.complete_ns <= report.end_ns)
-    p99_ns = percentile((op.complete_ns - op.intended_ns for op in answered), 0.99)
-    assert metric_value(side, "catch-up-p99") == pytest.approx(p99_ns / MS)
+def test_the_figures_agree_with_the_oracle(variant):
+    run, traffic, side = observed(variant)
+    truths = catch_up_truths(run, traffic)
+    assert truths.keys() == {*CATCH_UP_COLUMNS.values()}
+    for metric, truth in truths.items():
+        value = metric_value(side, metric) * (unit_ns(metric) or 1)
+        assert truth.grade(value, is_lower_bound=False) is Grade.RIGHT, (metric, value, truth)
+    assert truths["catch-up-sent"].high < 1.15 * truths["catch-up-sent"].low
 
 
 @pytest.mark.parametrize("variant", MECHANISMS)
-def test_the_bytes_sent_are_those_on_the_links_without_the_new_writes(variant):
-    run, traffic, side = observed(variant)
-    report = side.catch_up
-    received = traffic.bytes_to(report.node, report.start_ns, run.final_reads_ns)
-    new = [op for op in run.measured if op.invoke_ns > report.start_ns and op.node != report.node]
-    expected = received - sum(len(write.value) for write in new)
-    # A replacement gets new writes a second time, from the hints for the node that it replaces.
-    if variant == "leaderless":
-        expected = traffic.bytes_to(report.node, report.start_ns, run.final_reads_ns, "movement")
-    # The links also carry heartbeats and the headers of new writes.
-    assert metric_value(side, "catch-up-sent") == pytest.approx(expected, rel=0.12)
+def test_the_missing_copies_are_those_of_the_nodes_memory(variant):
+    run, _, side = observed(variant)
+    repairs_ns = repair_times_ns(run)
+    for at_ns, count in side.catch_up.missing_copies:
+        fewest, most = (sum(t > at_ns - d for t in repairs_ns.values()) for d in (0, 5 * MS))
+        assert fewest - 1 <= count <= most + 1
 
 
 def results_of(sides):
@@ -159,6 +113,13 @@ def test_the_section_shows_its_table_and_its_chart_and_the_terminal_the_table():
     figure = {"kind": "bars", "metric": "catch-up-time", "of": ["recovery"]}
     results.suite = results.suite.model_validate({**results.suite.model_dump(), "figure": figure})
     assert table in answer_blocks(results)
+
+
+def test_many_duplicates_after_the_catch_up_are_noted():
+    side = observed("log")[2]
+    side = replace(side, catch_up=replace(side.catch_up, late_bytes=2**20))
+    [table] = (b for b in section_blocks(*results_of({"log": side})) if isinstance(b, Table))
+    assert "1.00 MiB" in table.note
 
 
 def test_a_system_without_progress_reports_has_no_row_and_is_named():

@@ -23,7 +23,13 @@ from replication.cluster.ports import ClientAccess, new_socket
 from replication.cluster.process import LOG_FILE
 from replication.cluster.processes import measure_fdatasync
 from replication.history import MachineReport
-from replication.host.config import EVENTS_FILE, PROGRESS_FILE, NodeConfig, split_address
+from replication.host.config import (
+    ARRIVALS_FILE,
+    EVENTS_FILE,
+    PROGRESS_FILE,
+    NodeConfig,
+    split_address,
+)
 from replication.host.timers import read_clocks
 from replication.portability import require_open_files, usable_cores
 from replication.protocol import NodeId
@@ -34,7 +40,7 @@ LEASE_S = 10.0
 WATCH_S = 2.0  # a call of ``watch`` returns after this time at the latest
 HANDSHAKES = 5  # for one round trip time
 HANDSHAKE_TIMEOUT_S = 1.0
-COLLECTED_FILES = (LOG_FILE, EVENTS_FILE, PROGRESS_FILE)
+COLLECTED_FILES = (LOG_FILE, EVENTS_FILE, PROGRESS_FILE, ARRIVALS_FILE)
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from replication.addons.service.state import LOG_FILE as DAEMON_LOG_FILE
 from replication.cluster.process import LOG_FILE
-from replication.host.config import CONFIG_FILE, EVENTS_FILE, PROGRESS_FILE
+from replication.host.config import ARRIVALS_FILE, CONFIG_FILE, EVENTS_FILE, PROGRESS_FILE
 from replication.ownership import OutputFolder, is_real_file, is_real_folder, require_own
 from replication.protocol import NodeId
 
@@ -57,5 +57,5 @@ def release_data_folders(folder: Path, nodes: Sequence[NodeId]) -> None:
 
 def require_no_foreign_files(folder: Path, nodes: Sequence[NodeId]) -> None:
     """Raise ConfigError if new ``nodes`` of a built-in protocol would overwrite a user's file."""
-    written = CONFIG_FILE, EVENTS_FILE, PROGRESS_FILE
+    written = CONFIG_FILE, EVENTS_FILE, PROGRESS_FILE, ARRIVALS_FILE
     require_own(folder, [f"{node}/{name}" for node in nodes for name in written], lambda _: False)

@@ -170,10 +170,16 @@ def snapshots(view: View) -> list[SnapshotInstall]:
             index=event.number("index"),
             bytes=event.number("bytes"),
             bytes_sent=_snapshot_bytes_sent(view, event),
+            lower_bounds=[] if event.fields.get("timed_from_request") else ["duration_ns"],
         )
         for event in view.events_named("snapshot_installed")
         if event.time_ns >= view.history.load_start_ns
     ]
+
+
+def has_unreported_snapshots(view: View) -> bool:
+    """Return whether a node got a full copy, for which its protocol has a counter but no event."""
+    return any(counters.get("resyncs") for counters in view.history.counters.values())
 
 
 def _snapshot_bytes_sent(view: View, installed: NodeEvent) -> int | None:

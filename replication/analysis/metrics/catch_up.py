@@ -1,20 +1,19 @@
 """The catch-up of a restarted or replaced node: its duration, its bytes, and what limited it.
 
-The bytes sent are those of the repair mechanisms, without the replication of new writes. They
-include duplicates from several peers and Merkle digests, but no retransmissions of a log or a
-snapshot. The nodes report them in events, except for a log, whose entries are the missed writes.
+The bytes sent are counted on the node's links (``runner.node_catch_up``).
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping
 from itertools import pairwise
 
 from replication.analysis.metrics.background import task_timing
 from replication.analysis.records.service import CatchUpReport
 from replication.checker.view import View
 from replication.history import NodeEvent, Operation
+from replication.node.arrivals import HINTS, LOG, MERKLE, SNAPSHOT, STREAMING
 from replication.wording.amounts import SECOND_NS
 
-LOG, SNAPSHOT, HINTS, MERKLE, STREAMING = "log", "snapshot", "hints", "merkle", "streaming"
+RETRIES = "retries"  # of writes that were in flight when the node started
 BANDWIDTH = "bandwidth"
 # The settings that limit each mechanism's rate, and those that it waits for.
 _RATE_SETTINGS = {
@@ -23,6 +22,7 @@ _RATE_SETTINGS = {
     STREAMING: "transfer_bytes_per_s",
 }
 _TIMER_SETTINGS = {HINTS: "hint_delay_max", MERKLE: "anti_entropy"}
+_DELIVERY_EVENTS = {HINTS: "hints_delivered", MERKLE: "replica_synced"}
 # A limit or a timer is named only if it accounts for more than this fraction of the duration.
 LIMIT_FRACTION_MIN = 1 / 3
 
@@ -48,77 +48,41 @@ def catch_up_report(view: View) -> CatchUpReport | None:
     if missed or progress.counts_all_keys:
         report.missed_bytes = _size({write.key: write for write in missed}.values())
         report.lower_bounds += [] if progress.counts_all_keys else ["missed_bytes"]
-    # A snapshot or a transfer of partitions is reported only when it is complete.
-    if progress.is_complete:
-        _add_repair(view, report, missed)
-    if report.sent_bytes and not progress.counts_all_keys:
-        report.lower_bounds.append("sent_bytes")
+    if progress.is_complete and measured.bytes_by_mechanism:
+        _add_repair(view, report, measured.bytes_by_mechanism)
+        report.late_bytes = measured.late_bytes
     return report
 
 
-def _add_repair(view: View, report: CatchUpReport, missed: Sequence[Operation]) -> None:
-    """Add the bytes sent, the mechanism and the limit, as far as the nodes report them."""
-    repairs = _repair_events(view, report)
-    sent = _bytes_by_log(view, report, missed)
-    for mechanism, events in repairs.items():
-        field = "bytes_received" if mechanism == MERKLE else "bytes"
-        sent[mechanism] = sum(event.number(field) for event in events)
-    if any(sent.values()):
-        report.bytes_by_mechanism, report.sent_bytes = sent, sum(sent.values())
-        report.mechanism = max(sent, key=sent.__getitem__)
-        report.limited_by = _find_limit(view, report, repairs.get(report.mechanism, []))
+def _add_repair(view: View, report: CatchUpReport, received: Mapping[str, int]) -> None:
+    """Add the bytes sent, the mechanism and the limit."""
+    sent = {**dict.fromkeys((LOG, SNAPSHOT, HINTS, MERKLE, STREAMING), 0), **received}
+    if sent[HINTS] and not _deliveries(view, report, HINTS):
+        sent[RETRIES], sent[HINTS] = sent[HINTS], 0
+    report.bytes_by_mechanism, report.sent_bytes = sent, sum(sent.values())
+    report.mechanism = max(sent, key=sent.__getitem__)
+    report.limited_by = _find_limit(view, report)
 
 
 def _size(writes: Iterable[Operation]) -> int:
     return sum(len(write.key.encode()) + len((write.value or "").encode()) for write in writes)
 
 
-def _node_events(view: View, report: CatchUpReport, name: str) -> list[NodeEvent]:
+def _deliveries(view: View, report: CatchUpReport, mechanism: str) -> list[NodeEvent]:
     """Return the events since the start of the catch-up that report data for its node."""
     return [
         event
-        for event in view.events_named(name)
+        for event in view.events_named(_DELIVERY_EVENTS.get(mechanism, ""))
         if event.fields.get("target", event.node) == report.node
         and event.time_ns >= report.start_ns
     ]
 
 
-def _bytes_by_log(view: View, report: CatchUpReport, missed: Sequence[Operation]) -> dict[str, int]:
-    """Return the bytes of log entries and snapshots, or 0 if they are indistinguishable."""
-    counters = view.history.counters.get(report.node, {})
-    events = _node_events(view, report, "snapshot_installed")
-    snapshots = [event for event in events if event.time_ns <= report.end_ns]
-    # The event does not name the range of a sharded cluster.
-    if "snapshots_installed" not in counters or (snapshots and counters.get("ranges", 1) > 1):
-        return {LOG: 0, SNAPSHOT: 0}
-    covered_index = max((event.number("index") for event in snapshots), default=0)
-    entries = [write for write in missed if (write.log_index or 0) > covered_index]
-    return {LOG: _size(entries), SNAPSHOT: sum(event.number("bytes") for event in snapshots)}
-
-
-def _repair_events(view: View, report: CatchUpReport) -> dict[str, list[NodeEvent]]:
-    """Return the deliveries of hints, anti-entropy and moved partitions.
-
-    Hints and partitions count in full, because peers go on sending copies that the node has.
-    """
-    # Without an earlier hint, all that are delivered are for new writes.
-    had_hints = any(
-        hint.fields.get("target") == report.node and hint.time_ns <= report.start_ns
-        for hint in view.events_named("hint_stored")
-    )
-    syncs = _node_events(view, report, "replica_synced")
-    return {
-        HINTS: _node_events(view, report, "hints_delivered") if had_hints else [],
-        MERKLE: [sync for sync in syncs if sync.time_ns <= report.end_ns],
-        STREAMING: _node_events(view, report, "partitions_moved"),
-    }
-
-
-def _find_limit(view: View, report: CatchUpReport, deliveries: Sequence[NodeEvent]) -> str:
+def _find_limit(view: View, report: CatchUpReport) -> str:
     """Return the limit or the timer that accounts for the largest part of the duration, or "".
 
     The lowest rate limit accounts for the time that the bytes sent take at that rate. A timer
-    accounts for the longest pause between ``deliveries``, if it is long enough to cause it.
+    accounts for the longest pause between deliveries, if it is long enough to cause it.
     """
     settings = view.history.settings
     parts_ns = {"": report.duration_ns * LIMIT_FRACTION_MIN}
@@ -127,6 +91,10 @@ def _find_limit(view: View, report: CatchUpReport, deliveries: Sequence[NodeEven
     rates = {rate_setting: settings.get(rate_setting, 0), BANDWIDTH: report.link_bytes_per_s}
     if lowest := min(filter(rates.get, rates), key=rates.__getitem__, default=""):
         parts_ns[lowest] = (report.sent_bytes or 0) * SECOND_NS / rates[lowest]
+    deliveries = _deliveries(view, report, report.mechanism)
+    # Hints are reported after their acknowledgement, but later exchanges are for new writes.
+    if report.mechanism == MERKLE:
+        deliveries = [event for event in deliveries if event.time_ns <= report.end_ns]
     times_ns = [report.start_ns, *(min(event.time_ns, report.end_ns) for event in deliveries)]
     pause_ns = max((end - start for start, end in pairwise(times_ns)), default=0)
     timer = _TIMER_SETTINGS.get(report.mechanism, "")

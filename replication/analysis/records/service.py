@@ -82,24 +82,26 @@ class CatchUpReport(BackgroundTask):
     missing_copies: list[tuple[int, int]] = field(default_factory=list)
     missed_bytes: int | None = None  # size of the keys that lacked a copy, with their values
     sent_bytes: int | None = None  # catch-up data that the node received; None: not reported
-    # The bytes sent by each mechanism: log, snapshot, hints, merkle or streaming.
+    # The bytes sent by each mechanism: log, snapshot, hints, merkle, streaming or another.
     bytes_by_mechanism: dict[str, int] = field(default_factory=dict)
     mechanism: str = ""  # the mechanism that sent the most; empty: not reported
     # What accounts for the largest part of the time: "bandwidth" or a setting; empty: unknown.
     limited_by: str = ""
     link_bytes_per_s: int = 0  # bandwidth of each link to the node; 0: no limit
     lower_bounds: list[str] = field(default_factory=list)  # figures that are lower bounds only
+    late_bytes: int | None = None  # further copies of the data, which arrived after the catch-up
 
 
 @dataclass(slots=True)
 class SnapshotInstall(BackgroundTask):
-    """The transfer of a snapshot to a follower, from the first chunk to the installation."""
+    """The transfer of a snapshot to a follower, from its request to its installation."""
 
     node: str
     sender: str
     index: int  # last log index included in the snapshot
     bytes: int  # size of the snapshot, in bytes
     bytes_sent: int | None = None  # bytes sent, including retransmissions; None: not reported
+    lower_bounds: list[str] = field(default_factory=list)  # figures that are lower bounds only
 
 
 @dataclass(slots=True)

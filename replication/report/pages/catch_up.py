@@ -2,7 +2,9 @@
 
 from collections.abc import Sequence
 
-from replication.analysis.metrics.catch_up import BANDWIDTH, MERKLE
+from replication.analysis.metrics.catch_up import BANDWIDTH
+from replication.analysis.metrics.lookup import format_metric
+from replication.node.arrivals import MERKLE
 from replication.plan.units import bandwidth_text
 from replication.report.charts.grid import describe_repetitions
 from replication.report.documents.model import Cell, Span, Table
@@ -28,6 +30,7 @@ _LIMITS = {
     "anti_entropy": "Merkle timer",
 }
 _UNKNOWN = Span("n/a", "note")
+LATE_FRACTION_MIN = 0.25  # of the bytes sent; fewer duplicates after the catch-up get no note
 
 
 def catch_up_table(all_series: Sequence[Series]) -> Table:
@@ -35,6 +38,7 @@ def catch_up_table(all_series: Sequence[Series]) -> Table:
     shown = comparable(all_series)
     rows: list[list[Cell]] = []
     rates: dict[str, set[int]] = {}  # by the name of the limit
+    late = []
     for series in shown:
         time = series.figure(TIME)
         if time is None or (report := time.shown.run.side.catch_up) is None:
@@ -43,6 +47,8 @@ def catch_up_table(all_series: Sequence[Series]) -> Table:
         known = {**time.shown.run.side.settings, BANDWIDTH: report.link_bytes_per_s}
         if limit in (BANDWIDTH, _RATE_LIMIT):
             rates.setdefault(limit, set()).add(known[report.limited_by])
+        if (report.late_bytes or 0) > LATE_FRACTION_MIN * (report.sent_bytes or 0):
+            late.append(f"{format_metric('catch-up-sent', report.late_bytes)} ({series.name})")
         figures = (series.figure(metric) for metric in CATCH_UP_COLUMNS.values())
         rows.append(
             [
@@ -55,6 +61,8 @@ def catch_up_table(all_series: Sequence[Series]) -> Table:
     notes = [source_note(shown), describe_repetitions(shown)]
     for limit, values in rates.items():
         notes.append(f"The {limit} is {' or '.join(map(bandwidth_text, sorted(values)))}.")
+    if late:
+        notes.append(f"Duplicates that arrived after that time: {join_names(late)}.")
     if unobserved := [series.system for series in shown if _is_unobserved(series)]:
         notes.append(
             f"No catch-up could be observed for {join_names([*dict.fromkeys(unobserved)])}."

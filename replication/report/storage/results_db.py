@@ -30,8 +30,9 @@ from typing import Any, get_args, get_origin, get_type_hints
 
 from sqlite_utils import Database
 
-from replication.analysis.findings import RunFindings
+from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.metrics.lookup import metric_value
+from replication.analysis.records.service import SnapshotInstall
 from replication.errors import ConfigError
 from replication.ownership import writable_path
 from replication.plan.metrics import METRICS, Metric, MetricGroup, Unit, unit_ns
@@ -55,6 +56,8 @@ _CHART_FIELDS = {
     "siblings_over_time",
     "example",
 }
+# As columns, these would make released joins ambiguous. The table "measures" has what they say.
+_OMITTED_FIELDS = {(SideFindings, "unmeasured"), (SnapshotInstall, "lower_bounds")}
 # "check" and "index" are SQL keywords: every query would have to quote them.
 _RENAMED = {"family": "side", "check": "check_name", "index": "log_index"}
 _TYPES: dict[Any, type] = {int | None: int, bool | None: int, float | None: float}
@@ -330,7 +333,7 @@ def _flatten_dataclass_fields(
     """
     for name, hint in _type_hints(kind).items():
         inner = next((option for option in (hint, *get_args(hint)) if is_dataclass(option)), None)
-        if name in _CHART_FIELDS:
+        if name in _CHART_FIELDS or (kind, name) in _OMITTED_FIELDS:
             continue
         if inner is None or get_origin(hint) in (list, dict):
             yield (*within, name), hint, inner

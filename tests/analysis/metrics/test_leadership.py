@@ -128,9 +128,8 @@ def script_with_snapshot() -> Script:
     for start in range(0, 4_900, 50):
         script.write("c1", "k", start, start + (20 if 2_980 < start < 3_500 else 4), term=3)
     script.fault("kill", ["n5"], 1_000, 2_900)
-    script.event(
-        3_500, "n5", "snapshot_installed", sender="n1", index=40, bytes=2**20, duration_ns=500 * MS
-    )
+    timing = {"duration_ns": 500 * MS, "timed_from_request": True}
+    script.event(3_500, "n5", "snapshot_installed", sender="n1", index=40, bytes=2**20, **timing)
     script.event(3_400, "n1", "snapshot_sent", to="n5", index=20, bytes=7, duration_ns=MS)
     script.event(3_502, "n1", "snapshot_sent", to="n5", index=40, bytes=2**21, duration_ns=MS)
     return script
@@ -167,6 +166,6 @@ def test_bytes_sent_are_unknown_if_the_sender_did_not_report_them() -> None:
     script.event(100, "n5", "snapshot_installed", sender="n1", index=9, bytes=1, duration_ns=MS)
     empty = Percentiles(timed_out=0)
     assert analyse(script.history).snapshots == [
-        SnapshotInstall(at(99), at(100), MS, empty, empty, "n5", "n1", 9, 1)
+        SnapshotInstall(at(99), at(100), MS, empty, empty, "n5", "n1", 9, 1, None, ["duration_ns"])
     ]
     assert script.history.load_start_ns == LOAD_START_NS

@@ -18,6 +18,7 @@ from typing import TypeAlias
 
 from replication.history import CatchUp, History, Operation, Outcome, faults_end_ns
 from replication.node.progress import KeyProgress, LogProgress, Progress, ProgressReport
+from replication.plan.fault_kinds import fault_spec
 from replication.protocol import NodeId
 from replication.runner.convergence import (
     KeyReportCache,
@@ -57,7 +58,7 @@ def catch_up_from_progress(
 
 
 def catch_up_since(
-    history: History, reports: Iterable[ProgressReport], members: Collection[NodeId], start_ns: int
+    history: History, reports: Sequence[ProgressReport], members: Collection[NodeId], start_ns: int
 ) -> tuple[CatchUp, list[Operation]] | None:
     """Return the catch-up from ``start_ns`` on, and the writes that some replica lacked then.
 
@@ -67,7 +68,8 @@ def catch_up_since(
     if not items:
         return None
     if isinstance(items[0][2], LogProgress):
-        return _catch_up_of_logs(history, items, members, start_ns)
+        kept = _writes_kept_in_logs(history, reports, members, start_ns)
+        return _catch_up_of_logs(history, kept, items, members, start_ns)
     times_ns = _key_catch_up_times_ns(history, items, members, start_ns)
     writes = _writes_until(history, start_ns)
     last_writes = {write.key: write for write in writes if write.key in times_ns}
@@ -172,7 +174,8 @@ def _have_caught_up(
 def _stored_dots(state: KeyProgress | None) -> frozenset[tuple[object, ...]]:
     if state is None:
         return frozenset()
-    return frozenset(map(tuple, [state.version[1:]] if state.version else state.siblings))
+    # With the write id, because a node that lost unsynced writes may use their dots again.
+    return frozenset(map(tuple, [state.version] if state.version else state.siblings))
 
 
 def _includes(state: KeyProgress | None, wanted: KeyProgress) -> bool:
@@ -276,15 +279,50 @@ class _LogHistory:
         return [self._states[node] for node in replicas if node in self._states]
 
 
+def _writes_kept_in_logs(
+    history: History, reports: Sequence[ProgressReport], members: Collection[NodeId], end_ns: int
+) -> list[Operation]:
+    """Return ``_writes_until``, without those that no log had after a crash of all members.
+
+    Their terms and indexes are used again for other writes.
+    """
+    writes = [*_writes_until(history, end_ns)]
+    for fault in history.faults:
+        crashed_ns = fault.injected_ns
+        loses_data = fault.power_loss or fault_spec(fault.kind).loses_data
+        if crashed_ns is None or not loses_data or not {*members} <= {*fault.nodes}:
+            continue
+        restored: dict[NodeId, Sequence[Progress]] = {}
+        for time_ns, node, batch in reports:
+            if time_ns > crashed_ns:
+                restored.setdefault(node, batch)
+        logs = [log for batch in restored.values() for log in batch if isinstance(log, LogProgress)]
+        writes = [write for write in writes if not _is_missing(write, crashed_ns, logs)]
+    return writes
+
+
+def _is_missing(write: Operation, crashed_ns: int, logs: Iterable[LogProgress]) -> bool:
+    """Return whether a write was acknowledged before a crash, and is in none of ``logs``."""
+    if write.term is None or not write.log_index or (write.complete_ns or 0) > crashed_ns:
+        return False
+    return not any(
+        log.covers_key(write.key) and log.contains(write.term, write.log_index) for log in logs
+    )
+
+
 def _catch_up_of_logs(
-    history: History, items: Sequence[_Item], members: Collection[NodeId], start_ns: int
+    history: History,
+    writes: Iterable[Operation],
+    items: Sequence[_Item],
+    members: Collection[NodeId],
+    start_ns: int,
 ) -> tuple[CatchUp, list[Operation]]:
     logs = _LogHistory(items, members, start_ns)
     is_sharded = any(isinstance(log, LogProgress) and log.key_range for _, _, log in items)
     times_ns: dict[str, list[int | None]] = defaultdict(list)
     unlocated = set()  # keys of writes that may be in a log, at a position that no client learned
     missed = []
-    for write in _writes_until(history, start_ns):
+    for write in writes:
         # The position of a transaction is in the log of its coordinator's shard.
         if write.term is None or not write.log_index or (is_sharded and write.transaction):
             unlocated.add(write.key)
@@ -307,12 +345,20 @@ class CatchUpWatcher:
     The measured time is late by at most one pause between two comparisons.
     """
 
-    def __init__(self, system: System, operator: Operator, start_ns: int) -> None:
+    def __init__(
+        self, system: System, operator: Operator, start_ns: int, operations: Iterable[Operation]
+    ) -> None:
+        # A replica that replays its backlog passes through versions that the others have replaced.
+        self._earlier_writes: set[WriteId] = set()
+        for operation in operations:
+            if operation.write_id and operation.outcome is Outcome.OK:
+                client, _, sequence = operation.write_id.rpartition(":")
+                self._earlier_writes.add((client, int(sequence)))
         self._system = system
         self._operator = operator
         self._start_ns = start_ns
         self._cache: KeyReportCache = {}
-        self._stored_writes: set[WriteId] | None = None  # on any node, at the first comparison
+        self._stored_writes: set[WriteId] | None = None  # on any node, by the first comparison
         self._behind: set[str] = set()
         self._caught_up_ns: list[int] = []
         self._first_ns = self._last_ns = 0  # of the comparisons
@@ -351,6 +397,7 @@ class CatchUpWatcher:
         if self._stored_writes is None:
             reports = self._cache.values()
             self._stored_writes = {write for report in reports for write in report.write_ids}
+            self._stored_writes |= self._earlier_writes
             self._first_ns, self._behind = now_ns, set(sample.differing)
         self._caught_up_ns += [now_ns] * len(self._behind.difference(sample.differing))
         self._behind.intersection_update(sample.differing)

@@ -417,7 +417,9 @@ class SideRun:
         # The nemesis may have waited in vain for a fault's trigger, long after the others ended.
         delay_ns = self._clock.now_ns() - self.nemesis.healed_ns
         if end_ns is not None and delay_ns < WATCH_DELAY_NS_MAX:
-            self._catch_up_watcher = CatchUpWatcher(self._system, self.nemesis.operator, end_ns)
+            self._catch_up_watcher = CatchUpWatcher(
+                self._system, self.nemesis.operator, end_ns, self.driver.operations
+            )
             await self._catch_up_watcher.run()
 
     async def _finish_watching_catch_up(self) -> None:

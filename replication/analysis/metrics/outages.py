@@ -104,17 +104,20 @@ class Outages:
         return Outages(proven, unproven, unobserved, self.resolution_ns)
 
 
-def find_outages(view: View, selected: Mask, start_ns: int, end_ns: int) -> dict[str, Outages]:
+def find_outages(
+    view: View, selected: Mask, start_ns: int, end_ns: int, *, weighs_faults: bool = True
+) -> dict[str, Outages]:
     """Return the outages of the "reads" and "writes" among the ``selected`` requests.
 
-    The result covers one interval, and lacks a kind of which there are no requests.
+    The result covers one interval, and lacks a kind of which there are no requests. Without
+    ``weighs_faults``, the test for chance is that of ``metric_definitions`` 6, which labs need.
     """
     if not selected.any():
         return {}
-    total, _ = _OutageDetector(view, selected, start_ns, end_ns).find_gaps(total=[])
+    total, _ = _OutageDetector(view, selected, start_ns, end_ns, weighs_faults).find_gaps(total=[])
     is_write = view.columns.write
     detectors = {
-        kind: _OutageDetector(view, selected & among, start_ns, end_ns)
+        kind: _OutageDetector(view, selected & among, start_ns, end_ns, weighs_faults)
         for kind, among in (("reads", ~is_write), ("writes", is_write))
         if (selected & among).any()
     }
@@ -170,11 +173,14 @@ def _needs_leader_mask(view: View) -> Mask:
 class _OutageDetector:
     """A selection of requests, sorted by scheduled start time, in which outages are searched."""
 
-    def __init__(self, view: View, selected: Mask, start_ns: int, end_ns: int) -> None:
+    def __init__(
+        self, view: View, selected: Mask, start_ns: int, end_ns: int, weighs_faults: bool
+    ) -> None:
         columns = view.columns
         order = np.flatnonzero(selected)
         order = order[np.argsort(columns.intended[order], kind="stable")]
-        self._view = view
+        self._view, self._order = view, order
+        self._faults = view.faults if weighs_faults else []
         self._start_ns, self._end_ns = start_ns, end_ns
         self._due = columns.intended[order]
         self._normal_ns = view.cached(normal_latency_ns)[order]
@@ -211,7 +217,7 @@ class _OutageDetector:
             gap = Outage(start_ns, end_ns, is_open=ends_with_load and end_ns > last_served_ns)
             if self._is_outage(gap, waiting, unserved, total):
                 proven.append(gap)
-            elif gap.duration_ns >= RESOLUTION_NS_MIN and self._has_failed_or_slow(unserved):
+            elif gap.duration_ns >= RESOLUTION_NS_MIN and self._failed_or_slow(unserved).any():
                 unproven.append(gap)
         return proven, unproven
 
@@ -301,9 +307,9 @@ class _OutageDetector:
         was_waiting = (self._due[waiting] < end_ns) & (self._complete[waiting] > start_ns)
         return start_ns < end_ns and bool(was_waiting.any())
 
-    def _has_failed_or_slow(self, unserved: Times) -> bool:
+    def _failed_or_slow(self, unserved: Times) -> Mask:
         excess_ns = self._complete[unserved] - self._deadline[unserved]
-        return bool((~self._served[unserved] | (excess_ns >= RESOLUTION_NS_MIN)).any())
+        return ~self._served[unserved] | (excess_ns >= RESOLUTION_NS_MIN)
 
     def _blocks_all_clients(self, gap: Outage) -> bool:
         """Return whether all clients of a closed-loop workload waited or failed in the gap."""
@@ -318,13 +324,20 @@ class _OutageDetector:
     def _coincidence_probability(self, unserved: Times, gap: Outage) -> float:
         """Return the probability that this many consecutive requests went unserved by chance.
 
-        It is estimated from the failure rate of the requests just before and after the gap.
+        It is estimated from the failure rate of the requests just before and after the gap, except
+        those of other faults.
         """
         first, following = int(unserved[0]), int(np.searchsorted(self._due, gap.end_ns))
-        probabilities = []
+        is_neighbour = np.ones_like(self._served)
+        for window in self._faults:
+            if not window.overlaps(gap.start_ns, gap.end_ns):
+                is_neighbour[
+                    slice(*np.searchsorted(self._due, (window.start_ns, window.end_ns)))
+                ] = False
+        probabilities = [self._same_nodes_probability(unserved, gap)]
         for side in (
-            slice(max(0, first - NEIGHBOURS), first),
-            slice(following, following + NEIGHBOURS),
+            np.flatnonzero(is_neighbour[:first])[-NEIGHBOURS:],
+            following + np.flatnonzero(is_neighbour[following:])[:NEIGHBOURS],
         ):
             limit_ns = np.maximum(self._normal_ns[side], gap.duration_ns // 2)
             failed = ~self._served[side] | (self._complete[side] - self._due[side] > limit_ns)
@@ -333,4 +346,25 @@ class _OutageDetector:
                 run = np.arange(len(unserved))
                 odds = (np.count_nonzero(failed) + 1 + run) / (len(failed) + 2 + run)
                 probabilities.append(float(np.prod(np.minimum(odds, UNSERVED_FRACTION_MAX))))
-        return max(probabilities, default=0.0)
+        return max(probabilities)
+
+    def _same_nodes_probability(self, unserved: Times, gap: Outage) -> float:
+        """Return the probability of so many requests in a row from the clients of faulty nodes.
+
+        Those clients soon turn to other nodes, so the neighbouring requests don't show this. It is
+        0 if another client's request failed or was slow too, or if there is no other client.
+        """
+        faulty: set[str] = set()
+        for window in self._faults:
+            if window.overlaps(gap.start_ns, gap.end_ns):
+                faulty.update(window.fault.nodes)
+        leader = self._view.cached(role_history).leader_at(gap.start_ns - 1)
+        if self._needs_leader[unserved].any() and (leader is None or leader.node in faulty):
+            return 0.0
+        clients = [client for client, home in self._view.history.clients.items() if home in faulty]
+        is_affected = self._view.columns.client_mask(clients)[self._order]
+        others = unserved[~is_affected[unserved]]
+        count = len(unserved) - len(others)
+        if not count or is_affected.all() or self._failed_or_slow(others).any():
+            return 0.0
+        return min(float(is_affected.mean()), UNSERVED_FRACTION_MAX) ** count

@@ -18,11 +18,20 @@ from tests.support.oracle.compare import (
     compare_run,
     compare_seed,
     disagreements,
+    known_disagreements,
     observe_scenario,
 )
 from tests.support.oracle.planted_errors import find_disagreements, load_errors
 from tests.support.oracle.scenarios import load_cases, to_toml
 from tests.support.oracle.truth import ABSENT, MS, Grade, Truth, duration, greatest
+
+# In these, requests that only the healing released count as served during the fault.
+WITH_KNOWN_DISAGREEMENTS = (
+    "two power losses reuse log positions",
+    "every replica is empty at the end",
+    "a leader uses a lost dot again",
+    "a replacement fails",
+)
 
 
 @pytest.mark.quick_cases(
@@ -30,7 +39,10 @@ from tests.support.oracle.truth import ABSENT, MS, Grade, Truth, duration, great
 )
 @pytest.mark.parametrize("name", load_cases())
 def test_the_figures_of_a_stored_case_are_true(name):
-    assert all_disagreements(compare_case(name)) == []
+    comparisons = compare_case(name)
+    assert disagreements(comparisons) == []
+    known = known_disagreements(comparisons)
+    assert bool(known) == (name in WITH_KNOWN_DISAGREEMENTS), known
 
 
 @pytest.mark.long
@@ -181,6 +193,8 @@ def test_the_truth_shares_no_code_with_the_figures():
         (duration(300 * MS, 340 * MS, cut_off_ns=200 * MS), 200, True, Grade.BOUND),
         (duration(300 * MS, 340 * MS, cut_off_ns=200 * MS), 400, True, Grade.WRONG),
         (duration(inf, inf, cut_off_ns=200 * MS), 200, False, Grade.WRONG),
+        (Truth(0, 0, known_error=Truth(0, MS)), 1, False, Grade.KNOWN),
+        (Truth(0, 0, known_error=Truth(0, MS)), 2, False, Grade.WRONG),
         (ABSENT, 0, False, Grade.WRONG),
         (ABSENT, None, False, Grade.ABSENT),
         (greatest([ABSENT, Truth(MS, MS), Truth(5 * MS, 5 * MS)]), 1, False, Grade.WRONG),
@@ -201,11 +215,15 @@ def test_a_bound_or_an_absent_figure_is_wrong_unless_the_truth_allows_it(
 def test_every_planted_error_applies_to_the_source():
     errors = load_errors().values()
     assert len([error.as_bug().sources() for error in errors]) >= 10
-    assert {error.case for error in errors} <= load_cases().keys()
+    assert {error.case for error in errors} <= load_cases().keys() - WITH_KNOWN_DISAGREEMENTS
 
 
 @pytest.mark.long
-@pytest.mark.core_cases("gaps-below-the-resolution-are-dropped", "repairs-by-the-final-reads-count")
+@pytest.mark.core_cases(
+    "a-gap-by-chance-is-an-outage",
+    "gaps-below-the-resolution-are-dropped",
+    "repairs-by-the-final-reads-count",
+)
 @pytest.mark.parametrize("name", load_errors())
 def test_the_oracle_catches_a_planted_error(name):
     """If a change to a protocol breaks this, `tests.benchmarks.planted_errors` finds a new seed."""

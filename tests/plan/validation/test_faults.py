@@ -89,6 +89,11 @@ FAULTS = [
         ".target: only a spare node can join, expected n6",
     ),
     (
+        FAULT.replace("kill", "replace")
+        + "[cluster]\nnodes = 1\nspares = 1\n[leaderless.dynamo]\nn=1\nr=1\nw=1",
+        '.kind: the only node cannot be replaced; use "join" and then "leave"',
+    ),
+    (
         FAULT.replace("kill", "replace"),
         '.kind: "replace" needs a spare node, but cluster.spares is 0',
     ),

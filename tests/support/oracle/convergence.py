@@ -75,6 +75,8 @@ def _repair(run: Run, write: Operation, healed_ns: float) -> Repair:
         equal_ns = _equal_ns(run, key, healed_ns)
         last_ns = max((t for t in (high_ns, equal_ns) if t < inf), default=inf)
         return Repair(key, min(low_ns, equal_ns), last_ns)
+    if write.dot is not None:  # the replicas also agree if the only copy is dropped
+        low_ns = min(low_ns, _equal_ns(run, key, healed_ns))
     return Repair(key, low_ns, high_ns)
 
 

@@ -60,7 +60,8 @@ def leaderships(run: Run) -> list[Leadership]:
 def _find_failover(run: Run, fault: Fault) -> Failover | None:
     terms = leaderships(run)
     earlier = [leadership for leadership in terms if leadership.start_ns < fault.start_ns]
-    old = max(earlier, key=lambda leadership: leadership.term, default=None)
+    # Terms start again after all nodes have lost their data.
+    old = earlier[-1] if earlier else None
     if old is None:
         return None
     # A process may end some time after the injection.
@@ -76,7 +77,10 @@ def _find_failover(run: Run, fault: Fault) -> Failover | None:
     if run.nodes[old.node].role.at(fault.start_ns - 1).name != "leader":
         return None
     return Failover(
-        fault, old, next((new for new in terms if new.term > old.term), None), failed_ns
+        fault,
+        old,
+        next((new for new in terms[len(earlier) :] if new.term > old.term), None),
+        failed_ns,
     )
 
 
@@ -190,7 +194,12 @@ def _leader_steps(run: Run, failover: Failover) -> Truths:
         if is_ok(op) and op.node == new.node and end_ns(op) > new.start_ns and op.term is not None
     ]
     written_ns = min(
-        (end_ns(op) for op in run.acknowledged if (op.term or 0) >= new.term), default=inf
+        (
+            end_ns(op)
+            for op in run.acknowledged
+            if (op.term or 0) >= new.term and end_ns(op) > fault.start_ns
+        ),
+        default=inf,
     )
     # A request may be sent just before the election, and the node may hold it until then.
     sent_ns = [op.turned_ns or op.invoke_ns for op in served]

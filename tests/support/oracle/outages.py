@@ -6,7 +6,7 @@ from math import inf
 from statistics import median
 
 from replication.history import Operation
-from tests.support.oracle.failovers import find_failovers, has_failover_report
+from tests.support.oracle.failovers import find_failovers, has_failover_report, leaderships
 from tests.support.oracle.quorums import has_untouched_quorum, intervals_without_quorum
 from tests.support.oracle.requests import KINDS, LATENCY_TOLERANCE_NS, healthy_latencies_ns, of_kind
 from tests.support.oracle.run import Run, end_ns, is_served, latency_ns
@@ -94,6 +94,13 @@ def _longest_outage(run: Run, is_write: bool) -> Truth:
     reads_locally = not is_write and run.settings.get("default_read") == "local"
     leaderless = [] if reads_locally else _intervals_without_leader(run)
     quorumless = intervals_without_quorum(run, is_write)
+    # Without a quorum there is no election to prove the outage, so that takes more failures.
+    elections_ns = [leadership.start_ns for leadership in leaderships(run)]
+    provable = [
+        (down_ns, up_ns)
+        for down_ns, up_ns in leaderless
+        if up_ns in elections_ns or not any(a <= down_ns < b for a, b in quorumless)
+    ]
     low_ns = high_ns = 0.0
     is_required = is_unobserved = False
     bound_max = None
@@ -117,7 +124,7 @@ def _longest_outage(run: Run, is_write: bool) -> Truth:
         new_victims = sum(op.intended_ns >= gap.start_ns for op in victims)
         is_required |= new_victims >= CONCLUSIVE_FAILURES or any(
             _unserved_ns(run, gap, [op], [interval])
-            for interval in leaderless
+            for interval in provable
             for op in victims
             if op.intended_ns >= interval[0] - noticeable_ns
         )

@@ -25,6 +25,7 @@ from leaderless.dynamo import DynamoSettings
 from replication import api, compat, connect
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import METRIC_DEFINITIONS
+from replication.analysis.metrics.lookup import is_lower_bound, metric_value
 from replication.backends.registry import load_backend
 from replication.cli import main
 from replication.errors import ConfigError, CorruptStore
@@ -36,11 +37,14 @@ from replication.lab.courses import find_lab
 from replication.lab.grader import Grade, write_grades
 from replication.lab.legacy.metrics import value_by_earlier_definition
 from replication.plan.load import read_plan
+from replication.protocol import Family
 from replication.report.storage.results_db import import_run
 from replication.report.storage.run_directory import read_findings
+from replication.simulation.execute import simulate
 from replication.v1 import storage_pb2
 from tests.support.harness.dynamo_cluster import SECOND, Cluster, compare_and_set
 from tests.support.labs import copy_with_code
+from tests.support.released_runs import digest
 
 EARLIER = Path(__file__).with_name("earlier")
 FIRST = EARLIER / "4dae28d"
@@ -49,9 +53,11 @@ SUBMISSIONS = EARLIER / "9aa0de6/labs"  # full marks in that release, named LAB-
 UNFITTED = EARLIER / "3f521462"  # the last release before the simulator's CPU costs were fitted
 FITTED = EARLIER / "d679dd64"
 WITH_COURSES = EARLIER / "3887bec4"  # the first release with course folders and a public client
-WITH_CLIENT = [WITH_COURSES, EARLIER / "8971c842"]  # their samples were written with that client
+INFERRED_LOSSES = EARLIER / "d32b3604"  # the last release whose nodes reported no versions
+# Their samples were written with the public client.
+WITH_CLIENT = [WITH_COURSES, EARLIER / "8971c842", INFERRED_LOSSES]
 # The other releases have version 1.
-STORED_DEFINITIONS = {"3f521462": 2, "d679dd64": 2, "3887bec4": 4, "8971c842": 5}
+STORED_DEFINITIONS = {"3f521462": 2, "d679dd64": 2, "3887bec4": 4, "8971c842": 5, "d32b3604": 6}
 ADDRESS = r"127\.0\.0\.1:\d+"
 RELEASES = sorted(path for path in EARLIER.iterdir() if path.is_dir())
 
@@ -83,6 +89,26 @@ def test_stored_run_can_be_analysed_again(release: Path, tmp_path: Path) -> None
             "leader": "valid",
             "leaderless": "valid",
         }
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("name", "metric"),
+    [("power-loss", "lost-writes"), ("race", "lost-updates"), ("snapshot", "snapshot-time")],
+)
+def test_fresh_gives_a_miscounted_run_true_bounds(name: str, metric: str, tmp_path: Path) -> None:
+    """The truth is that of the same run today. Its scenario is in ``course/13-losses``."""
+    run = copytree(INFERRED_LOSSES / "recounted" / name, tmp_path / name)
+    stored = read_findings(run).sides
+    run_command("report", run)
+    run_command("report", run, "--fresh")
+    for family, side in read_findings(run).sides.items():
+        again = simulate(read_plan(run / "plan.json"), Family(family)).history
+        assert digest(again) == digest(read_history(run / family))
+        truth, value = metric_value(analyse(again), metric), metric_value(side, metric)
+        assert (metric_value(stored[family], metric) or 0) < truth
+        assert value <= truth if is_lower_bound(side, metric) else value == truth
+        assert value > 0 or name == "snapshot"
 
 
 @pytest.mark.long
@@ -287,6 +313,7 @@ def answer_problems(folder: Path, task: Task | None = None) -> Iterator[str]:
     "01-one-crash-eve-d679dd64",
     "01-one-crash-fay-3887bec4",
     "01-one-crash-gus-8971c842",
+    "04-primary-hal-d32b3604",
 )
 @pytest.mark.parametrize(
     "folder",

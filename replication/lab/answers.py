@@ -36,7 +36,6 @@ from replication.lab.legacy.metrics import (
     value_without_timeouts,
 )
 from replication.lab.legacy.releases import (
-    STAGGERED_CRASHES_RELEASE,
     UNBOUNDED_TURNS_RELEASE,
     UNFITTED_RELEASE,
     as_in_release,
@@ -108,7 +107,7 @@ def is_certainly_wrong(
     question: Question, answers: Mapping[str, Any], lab: Lab, lock_format: int
 ) -> bool:
     """Return whether the student's release too would refuse an answer that ``check_answer`` did."""
-    if lock_format >= STAGGERED_CRASHES_RELEASE or _is_blank(answers.get(question.name)):
+    if lock_format == FORMAT or _is_blank(answers.get(question.name)):
         return True
     with_path = _with_scenario_path(question, lab)
     return is_reproduced_question(with_path, is_own_scenario=with_path != question)

@@ -31,6 +31,7 @@ from replication.lab.check_files import (
 from replication.lab.crash_points import CRASH_HINT
 from replication.lab.diagnosis import PartFailure, diagnose_history
 from replication.lab.legacy.releases import (
+    FREE_FORWARDING_RELEASE,
     UNBOUNDED_TURNS_RELEASE,
     earlier_releases,
     with_rules_of_release,
@@ -330,7 +331,7 @@ def _simulate(
         tables = {**tables, "run": {"lab_format": release, **tables["run"]}}
     starter = starter_backend(lab)
     plan = read_plan(tables, part, source, starter)
-    lab_format = None if release == FORMAT else release
+    lab_format = None if release > FREE_FORWARDING_RELEASE else release
     work = submission.run_seed, source, lab.side, tables, tables["run"]["seed"], lab_format
     with sandbox(*work, course=lab.course_folder, on_printed=on_printed) as process:
         try:

@@ -12,8 +12,8 @@ from replication.history import History, NodeEvent, Operation, Outcome, Phase
 from replication.lab.catalogue import FORMAT, Part
 from replication.lab.check_files import reporting_errors
 from replication.lab.legacy.convergence import with_earlier_convergence
-from replication.lab.legacy.coverage import is_reproduced_metric
-from replication.lab.legacy.metrics import analyse_as_released
+from replication.lab.legacy.coverage import is_reproduced_failure
+from replication.lab.legacy.metrics import LAST_FORMAT_BEFORE_VERSION_6, analyse_as_released
 from replication.lab.scheduling.stepped_cluster import Schedule
 from replication.plan.metrics import metric_label, metric_path
 from replication.plan.model import Expectation
@@ -123,7 +123,10 @@ def diagnose_history(
     # Many drawn faults wait for an event that never happens, which makes a verdict unknown.
     accepted = (Verdict.VALID, Verdict.UNKNOWN) if part.swarm else (Verdict.VALID,)
     if release != FORMAT:
-        findings.sides[side] = analyse_as_released(history, release)
+        # Code is graded by the earlier convergence in the later releases too.
+        is_later = release > LAST_FORMAT_BEFORE_VERSION_6
+        graded = with_earlier_convergence(history) if is_later else history
+        findings.sides[side] = analyse_as_released(graded, release)
         findings.expectations = judge(plan.expectations, findings.sides)
     missed = [result for result in findings.expectations if result.verdict not in accepted]
     if not missed:
@@ -131,8 +134,10 @@ def diagnose_history(
     worst = _worst_failure(plan, part, findings.sides[side], missed, history)
     if not plan.faults and worst.failed_check not in HINTS:
         worst = _with_resignation(worst, history.events)
-    is_uncertain = release != FORMAT and all(
-        result.measure and not is_reproduced_metric(result.measure) for result in missed
+    expected = {expectation.place: expectation for expectation in plan.expectations}
+    is_uncertain = release != FORMAT and not any(
+        is_reproduced_failure(expected[result.place], findings.sides[side], history)
+        for result in missed
     )
     return msgspec.structs.replace(
         worst, findings=findings, history=history, is_uncertain=is_uncertain

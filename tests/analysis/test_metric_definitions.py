@@ -24,8 +24,9 @@ STORED: Table = json.loads(FILE.read_bytes())
 # The third needs a removed item that returns, which no stored history has.
 # No release could raise its load in steps.
 ALWAYS_ZERO = {"failed-visible", "gossip-unheard", "resurrected-elements", "capacity"}
-# Nor did any record the catch-up of a node. tests/suite/test_recovery.py checks these.
-ALWAYS_ZERO |= {"catch-up-time", "catch-up-missed", "catch-up-sent", "catch-up-p99"}
+# Nor did any record the data that arrived at a node, and no stored catch-up has a request.
+# tests/suite/test_recovery.py checks these.
+ALWAYS_ZERO |= {"catch-up-sent", "catch-up-p99"}
 
 
 @pytest.mark.long

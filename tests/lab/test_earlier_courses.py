@@ -8,14 +8,19 @@ from pathlib import Path
 
 import pytest
 
+from replication import api
 from replication.analysis.findings import METRIC_DEFINITIONS
+from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.cli import ExitCode
-from replication.lab.answers import is_certainly_wrong
+from replication.history.files import read_history
+from replication.lab.answers import correct_answer, is_certainly_wrong
 from replication.lab.catalogue import FORMAT, Question, Task
 from replication.lab.checker import check_lab
 from replication.lab.courses import read_course
+from replication.lab.diagnosis import diagnose_history
 from replication.lab.legacy.coverage import is_reproduced_metric, is_reproduced_question
 from replication.plan.files import read_toml
+from replication.plan.load import load_scenario
 from tests.support.harness.small_suite import invoke
 from tests.support.labs import LABS, copy_with_code, skip_hidden_seeds
 from tests.support.paths import TESTS
@@ -25,6 +30,7 @@ MEASURED = {
     "0.5.0": EARLIER / "8971c842/course-labs/12-measure-gus",
     "0.4.0": EARLIER / "3887bec4/experiment-labs/12-measure-fay",
 }
+LOSSES = EARLIER / "d32b3604"
 RESEND = EARLIER / "8971c842/course-labs/11-resend-gus"
 
 
@@ -50,7 +56,7 @@ def edit(path: Path, old: str, new: str) -> None:
 
 def test_lock_format_tells_the_metric_definitions():
     """New definitions need a new lock format, and their predecessors in ``lab/legacy``."""
-    assert (FORMAT, METRIC_DEFINITIONS) == (8, 6)
+    assert (FORMAT, METRIC_DEFINITIONS) == (9, 7)
 
 
 @pytest.mark.parametrize("lab", LABS, ids=lambda lab: lab.name)
@@ -131,8 +137,11 @@ def test_code_for_a_course_of_8971c842_keeps_its_points(course, monkeypatch):
         ('measure = "write-outage"\nbelow = "10ms"', FORMAT, 0, False),
         ('measure = "write-outage"\nabove = "1s"', 5, 0, False),
         ('measure = "write-outage-resolution"\nbelow = "1ms"', 6, 0, True),
+        ('measure = "write-outage"\nabove = "1s"', 8, 0, False),
+        ('measure = "lost-writes"\nequals = 0', 8, 4, False),
+        ('measure = "lost-writes"\nabove = 5', 8, 0, True),
     ],
-    ids=["earlier", "today", "wrong", "uncertain"],
+    ids=["earlier", "today", "wrong", "uncertain", "wrong-8", "no-loss-8", "uncertain-8"],
 )
 def test_code_is_judged_by_the_metrics_of_its_release(
     course, tmp_path, bound, lock_format, score, is_uncertain
@@ -144,3 +153,33 @@ def test_code_is_judged_by_the_metrics_of_its_release(
     [result, *_] = check_lab(lab, Task(lab.name, "gus", format=lock_format), folder, only=1)
     assert result.score == score
     assert bool(result.failure and result.failure.is_uncertain) is is_uncertain
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("lock_format", "points"), [(8, ""), (FORMAT, "3")])
+def test_a_loss_that_d32b3604_miscounted_is_not_graded_as_wrong(lock_format, points, tmp_path):
+    course = copy_with_code(LOSSES / "course", tmp_path / "course")
+    folder = copy_with_code(LOSSES / "course-labs/13-losses-hal", tmp_path / "class/hal")
+    edit(folder / "lab.lock", "format = 8", f"format = {lock_format}")
+    _, row = grade(course)
+    assert (row["points"], row["part 1"]) == (points, "3")
+
+
+@pytest.mark.long
+def test_the_grader_counts_the_losses_that_a_student_sees():
+    lab = read_course(LOSSES / "course").find("13")
+    for part in lab.part:
+        for question in (each for each in part.question if each.measure):
+            side = api.simulate(lab.path(question.scenario), 5, runs=None).sides[question.side]
+            shown = format_metric(question.measure, metric_value(side, question.measure))
+            assert correct_answer(question, lab, 5) == shown != "0"
+
+
+@pytest.mark.parametrize(("release", "is_uncertain"), [(8, True), (FORMAT, False)])
+def test_code_is_not_graded_if_its_final_state_shows_no_loss(release, is_uncertain):
+    lab = read_course(LOSSES / "course").find("13")
+    expect = 'expect=[{side="leaderless",check="durability"}]'
+    plan = load_scenario(str(lab.path("power-loss.toml")), [expect]).plan
+    history = read_history(LOSSES / "recounted/power-loss/leaderless")
+    failure = diagnose_history(plan, lab.part[0], "leaderless", history, [], release=release)
+    assert failure.is_uncertain is is_uncertain

@@ -6,13 +6,17 @@ on a result that is not listed here, the fault may be ours, so it is reported as
 
 import re
 
-from replication.history import OperationKind
+from replication.analysis.checks.proven_losses import writes_newer_than_final_state
+from replication.analysis.findings import SideFindings
+from replication.checker.view import View
+from replication.history import History, OperationKind
 from replication.lab.catalogue import Question
 from replication.lab.courses import all_labs
 from replication.plan.fault_kinds import FaultKind
 from replication.plan.keys import KeyDistribution
 from replication.plan.load import load_scenario
 from replication.plan.metrics import metric_path
+from replication.plan.model import Expectation
 from replication.plan.plan import Plan
 from replication.plan.workload import GeneratedWorkload, SteppedArrival
 from replication.protocol import Family
@@ -25,14 +29,16 @@ _METRIC_PATHS = re.compile(
             rf"(reads|writes)\.{_LATENCY}",
             rf"windows\.during\.(reads|writes)\.(ok_share|late|latency\.{_LATENCY})",
             r"windows\.during\.(client_downtime_ns|failed_or_slow_share)",
-            r"findings\.(linearizability|freshness|durability)\.violations",
+            r"findings\.(linearizability|freshness)\.violations",
             r"findings\.durability\.counts\.acknowledged",
-            r"conflicts\.(lost_count|sibling_count_max)",
+            r"conflicts\.sibling_count_max",
             r"staleness\.stale|throughput_per_s",
             *(re.escape(metric_path(name)) for name in ("messages", "terms")),
         )
     )
 )
+# The releases inferred lost writes. They found all of them in the scenarios of the built-in labs.
+_LOSS_PATHS = ("conflicts.lost_count", "findings.durability.violations")
 _BACKENDS = ("raft", "primary_backup", "dynamo")
 _FAULTS = (
     *(FaultKind.KILL, FaultKind.PAUSE, FaultKind.PARTITION),
@@ -48,6 +54,18 @@ def is_reproduced_metric(name: str) -> bool:
     return _METRIC_PATHS.fullmatch(metric_path(name)) is not None
 
 
+def is_reproduced_failure(missed: Expectation, side: SideFindings, history: History) -> bool:
+    """Return whether a student's code would have missed an expectation in the releases too."""
+    if missed.measure:
+        return is_reproduced_metric(missed.measure)
+    finding = side.findings.get("durability")
+    if missed.check != "durability" or finding is None:
+        return True
+    # The releases could overlook a loss that the final state does not show.
+    has_only_losses = 0 < finding.violations == finding.counts["lost"]
+    return not has_only_losses or bool(writes_newer_than_final_state(View(history)))
+
+
 def is_reproduced_question(question: Question, is_own_scenario: bool) -> bool:
     """Return whether the answer to ``question`` is known for the earlier releases.
 
@@ -56,7 +74,8 @@ def is_reproduced_question(question: Question, is_own_scenario: bool) -> bool:
     subjects = question.needs or [{"measure": question.measure, "check": question.check}]
     for subject in subjects:
         name = subject.get("measure") or f"findings.{subject.get('check')}.violations"
-        if not is_reproduced_metric(name):
+        is_known_loss = metric_path(name) in _LOSS_PATHS and not is_own_scenario
+        if not (is_known_loss or is_reproduced_metric(name)):
             return False
     if not is_own_scenario:
         # Installed scenarios change with the releases, except those of the built-in labs.

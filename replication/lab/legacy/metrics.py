@@ -1,4 +1,4 @@
-"""The metrics that earlier releases reported (lock formats 1 to 6).
+"""The metrics that earlier releases reported (lock formats 1 to 8).
 
 In formats 1 and 2, the definition of an outage, Dynamo's coordinator and Dynamo's clients differ
 from format 3, so the same seed gives different numbers, which get a tolerance. Leader-based runs
@@ -14,6 +14,7 @@ from replication.analysis.analyse import analyse
 from replication.analysis.findings import SideFindings
 from replication.analysis.metrics.latency import latency_percentiles
 from replication.analysis.metrics.lookup import is_request_latency, metric_value
+from replication.analysis.metrics.outages import find_outages
 from replication.analysis.metrics.staleness import (
     missed_writes,
     newest_returned_version_time_ns,
@@ -31,6 +32,7 @@ from replication.protocol import Family
 LAST_FORMAT_WITH_TOLERANCE = 2  # of ``lab.lock``
 LAST_FORMAT_BEFORE_VERSION_5 = 5  # of ``metric_definitions``; format 6 has version 5
 LAST_FORMAT_BEFORE_VERSION_6 = 6
+LAST_FORMAT_BEFORE_VERSION_7 = 8
 
 # Tolerances for the leaderless side; guide.md states them.
 OUTAGE_TOLERANCE_NS = 200_000_000
@@ -44,9 +46,11 @@ def analyse_as_released(history: History, release: int) -> SideFindings:
 
     That holds for the metrics in ``coverage`` and for convergence.
     """
-    if release > LAST_FORMAT_BEFORE_VERSION_6:
+    if release > LAST_FORMAT_BEFORE_VERSION_7:
         return analyse(history)
-    side, view = analyse(with_earlier_convergence(history)), View(history)
+    if release > LAST_FORMAT_BEFORE_VERSION_6:
+        return _analyse_in_version_6(history)
+    side, view = _analyse_in_version_6(with_earlier_convergence(history)), View(history)
     has_version_5 = release > LAST_FORMAT_BEFORE_VERSION_5
     normal_ns, requests = normal_latency_ns(view, omits_blocked=has_version_5), view.columns
     has_open_outage = False
@@ -67,6 +71,22 @@ def analyse_as_released(history: History, release: int) -> SideFindings:
             side.windows[index] = window_in_version_5(window, view, normal_ns)
         elif window.name == DURING:
             side.windows[index] = window_in_version_4(window, view, normal_ns, has_open_outage)
+    return side
+
+
+def _analyse_in_version_6(history: History) -> SideFindings:
+    side, view = analyse(history), View(history)
+    period_ns = history.measure_start_ns, history.load_end_ns
+    outages = find_outages(view, view.columns.measured, *period_ns, weighs_faults=False)
+    for name in outages.keys() & {"reads", "writes"}:
+        group, found = side.availability[name], outages[name]
+        group.longest_outage_ns = found.longest_ns
+        group.longest_possible_ns = found.longest_possible_ns
+        group.lower_bounds = ["longest_outage_ns"] if found.is_open else []
+        if found.has_no_bound:
+            group.lower_bounds.append("longest_possible_ns")
+    # A count of losses was never shown as a lower bound.
+    side.conflicts.lower_bounds = []
     return side
 
 

@@ -27,12 +27,13 @@ from replication.protocol import Family, Instant, Membership
 from replication.runner.load import session_factory
 from replication.simulation.network import VirtualLink
 
-# A release is identified by the format of its ``lab.lock``. These five are reproduced exactly.
+# A release is identified by the format of its ``lab.lock``. The runs of these six are reproduced.
 UNFITTED_RELEASE = 3
 FITTED_RELEASE = 4
 UNBOUNDED_TURNS_RELEASE = 5  # it has today's links, and today's routing in clients and Dynamo nodes
 FREE_FORWARDING_RELEASE = 6  # it also has today's CPU costs and turns
-STAGGERED_CRASHES_RELEASE = 7  # it differs from today's only in the scenario ``majority-lost``
+STAGGERED_CRASHES_RELEASE = 7  # it differs from the next only in the scenario ``majority-lost``
+INFERRED_LOSSES_RELEASE = 8  # it has today's runs, and version 6 of the metric definitions
 
 # Stating this cost selects all of ``replication.plan.hardware.UNFITTED_PROCESSOR``.
 _UNFITTED_COSTS = "simulation.processor.turn=100us"
@@ -52,13 +53,15 @@ _EARLIER_MAJORITY_LOST = (
 _ZIPFIAN_YCSB_WORKLOADS = ("ycsb-a", "ycsb-b", "ycsb-c", "ycsb-f")
 
 
-def earlier_releases(lock_format: int, scenario: str = "") -> range:
+def earlier_releases(lock_format: int, scenario: str = "") -> list[int]:
     """Return the earlier releases whose runs count for a lock; its student may have upgraded.
 
-    A release that ran ``scenario`` as it runs today is left out.
+    A release that ran ``scenario`` like the next one is left out.
     """
-    last = STAGGERED_CRASHES_RELEASE if _is_majority_lost(scenario) else FREE_FORWARDING_RELEASE
-    return range(max(lock_format, UNFITTED_RELEASE), last + 1)
+    releases = [*range(max(lock_format, UNFITTED_RELEASE), INFERRED_LOSSES_RELEASE + 1)]
+    if STAGGERED_CRASHES_RELEASE in releases and not _is_majority_lost(scenario):
+        releases.remove(STAGGERED_CRASHES_RELEASE)
+    return releases
 
 
 def _is_majority_lost(scenario: str) -> bool:

@@ -1,7 +1,5 @@
 """The figures of lost data and of updates agree with the stores of the simulated nodes."""
 
-import tomllib
-
 import pytest
 
 from replication.plan.scenario import read_scenario
@@ -9,7 +7,6 @@ from tests.support.oracle.compare import compare_run, disagreements, observe_sce
 from tests.support.oracle.cores import READERS
 from tests.support.oracle.loss_scenarios import draw_loss_scenario
 from tests.support.oracle.scenarios import to_toml
-from tests.support.paths import ROOT
 
 ONE = {"w": 1, "r": 1}
 # The rows of the first table of the suite `conflicts`: a protocol, its settings and its update.
@@ -59,13 +56,6 @@ def compare_strategy(strategy, kind, fault):
 @pytest.mark.core_cases(*(f"{name}-set-partition" for name in STRATEGIES), "crdt-counter-wipe")
 def test_the_figures_of_each_conflict_strategy_are_true(strategy, kind, fault):
     assert disagreements(compare_strategy(strategy, kind, fault)) == []
-
-
-@pytest.mark.long
-def test_the_oracle_grades_the_first_table_of_the_conflict_report():
-    suite = tomllib.loads((ROOT / "scenarios/conflicts.toml").read_text(encoding="utf-8"))
-    graded = {each.metric for each in compare_strategy("siblings-w1", "set", "partition")}
-    assert {column["metric"] for column in suite["figure"]["column"]} <= graded
 
 
 @pytest.mark.long

@@ -180,5 +180,5 @@ def _share(low: int, high: int, total: int) -> Truth:
 
 
 def _stored_first_ns(run: Run, write: Operation) -> float:
-    stored_ns = [run.versions[write.key][version] for version in versions_of(run, write)]
+    stored_ns = [run.versions[write.key].get(version, inf) for version in versions_of(run, write)]
     return min([*stored_ns, end_ns(write) if is_ok(write) else inf])

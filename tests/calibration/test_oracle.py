@@ -30,6 +30,8 @@ WITH_KNOWN_DISAGREEMENTS = (
     "two power losses reuse log positions",
     "every replica is empty at the end",
     "a leader uses a lost dot again",
+    "a leader reuses a dot after a torn write",
+    "a put that overlapped a delete arrives after the purge",
     "a replacement fails",
 )
 

@@ -47,6 +47,9 @@ def conflict_truths(run: Run) -> Truths:
     most_in_memory = max((len(change.after.write_ids) for change in _merges(run)), default=1)
     most_read = max(map(len, read_sets), default=1)
     first_sets = read_sets.union(*stored_sets.values())
+    for change in _merges(run):
+        if len(change.after.write_ids) > 1 >= len(change.before.write_ids & change.after.write_ids):
+            first_sets.add(frozenset(change.after.write_ids))
     sets_max = len(first_sets)
     # The final reads may still merge siblings, and a purge may drop them.
     left_min = left_max = 0
@@ -80,7 +83,7 @@ def _resolved_sets(run: Run, first_sets: set[frozenset[str]]) -> Truth:
     the write lacks. Otherwise the conflict may count as going on. Replicas may have begun it with
     different ``first_sets`` of siblings, each of which may count.
     """
-    certain, merged_ns = set(), {}
+    certain, resolved, merged_ns = set(), set(), {}
     siblings: dict[str, set[Version]] = defaultdict(set)  # by key, since the last certain end
     for change in _merges(run):
         replaced = change.before.write_ids - change.after.write_ids
@@ -92,7 +95,9 @@ def _resolved_sets(run: Run, first_sets: set[frozenset[str]]) -> Truth:
             (write_id,) = change.after.write_ids
             if not all(change.after.vector.covers(*each.dot) for each in siblings[change.key]):
                 continue
-            is_open = bool(siblings.pop(change.key))
+            # A lagging replica may let a second client merge the same siblings.
+            is_open = not replaced <= resolved
+            resolved |= {each.write_id for each in siblings.pop(change.key)}
             # A purge or a lost disk may bring the siblings back.
             finals = (record.keys[change.key].at(inf).write_ids for record in run.nodes.values())
             is_undone = any(replaced & write_ids for write_ids in finals)
@@ -137,12 +142,11 @@ def _sibling_causes(run: Run, stored: set[frozenset[str]], read: set[frozenset[s
             if later.index in run.updates or (is_unread and were_concurrent(run, earlier, later)):
                 certain.add(later.write_id)
     observed = set().union(*stored, *read)
-    keys = {run.writes[write_id].key for write_id in observed}
-    siblings = [
-        write
-        for write in run.writes.values()
-        if write.write_id in observed or (write.key in keys and _was_skipped(run, write))
-    ]
+    for change in _merges(run):
+        # A replica may have had siblings only within one step, amid a batch.
+        if len(change.after.write_ids) > 1:
+            observed |= change.after.write_ids
+    siblings = [write for write in run.writes.values() if write.write_id in observed]
     followers, possible = set(), set()
     for earlier, later in combinations(siblings, 2):
         if earlier.key == later.key:
@@ -153,9 +157,3 @@ def _sibling_causes(run: Run, stored: set[frozenset[str]], read: set[frozenset[s
         "concurrent-siblings": Truth(len(certain), len(possible)),
         "blind-siblings": Truth(len(later_ones - possible), len(followers - certain)),
     }
-
-
-def _was_skipped(run: Run, write: Operation) -> bool:
-    """Return whether a replica may have had a write only within one step, amid a batch."""
-    timelines = (run.nodes[node].keys[write.key] for node in run.replicas(write.key))
-    return any(all(write.write_id not in each.write_ids for each in t.values) for t in timelines)

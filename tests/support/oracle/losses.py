@@ -6,7 +6,7 @@ from math import inf
 
 from replication.history import Operation
 from tests.support.oracle.cores import Version
-from tests.support.oracle.run import Run, end_ns, is_ok
+from tests.support.oracle.run import Run, end_ns
 from tests.support.oracle.stores import Change
 from tests.support.oracle.survival import KeyGraph, Vertex, final_states, reachable
 from tests.support.oracle.truth import ABSENT, Truth, Truths
@@ -142,16 +142,17 @@ class Losses:
         return undone
 
     def _deletes_of(self, value: Version, purge: Change) -> set[str]:
-        """Return the purged tombstones that would have kept ``value`` out."""
+        """Return the purged tombstones that had deleted ``value``.
+
+        Under last-write-wins, that includes an older value which never met the tombstone.
+        """
         write_ids = set()
         for tombstone in purge.purged:
             delete = self._writes[tombstone.write_id]
-            outranks = value.timestamp_ns < tombstone.timestamp_ns
-            is_earlier = self._writes[value.write_id].invoke_ns < end_ns(delete)
-            if (
-                is_ok(delete)
-                and is_earlier
-                and (outranks or purge.before.vector.covers(*value.dot))
-            ):
+            if self._writes[value.write_id].invoke_ns > end_ns(delete):
+                continue
+            is_older = self._known_ns[value.write_id] < delete.invoke_ns
+            outranks = is_older and value.timestamp_ns < tombstone.timestamp_ns
+            if outranks or purge.before.vector.covers(*value.dot):
                 write_ids.add(tombstone.write_id)
         return write_ids

@@ -44,6 +44,9 @@ class _Node:
         for place in self.merged.keys() | restored.keys():
             if self.merged.get(place, {}) != restored.get(place, {}):
                 differing.add(place)
+        if differing and not restored:
+            # The store may also have been empty after a purge, but such a disk has kept nothing.
+            self.undo_log.clear()
         while differing and self.undo_log:
             place, before = self.undo_log.pop()
             if before == restored.get(place, {}):

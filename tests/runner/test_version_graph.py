@@ -95,7 +95,7 @@ def test_a_purged_delete_is_lost_only_with_all_its_disks_at_once(are_wiped_toget
     script.final("k")
     script.final("other", other)
     other_key = Merged("other", (("n1", 1),), [(("n1", 1), other, True)])
-    turns = [(node, [other_key, stored(put), stored(delete), DROPPED]) for node in ("n1", "n2")]
+    turns = [(node, [stored(put), stored(delete), DROPPED, other_key]) for node in ("n1", "n2")]
     turns.append(("n1", [EMPTY_DISK]))
     if not are_wiped_together:
         turns.append(("n2", [other_key]))

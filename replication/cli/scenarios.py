@@ -52,7 +52,7 @@ TEXTBOOK_TOPICS = {
     "Hinted handoff": "hinted-handoff",
     "Merkle trees": "outage-beyond-window",
     "Gossip": "gossip-rounds",
-    "Multi-leader": "several-leaders-conflict",
+    "Multi-leader": "several-leaders-conflict --set run.side=leader",
 }
 # Further scenarios that `replication scenarios` shows without --all, by topic.
 FEATURED_SCENARIOS = {

@@ -20,22 +20,22 @@ def loss_sentences(amounts):
 def test_a_loss_in_any_cell_of_the_failover_table_rules_out_zero_data_loss():
     [zero] = loss_sentences({})
     for case_id in shipped_suite("failover").figure.selectors:
-        assert zero not in loss_sentences({f"{case_id}.lost-or-discarded": 14}), case_id
+        assert zero not in loss_sentences({f"{case_id}.lost-writes": 14}), case_id
 
 
-def test_the_failover_table_counts_the_writes_that_several_leaders_discard(tmp_path):
+def test_the_failover_table_counts_the_updates_that_several_leaders_lose(tmp_path):
     suite = part_of_suite("failover", ["partition.leader"])
     suite.experiment[0] = suite.experiment[0].model_copy(update={"control": False})
     [run] = run_suite(suite, tmp_path, seeds=[1], leader="multi_leader").runs().values()
-    discarded = run.side.conflicts.lww_discarded_count
-    assert discarded > run.side.conflicts.lost_count == 0
+    lost = run.side.conflicts.lost_update_count
+    assert lost > run.side.conflicts.lost_count == 0
 
     results = chosen_results("failover", leader="multi_leader")
     for series in results.series.values():
         series.simulated = []
     results.series["partition.leader"].simulated = [run]
     *_, (_, cells) = plan_grid(results.suite.figure, results).rows
-    assert [cell.value.text for cell in cells] == [str(discarded), "not run", "not run", ""]
+    assert [cell.value.text for cell in cells] == [str(lost), "not run", "not run", ""]
 
 
 def test_a_users_quorum_applies_to_every_cell_of_the_failover_tables():

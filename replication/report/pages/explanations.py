@@ -6,16 +6,22 @@ from itertools import chain, permutations
 
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.metrics.lookup import is_lower_bound, metric_value
+from replication.protocol import Family
 from replication.report.documents.formats import format_time
 from replication.wording.amounts import format_duration_ns
 from replication.wording.notes import Note, Priority, distinct_notes
 from replication.wording.phrases import pluralize
 
 _NUMBERED_FAULT = re.compile(r"\bfault(\d+)-")
+_COUNTS_CONFLICTS = re.compile("discarded|lost-updates")
 _COUNTS_DIVERGENCE = re.compile("converged|differing")
 _LOSSES_ARE_LOWER_BOUNDS = (
     'A loss with "at least" or "none seen" counts only what reads prove, so it does not rank the '
     "systems. A later write can hide a loss; more keys make that rarer."
+)
+_BLIND_PUTS = (
+    "A blind put that a later or overlapping put replaces is not lost: a single node overwrites it "
+    "too. To count lost updates, set workload.read_before_write."
 )
 
 
@@ -46,6 +52,10 @@ def _explain_losses(run: RunFindings, side: SideFindings) -> Iterator[tuple[str,
                 "no-standby",
                 f"At {at}, the primary {event.node} of {side.title} went on without a standby.",
             )
+    # Conflicts are the question about several leaders, even if the scenario names no metric.
+    is_asked = side.family == Family.LEADER or _COUNTS_CONFLICTS.search(_quoted_metrics(run))
+    if is_asked and conflicts.dropped_by_timestamp and side.updates is None:
+        yield "dropped-versions", _BLIND_PUTS
 
 
 def _explain_durations(run: RunFindings, side: SideFindings) -> Iterator[tuple[str, str]]:

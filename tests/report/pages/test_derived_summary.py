@@ -230,7 +230,7 @@ fault = [
     [
         (OVERLAPPING_FAULTS, "", "Fault 2 began during fault 1"),
         (TWO_REGIONS, "", "The leader of Raft was in"),
-        (CONCURRENT_WRITES_IN_TWO_REGIONS, "keys = { count = 2 }", "than discarded writes. A"),
+        (CONCURRENT_WRITES_IN_TWO_REGIONS, "keys = { count = 2 }", "To count lost updates"),
         (SEMI_SYNCHRONOUS_FALLBACK, 'placement = ["n1"]', "went on without a standby"),
     ],
     ids=["overlap", "regions", "last-write-wins", "fallback"],

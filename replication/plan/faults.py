@@ -213,8 +213,9 @@ def _resolve_targets(
         case TargetRole.PREVIOUS:
             if not view.previous_targets:
                 raise UnresolvableTarget("no earlier fault has been injected into a node")
-            names = format_name_list(view.previous_targets)
-            return view.previous_targets, f"{names} (the target of the previous fault)"
+            # A command applies to one node.
+            nodes = view.previous_targets[:1] if fault.kind.is_command else view.previous_targets
+            return nodes, f"{format_name_list(nodes)} (the target of the previous fault)"
         case _ if other_side is not None:
             note = _shared_target_note(target.role, view.has_leader)
             return other_side.nodes, format_name_list(other_side.nodes) + note

@@ -92,6 +92,8 @@ class _ProgressIndex:
         self._logs_by_key: dict[str, list[_ProgressTimeline]] = {}
         self._dots: dict[str, tuple[str, int]] = {}  # by write id; of several attempts the last
         self._has_timestamps = False  # whether the last write wins
+        # A node that lost data may use a dot again. Then only its timestamp identifies a write.
+        self._timestamps_ns: dict[str | None, int] = {}
         for time_ns, node, batch in reports:
             for progress in batch:
                 if isinstance(progress, KeyProgress):
@@ -100,6 +102,8 @@ class _ProgressIndex:
                     if progress.version is not None:
                         write_id, actor, counter = progress.version
                         self._dots[write_id] = actor, counter
+                        if losses_ns:
+                            self._timestamps_ns.setdefault(write_id, progress.timestamp_ns)
                 else:
                     bounds = progress.key_range
                     timelines = self._logs[bounds and (bounds[0], bounds[1])]
@@ -150,6 +154,8 @@ class _ProgressIndex:
             return timelines, covers
         # Under last-write-wins any later timestamp supersedes the write. A node that has merged the
         # write holds at least the write's timestamp.
+        if own_ns := self._timestamps_ns.get(write.write_id):
+            return timelines, lambda report: report.timestamp_ns >= own_ns
         merged = filter(
             None, (timeline.first_report_containing(write, covers) for timeline in timelines)
         )

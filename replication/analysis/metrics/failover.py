@@ -242,7 +242,7 @@ def _build_failover_report(view: View, case: _FaultContext, elected: RoleChange 
         after_ns = None if at_ns is None else at_ns - case.at_ns
         report.steps.append(FailoverStep(name.value, at_ns, after_ns, detail))
 
-    detected = _detection_event(view, case)
+    detected = _detection_event(view, case) or _late_suspicion(view, case, elected)
     if detected is None:
         detail = "not observable from outside the database" if view.history.polled_every_ns else ""
         add(StepName.DETECTED, None, detail)
@@ -288,6 +288,18 @@ def _detection_event(view: View, case: _FaultContext) -> NodeEvent | None:
     suspected = [event for event in suspicions if _is_suspicion_of_fault(case, event)]
     events = (event for event in (*candidacies, *suspected) if case.covers(event))
     return min(events, key=lambda event: (event.time_ns, event.node), default=None)
+
+
+def _late_suspicion(
+    view: View, case: _FaultContext, elected: RoleChange | None
+) -> NodeEvent | None:
+    """Return the suspicion of the leader that came after the fault, and led to its replacement."""
+    if elected is None:
+        return None
+    for event in view.events_named("peer_suspected"):
+        if event.fields.get("peer") == case.leader and case.at_ns < event.time_ns <= elected.at_ns:
+            return event
+    return None
 
 
 def _is_suspicion_of_fault(case: _FaultContext, event: NodeEvent) -> bool:

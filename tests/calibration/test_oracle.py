@@ -33,6 +33,7 @@ WITH_KNOWN_DISAGREEMENTS = (
     "a leader reuses a dot after a torn write",
     "a put that overlapped a delete arrives after the purge",
     "a replacement fails",
+    "a reused dot does not end the lag",
 )
 
 

@@ -1,6 +1,6 @@
 """The true divergent keys, and the time until the replicas had what they lacked after a fault."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from math import inf
 
 from replication.history import Operation, Outcome
@@ -51,6 +51,10 @@ def convergence_truths(run: Run) -> Truths:
         may_be_absent=is_unknown and not certain,
         bound_max=len(possible) if is_unknown else None,
     )
+    # Polling does not begin while the runner waits in vain for the target of another fault.
+    if is_polled and len(run.faults) < len(run.history.faults):
+        for name in "converged", "differing-at-heal":
+            truths[name] = replace(truths[name], may_be_absent=True)
     return truths
 
 

@@ -28,6 +28,13 @@ def data_truths(run: Run) -> Truths:
 
 def _mechanism_truths(run: Run) -> Truths:
     discarded = [_is_discarded(run, write) for write in run.acknowledged]
+    survivors = set()
+    for graph, (finals, *_) in final_states(run):
+        survivors |= {version.write_id for version in reachable(finals, graph.replaced)}
+    for position, write in enumerate(run.acknowledged):
+        # If its winner was lost later, it may count as a lost write only.
+        if discarded[position] and write.write_id not in survivors:
+            discarded[position] = None
     if run.history.workload != "register":
         discarded = _with_discarded_branches(run, discarded)
     truths = {

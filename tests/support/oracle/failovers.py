@@ -76,12 +76,13 @@ def _find_failover(run: Run, fault: Fault) -> Failover | None:
         return None
     if run.nodes[old.node].role.at(fault.start_ns - 1).name != "leader":
         return None
-    return Failover(
-        fault,
-        old,
-        next((new for new in terms[len(earlier) :] if new.term > old.term), None),
-        failed_ns,
-    )
+    new = next((each for each in terms[len(earlier) :] if each.term > old.term), None)
+    # If the leader outlasted this fault, its replacement is due to the next one that hit it.
+    for later in run.faults:
+        if new and fault.end_ns < later.start_ns < new.start_ns and old.node in later.nodes:
+            is_leader = run.nodes[old.node].role.at(later.start_ns - 1).name == "leader"
+            new = None if is_leader else new
+    return Failover(fault, old, new, failed_ns)
 
 
 def find_failovers(run: Run) -> list[Failover]:

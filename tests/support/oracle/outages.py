@@ -38,12 +38,12 @@ class Gap:
 def outage_truths(run: Run) -> Truths:
     truths: Truths = {}
     for kind, is_write in KINDS.items():
-        truths[f"{kind}-outage"] = outage = _longest_outage(run, is_write)
+        truths[f"{kind}-outage"] = _longest_outage(run, is_write)
         truths[f"{kind}-outage-resolution"] = _resolution(run, is_write)
         if not run.faults:
             truths[f"failover-{kind}-outage"] = ABSENT
-        elif any(has_failover_report(fault) for fault in run.faults):
-            truths[f"failover-{kind}-outage"] = outage
+        elif any(map(has_failover_report, run.faults)):
+            truths[f"failover-{kind}-outage"] = _longest_outage(run, is_write, of_failovers=True)
     return truths
 
 
@@ -79,7 +79,7 @@ def _find_gaps(run: Run, is_write: bool) -> list[Gap]:
     ]
 
 
-def _longest_outage(run: Run, is_write: bool) -> Truth:
+def _longest_outage(run: Run, is_write: bool, *, of_failovers: bool = False) -> Truth:
     """Return the longest interval without a served request.
 
     It *may* be reported if a request in it failed or was slow, unless a healthy quorum was ready
@@ -117,6 +117,8 @@ def _longest_outage(run: Run, is_write: bool) -> Truth:
         if (is_fast and not follows_failover) or _is_chance(run, gap):
             continue
         victims = [op for op in gap.waiting if not is_served(op) or latency_ns(op) > noticeable_ns]
+        if of_failovers and not any(map(has_failover_report, faults)):
+            victims = []  # it counts only if its fault changed the leader
         failover_ns = _unserved_ns(run, gap, victims, leaderless)
         no_quorum_ns = _unserved_ns(run, gap, victims, quorumless)
         low_ns = max(low_ns, failover_ns, no_quorum_ns)

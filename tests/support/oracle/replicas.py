@@ -35,7 +35,11 @@ def includes(run: Run, key: str, stored: Stored, version: Version) -> bool:
         )
     if version.timestamp_ns and any(v.timestamp_ns > version.timestamp_ns for v in stored.versions):
         return True
-    return stored.vector.covers(*version.dot)
+    if not stored.vector.covers(*version.dot):
+        return False
+    # A node that lost unsynced writes uses their dots again, so the vector may mean another write.
+    is_older = all(v.timestamp_ns < version.timestamp_ns for v in stored.versions)
+    return not (is_older and version in run.versions[key]) or was_purged(run, key)
 
 
 def versions_of(run: Run, write: Operation) -> list[Version]:

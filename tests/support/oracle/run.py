@@ -116,7 +116,8 @@ class Run:
         if change.kind != "join":
             members -= change.nodes
         roles = (role for record in self.nodes.values() for role in record.role.values)
-        has_failed = change.end_ns < inf and all(role.members != members for role in roles)
+        is_known = bool(members) and any(role.members == members for role in roles)
+        has_failed = change.end_ns < inf and not is_known
         return self.first_members if has_failed else members
 
     def replicas(self, key: str, time_ns: float = inf) -> frozenset[str]:

@@ -77,7 +77,7 @@ class RunNamespace:
             if isinstance(change, Restored):
                 own.append(Restored(self.version_changes(change.keys)))
             elif change.key.endswith(self.suffix):
-                own.append(change._make(self._restore([*change])))
+                own.append(type(change)(*map(self._restore, change)))
         return own
 
     def _restore(self, value: Any) -> Any:

@@ -58,6 +58,10 @@ def _with_discarded_branches(run: Run, discarded: list[bool | None]) -> list[boo
     for graph, (finals, *_) in final_states(run):
         if any(version.timestamp_ns for version in run.versions[graph.key]):
             overwritten |= {version.write_id for version in reachable(finals, graph.replaced)}
+            # The winner may have been lost since.
+            for winner, losers in graph.replaced.items():
+                ancestors = reachable([winner.write_id], based_on)
+                overwritten |= {loser.write_id for loser in losers} - ancestors
             overwritten -= reachable((version.write_id for version in finals), based_on)
     verdicts = []
     for write, verdict in zip(run.acknowledged, discarded, strict=True):

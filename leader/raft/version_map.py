@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from itertools import islice
 
 from leader.v1 import raft_pb2
-from replication.node.version_changes import Applied, VersionChanges, write_id_of
+from replication.node.version_changes import Applied, VersionChanges, new_change, write_id_of
 from replication.v1 import storage_pb2
 
 _KEYS_TAG = raft_pb2.SnapshotChunk.KEYS_FIELD_NUMBER << 3 | 2  # wire type 2: length-delimited
@@ -72,7 +72,7 @@ class VersionMap(Mapping[str, storage_pb2.Version]):
         if not replaced_id and key in self.records:
             replaced_id = write_id_of(self[key])
         self._reported_ids[key] = new_id = f"{write_id.client_id}:{write_id.sequence}"
-        return Applied(key, new_id, replaced_id)
+        return new_change(Applied, (key, new_id, replaced_id))
 
     def put_record(self, key: str, record: bytes) -> None:
         old = self.records.get(key)

@@ -9,6 +9,7 @@ from replication.node.progress import KeyProgress, LogProgress, Progress, Progre
 from replication.node.version_changes import (
     Applied,
     Merged,
+    Overwritten,
     Restored,
     Superseded,
     VersionChange,
@@ -55,6 +56,8 @@ def _to_change(row: list[Any]) -> VersionChange:
     match row:
         case [key, str(write_id), replaced_id]:
             return Applied(key, write_id, replaced_id)
+        case [key, dot, str(write_id), space]:
+            return Overwritten(key, tuple(dot), write_id, space)
         case [_, _, _]:
             return msgspec.convert(row, Superseded)
         case [_]:

@@ -30,6 +30,18 @@ class Merged(NamedTuple):
     space: str = ""  # tells apart the stores of one node
 
 
+class Overwritten(NamedTuple):
+    """The usual ``Merged``, in a cheaper form: one incoming version is all that is stored now."""
+
+    key: str
+    dot: Dot
+    write_id: str
+    space: str
+
+    def as_merged(self) -> Merged:
+        return Merged(self.key, (self.dot,), [(self.dot, self.write_id, True)], self.space)
+
+
 class Superseded(NamedTuple):
     """A node has learned that another one stores these successors of its own versions."""
 
@@ -45,10 +57,14 @@ class Restored(NamedTuple):
     keys: list[Merged]
 
 
-VersionChange: TypeAlias = Applied | Merged | Superseded | Restored
+VersionChange: TypeAlias = Applied | Merged | Overwritten | Superseded | Restored
 VersionChanges: TypeAlias = list[VersionChange]
 # The changes of one turn, with its time.
 VersionReport: TypeAlias = tuple[int, NodeId, Sequence[VersionChange]]
+
+
+# Builds a named tuple faster than its constructor. Each copy of each write needs one.
+new_change = tuple.__new__
 
 
 def observe_versions(core: Core) -> VersionChanges | None:
@@ -69,14 +85,25 @@ def write_id_of(version: Version | None) -> str:
     return f"{write_id.client_id}:{write_id.sequence}"
 
 
-def describe_merge(key: str, incoming: Siblings, merged: Siblings, space: str = "") -> Merged:
+def describe_merge(
+    key: str, incoming: Siblings, merged: Siblings, space: str = ""
+) -> Merged | Overwritten:
+    stored = merged.versions
+    if stored is not incoming.versions or len(stored) != 1:
+        return _describe_in_full(key, incoming, merged, space)
+    (dot,) = stored
+    write_id = stored[dot].write_id
+    return new_change(Overwritten, (key, dot, f"{write_id.client_id}:{write_id.sequence}", space))
+
+
+def _describe_in_full(key: str, incoming: Siblings, merged: Siblings, space: str) -> Merged:
     stored, versions = merged.versions, []
     for dot, version in incoming.versions.items():
         # Dots alone don't tell, because a node that has lost data may use one again.
         versions.append((dot, write_id_of(version), stored.get(dot) is version))
-    return Merged(key, tuple(stored), versions, space)
+    return new_change(Merged, (key, tuple(stored), versions, space))
 
 
 def describe_keys(keys: Iterable[tuple[str, Siblings]], space: str = "") -> list[Merged]:
     """Return the changes that fill an empty store with ``keys``."""
-    return [describe_merge(key, siblings, siblings, space) for key, siblings in keys]
+    return [_describe_in_full(key, siblings, siblings, space) for key, siblings in keys]

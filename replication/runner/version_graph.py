@@ -11,7 +11,14 @@ from itertools import chain
 from typing import TypeAlias
 
 from replication.history import History, Phase, VersionGraph
-from replication.node.version_changes import Applied, Merged, Restored, Superseded, VersionReport
+from replication.node.version_changes import (
+    Applied,
+    Merged,
+    Overwritten,
+    Restored,
+    Superseded,
+    VersionReport,
+)
 from replication.protocol import NodeId
 from replication.values.versions import Dot
 
@@ -75,6 +82,8 @@ class _GraphBuilder:
         for change in changes:
             if isinstance(change, Applied):
                 self._apply(node, change)
+            elif isinstance(change, Overwritten):
+                self._merge(node, change.as_merged(), self._purged_ids.get(name, ()))
             elif isinstance(change, Merged):
                 self._merge(node, change, self._purged_ids.get(name, ()))
             elif isinstance(change, Superseded):

@@ -12,7 +12,7 @@ from replication.node.progress_file import (
     decode_version_reports,
     encode_version_report,
 )
-from replication.node.version_changes import Applied, Merged, Restored, Superseded
+from replication.node.version_changes import Applied, Merged, Overwritten, Restored, Superseded
 from replication.plan.load import load_scenario
 from replication.runner.version_graph import build_version_graph
 from tests.support.histories import DELETE, LAST_WRITE_WINS, NODES, Script
@@ -122,6 +122,7 @@ def test_nodes_that_store_a_version_without_reporting_it_give_no_graph():
 
 def test_changes_are_read_back_without_a_torn_line():
     changes = [Restored([stored("c1:1")]), *applied("c1:2"), Superseded("k", [(("n1", 1), "c:1")])]
+    changes += DROPPED, Overwritten("k", ("n1", 2), "c:2", "kv")
     line = encode_version_report(15, changes)
     assert [*decode_version_reports(line + line[:-9], "n1", 10)] == [(5, "n1", changes)]
     assert [*decode_reports(line, "n1", 10)] == []

@@ -103,8 +103,9 @@ def plan_cases(suite: Suite, request: Request, place: str = "") -> list[Case]:
     cases: list[Case] = []
     problems: list[str] = []
     errors: dict[str, ConfigError] = {}
-    for experiment in suite.experiment:
-        own_request = replace(request, overrides=()) if experiment.fixed_settings else request
+    for written in suite.experiment:
+        own_request = replace(request, overrides=()) if written.fixed_settings else request
+        experiment = _with_fallback(written, own_request)
         for variant in experiment.variants:
             fixed = any(entry.startswith(f"cluster.{variant.side}=") for entry in variant.set)
             case_id = f"{experiment.name}.{variant.name}"
@@ -147,6 +148,19 @@ def plan_cases(suite: Suite, request: Request, place: str = "") -> list[Case]:
         )
         for case in cases
     ]
+
+
+def _with_fallback(experiment: ExperimentTable, request: Request) -> ExperimentTable:
+    """Return the experiment with ``set_as_fallback``, if that makes the user's overrides valid."""
+    if not experiment.set_as_fallback or not request.overrides:
+        return experiment
+    chosen = [f"cluster.{family}={system}" for family, system in request.systems.items()]
+    for settings in experiment.set, [*experiment.set, *experiment.set_as_fallback]:
+        for side in request.sides:
+            with suppress(ConfigError):
+                load_scenario(experiment.scenario, [*settings, *chosen, *request.overrides], [side])
+                return experiment.model_copy(update={"set": settings})
+    return experiment
 
 
 def _shown_cases(suite: Suite, chart: ChartTable | None, cases: Sequence[Case]) -> set[str]:

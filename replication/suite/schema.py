@@ -56,6 +56,8 @@ class ExperimentTable(Section):
     # Applied after ``set``, to both sides, if one of the chosen systems is a real database.
     set_for_databases: list[str] = Field(default_factory=list)
     set_for_libraries: list[str] = Field(default_factory=list)  # likewise, for one such as raftos
+    # Further overrides if the user's are invalid after ``set``.
+    set_as_fallback: list[str] = Field(default_factory=list)
     real: bool = True  # if false, ``compare`` simulates it, provided that the system allows that
     simulated_only: bool = False  # it is meaningless on real processes, so databases skip it
     seeds: int | None = Field(default=None, ge=1, le=SEEDS_MAX)  # replaces the suite's ``seeds``

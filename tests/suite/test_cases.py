@@ -33,6 +33,18 @@ def test_a_system_without_quorums_runs_only_the_first_variant_and_with_its_defau
     assert cases["removal.siblings-w2"].unavailable == "EPaxos has no settings N, W and R"
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("name", ["quick", "failover"])
+@pytest.mark.parametrize(
+    ("override", "has_updates"),
+    [("read_before_write=false", False), ("transactions=0.2", False), ("value_bytes=99", True)],
+)
+def test_the_partition_has_blind_puts_if_an_override_excludes_updates(name, override, has_updates):
+    request = Request("", False, {}, [f"workload.{override}"], sides=("leader",))
+    case = plan_cases(part_of_suite(name, ["partition"]), request)[0]
+    assert case.scenario.plan.reads_before_writes(case.family) == has_updates
+
+
 def test_a_variant_with_settings_of_one_system_runs_on_another_without_them(suite_file):
     case = cases_of(suite_file, leaderless="epaxos")["crash.w2"]
     assert (case.generic, case.simulate, case.label) == (True, True, "")

@@ -70,7 +70,7 @@ def count_losses(comparisons: list[Comparison]) -> Counter[str]:
         if each.metric not in ("lost-writes", "lost-updates"):
             continue
         counts["wrong"] += each.grade is Grade.WRONG
-        if each.truth is not ABSENT:
+        if each.truth != ABSENT:
             counts["exact" if each.truth.low == each.truth.high else "range"] += 1
             counts[each.metric] = int(each.truth.low)
             counts[f"with {each.metric}"] = int(each.truth.low > 0)

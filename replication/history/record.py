@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from enum import StrEnum
 from functools import cached_property
+from itertools import chain
 from typing import Any
 
 from replication.errors import TIMEOUT
@@ -214,6 +215,13 @@ class VersionGraph:
     purged: list[int]  # tombstones that were purged, unless the nodes lost that with their data
     # A purged tombstone, and a version from before the purge that the same node stored after it.
     returned: list[tuple[int, int]] = field(default_factory=list)
+
+    def __post_init__(self) -> None:
+        if any(len(replacement) < 2 for replacement in self.replacements):
+            raise ValueError("a replacement needs at least two versions")
+        for version in chain(self.final, self.purged, *self.replacements, *self.returned):
+            if not 0 <= version < len(self.write_ids):
+                raise ValueError(f"version {version} has no write id")
 
 
 @dataclass(slots=True)

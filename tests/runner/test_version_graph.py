@@ -6,6 +6,7 @@ from replication.analysis.analyse import analyse, judge
 from replication.analysis.checks.lost_writes import lost_writes
 from replication.checker.view import View
 from replication.cluster.run_namespace import RunNamespace
+from replication.errors import ConfigError
 from replication.history.files import read_history, write_history
 from replication.node.progress_file import (
     decode_reports,
@@ -118,6 +119,16 @@ def test_nodes_that_store_a_version_without_reporting_it_give_no_graph():
     script.final("k", second)
     assert build_version_graph(script.history, [(0, "n1", applied(first))], NODES) is None
     assert build_version_graph(script.history, [], NODES) is None
+
+
+@pytest.mark.parametrize("replacement", [(), (0, 7)])
+def test_a_damaged_graph_is_refused_with_its_location(replacement, tmp_path):
+    script = Script()
+    lost_after(script, ("n1", applied(*writes_in_turn(script, 2))))
+    script.history.version_graph.replacements.append(replacement)
+    write_history(script.history, tmp_path)
+    with pytest.raises(ConfigError, match=r"history\.jsonl:1: .*version_graph"):
+        read_history(tmp_path)
 
 
 def test_changes_are_read_back_without_a_torn_line():

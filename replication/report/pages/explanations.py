@@ -52,7 +52,7 @@ def _explain_losses(run: RunFindings, side: SideFindings) -> Iterator[tuple[str,
                 "no-standby",
                 f"At {at}, the primary {event.node} of {side.title} went on without a standby.",
             )
-    # Conflicts are the question about several leaders, even if the scenario names no metric.
+    # Conflicts are the question about multi-leader, even if the scenario names no metric.
     is_asked = side.family == Family.LEADER or _COUNTS_CONFLICTS.search(_quoted_metrics(run))
     if is_asked and conflicts.dropped_by_timestamp and side.updates is None:
         yield "dropped-versions", _BLIND_PUTS

@@ -358,6 +358,12 @@ class _OutageDetector:
         for window in self._faults:
             if window.overlaps(gap.start_ns, gap.end_ns):
                 faulty.update(window.fault.nodes)
+        promises, nodes = self._view.history.promises, self._view.history.nodes
+        has_write = self._view.columns.write[self._order[unserved]].any()
+        majority = len(nodes) // 2 + 1 if promises.one_order else 1
+        # Without a quorum of healthy nodes, other clients would have fared no better.
+        if len({*nodes} - faulty) < ((promises.w if has_write else promises.r) or majority):
+            return 0.0
         leader = self._view.cached(role_history).leader_at(gap.start_ns - 1)
         if self._needs_leader[unserved].any() and (leader is None or leader.node in faulty):
             return 0.0

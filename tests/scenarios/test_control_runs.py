@@ -32,7 +32,13 @@ NO_EFFECT = {
     *("reads-from-followers", "rolling-restart", "storm", "torn-write"),
 }
 # The answers of these say that their anomalies need no fault.
-ANOMALIES_WITHOUT_FAULTS = {"counters-and-sets", "mixed-cas", "reads-from-followers", "transfers"}
+ANOMALIES_WITHOUT_FAULTS = {
+    "counters-and-sets",
+    "mixed-cas",
+    "reads-from-followers",
+    "split-writers-sloppy",
+    "transfers",
+}
 # These have 1,000 keys, and each comparison of the replicas lists all of them.
 FEWER_KEYS = {"postgres-async-failover", "real-crash", "real-partition", "redis-loses-writes"}
 DAMAGING_VARIANT = {"split-brain": "fencing-off"}

@@ -189,7 +189,10 @@ def _describe_workload(plan: Plan) -> list[str]:
     keys = _describe_keys(workload)
     if isinstance(workload, MixedWorkload):
         keys += f"; {workload.transaction_fraction * 100:g}% are transactions on up to three keys"
-    return [f"{load}: {mix} on {keys}.", _describe_writes(workload)]
+    sentences = [f"{load}: {mix} on {keys}.", _describe_writes(workload)]
+    if workload.read_before_write:
+        sentences.append(_describe_read_before_write(plan))
+    return sentences
 
 
 def _describe_mix(workload: GeneratedWorkload) -> str:
@@ -227,6 +230,12 @@ def _describe_writes(workload: GeneratedWorkload) -> str:
     if workload.with_context:
         return f"{size}; a write carries the causal context of its client's last read of the key."
     return f"{size}; writes are blind (they carry no causal context)."
+
+
+def _describe_read_before_write(plan: Plan) -> str:
+    think_ns = plan.clients[0].think_ns
+    pause = f", and then wait for {duration_text(think_ns)}" if think_ns else ""
+    return f"Before each write, clients read the key{pause}."
 
 
 def _describe_updates(plan: Plan, update: Update) -> str:

@@ -443,7 +443,8 @@ def _apply_variant(tables: dict[str, Any], name: str, source: str) -> dict[str, 
     if problems:
         raise ConfigError([f"{source}: {problem}" for problem in problems])
     varied.pop("variant", None)
-    varied["title"] = f"{varied.get('title', '')}: {name}"
+    if "title" in varied:
+        varied["title"] = f"{varied['title']}: {name}"
     return varied
 
 

@@ -152,12 +152,10 @@ def read_scenario(
     stretch = stretch_factor(document, leader)
     document = stretched(document, stretch)
     run = document.run
-    assert document.title is not None
-    assert document.question is not None
     plan = Plan(
         name=name,
-        title=document.title,
-        question=document.question,
+        title=document.title or name,
+        question=document.question or "",
         seed=run.seed,
         nodes=parts.member_names(document),
         clients=parts.build_clients(document),

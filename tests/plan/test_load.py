@@ -25,6 +25,21 @@ def planned(path: Path, *overrides: str) -> Plan:
     return make_plan(load_scenario(path, overrides))
 
 
+def test_a_scenario_needs_neither_a_title_nor_a_question(tmp_path: Path) -> None:
+    path = tmp_path / "orders.toml"
+    path.write_text('workload.arrival.kind = "closed"\nvariant = [{ name = "a", set = [] }]')
+    assert (planned(path).title, planned(path).question) == ("orders", "")
+    assert load_scenario(f"{path}:a").title == "orders:a"
+
+
+def test_an_open_loop_has_think_time_only_between_a_read_and_its_write(path: Path) -> None:
+    arrival = 'workload.arrival={ kind = "open", rate = "10/s", think = "30ms" }'
+    plan = planned(path, arrival, "workload.read_before_write=true")
+    assert plan.clients[0].think_ns == 30_000_000
+    with pytest.raises(ConfigError, match="read_before_write"):
+        planned(path, arrival)
+
+
 def test_overrides_are_applied_before_validation(path: Path) -> None:
     plan = planned(
         path,

@@ -524,10 +524,10 @@ class Document(Section):
     """A whole scenario file."""
 
     title: NonEmptyText | None = schema_field(
-        None, "short title of the scenario", "The leader crashes"
+        None, "short title; by default the file's name", "The leader crashes"
     )
     question: NonEmptyText | None = schema_field(
-        None, "question that the run answers", "How long are writes unavailable?"
+        None, "question that the run answers, if any", "How long are writes unavailable?"
     )
     answer: str = schema_field(
         "",

@@ -61,10 +61,7 @@ SelectedBackends: TypeAlias = Mapping[Family, SelectedBackend]
 
 
 def check_run(document: Document, problems: Problems) -> None:
-    """Validate a scenario's title, question, answer template, metrics and ``[run]`` table."""
-    for key, value in (("title", document.title), ("question", document.question)):
-        if value is None:
-            problems.add_missing(key, "one line of text")
+    """Validate a scenario's answer template, metrics and ``[run]`` table."""
     for problem in answer_template_errors(document.answer):
         problems.add("answer", problem)
     for index, name in enumerate(document.measures):
@@ -213,8 +210,12 @@ def _check_generated_workload(document: Document, here: Problems) -> None:
             if key in arrival.model_fields_set:
                 arrival_problems.add(key, 'applies only to kind = "open"')
     elif arrival.kind == "open":
-        if arrival.think is not None and workload.kind not in UPDATE_BY_WORKLOAD:
-            message = 'applies only to kind = "closed" and to read-modify-write workloads'
+        has_updates = workload.kind in UPDATE_BY_WORKLOAD or _has_single_key_updates(workload)
+        if arrival.think is not None and not has_updates:
+            message = (
+                'applies only to kind = "closed", or between the read and the write of an '
+                "update, as with read_before_write"
+            )
             arrival_problems.add("think", message)
         if arrival.rate is None:
             arrival_problems.add_missing("rate", 'the rate of all clients, such as "400/s"')

@@ -70,7 +70,7 @@ class SideBySide:
         firsts = [variant.runs[0] for variant in self._variants]
         measures = list(dict.fromkeys(name for run in firsts for name in run.measures))
         shares_answer = len({run.answer_form for run in firsts}) == 1
-        shares_question = len({run.question for run in firsts}) == 1
+        shares_question = len({run.question or run.title for run in firsts}) == 1
         renamed = []
         for variant, label in zip(self._variants, self.labels, strict=True):
             name = f"{variant.scenario}:{label}"

@@ -60,7 +60,6 @@ def replaced(old: str, new: str) -> str:
 
 
 FORM = [
-    (replaced('title = "Sound"', ""), "title: missing, expected one line of text"),
     (replaced('title = "Sound"', 'title = ""'), "title: the value is empty, expected text"),
     (replaced('title = "Sound"', "title = 3"), "title: 3 is a number, expected text"),
     (replaced('"8s"', "8"), 'run.duration: 8 has no unit, write "8s" or "8ms"'),

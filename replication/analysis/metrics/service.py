@@ -20,12 +20,39 @@ from dataclasses import dataclass
 import numpy as np
 
 from replication.analysis.metrics.leadership import disables_nodes
-from replication.checker.view import FaultWindow, Mask, Times, View, end_ns
+from replication.analysis.metrics.timeouts import timed_out_mask
+from replication.checker.view import NEVER, FaultWindow, Mask, Times, View, end_ns
 from replication.errors import Conflict
 from replication.history import FaultRecord, Operation
 from replication.plan.metrics import SLOW_REQUEST_NS
 
 NORMAL_LATENCY_FACTOR = 1.5  # times the 90th percentile
+
+
+@dataclass(frozen=True, slots=True)
+class RequestClasses:
+    """What became of each request, as arrays over ``view.columns``."""
+
+    due_ns: Times  # for the write of an update, that of its read plus the think time
+    latency_ns: Times  # from ``due_ns``; until the end of the load if it never completed
+    phase_ns: Times  # a request belongs to a fault if start_ns <= phase_ns < end_ns
+    served: Mask
+    blocked: Mask  # not served, because only a healing released it
+    timed_out: Mask  # not served and not refused: its client gave up, or it was blocked
+    slow: Mask  # served, but later than the history's threshold
+
+
+def classify_requests(view: View) -> RequestClasses:
+    """Return whether each request was served, and in which phase."""
+    requests = view.columns
+    due_ns = requests.intended
+    cut_off_ns = np.maximum(due_ns, view.history.load_end_ns)
+    latency_ns = np.where(requests.complete == NEVER, cut_off_ns, requests.complete) - due_ns
+    blocked = view.cached(classify_fault_ends).blocked
+    served = view.cached(served_mask) & ~blocked
+    timed_out = view.cached(timed_out_mask) | blocked
+    slow = served & (latency_ns > SLOW_REQUEST_NS)
+    return RequestClasses(due_ns, latency_ns, due_ns, served, blocked, timed_out, slow)
 
 
 def served_mask(view: View) -> Mask:

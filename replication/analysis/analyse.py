@@ -60,6 +60,7 @@ from replication.analysis.metrics.lookup import (
     longest_possible_outage,
     metric_value,
 )
+from replication.analysis.metrics.phases import run_phases, scheduled_faults
 from replication.analysis.metrics.replication_lag import replication_lag
 from replication.analysis.metrics.staleness import analyse_pbs, staleness
 from replication.analysis.metrics.traffic import bytes_between_regions, messages_per_s
@@ -102,6 +103,7 @@ class RunHeader:
     measures: Sequence[str] = ()
     stretch: int = 1  # the factor by which the scenario's times were multiplied
     scenario_notes: Sequence[Note] = ()
+    setup: str = ""  # the cluster and the load, in a few words
 
 
 @with_callable_module
@@ -121,6 +123,7 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
     sent = sum(op.attempts > 0 for op in view.operations)
     cpu_s = history.node_cpu_seconds.values()
     has_write_ids = view.cached(versions_identify_writes)
+    capacity = measure_capacity(view)
     return SideFindings(
         family=history.family,
         backend=history.backend,
@@ -139,6 +142,8 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         reads=percentiles(view, writes=False),
         writes=percentiles(view, writes=True),
         windows=fault_windows(view),
+        schedule=scheduled_faults(view),
+        phases=[] if capacity or history.slices else run_phases(view),
         closed_loop=history.closed_loop,
         control=history.control_windows is not None,
         regions=regional_latencies(view),
@@ -168,7 +173,7 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         ladder=consistency_hierarchy(findings),
         pbs=analyse_pbs(view),
         throughput_per_s=throughput_per_s(view),
-        capacity=measure_capacity(view),
+        capacity=capacity,
         slices=history.slices,
         operations={outcome.value: load[outcome] for outcome in Outcome},
         messages_per_operation=_ratio_or_none(history.links.messages, sent),
@@ -307,6 +312,7 @@ def combine_sides(header: RunHeader, sides: dict[str, SideFindings]) -> RunFindi
         measures=list(header.measures),
         metric_definitions=METRIC_DEFINITIONS,
         stretch=header.stretch,
+        setup=header.setup,
         scenario_notes=list(header.scenario_notes),
     )
 

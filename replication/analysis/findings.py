@@ -17,6 +17,7 @@ from replication.analysis.records.data import (
     ReplicationLag,
     Staleness,
 )
+from replication.analysis.records.phases import RunPhase
 from replication.analysis.records.service import (
     Availability,
     CatchUpReport,
@@ -44,6 +45,7 @@ from replication.errors import ConfigError, check_format
 from replication.history import DriverReport, FaultRecord, MachineReport
 from replication.history.load_slices import SlicedLoad
 from replication.history.old_phrases import upgrade_findings
+from replication.history.schedule import ScheduledFault
 from replication.wording.amounts import format_rate
 from replication.wording.notes import Note
 
@@ -95,6 +97,10 @@ class SideFindings:
     roles: list[RolePeriod]
     latency_points: list[LatencyPoint]
     windows: list[WindowMetrics] = field(default_factory=list)  # metrics before/during/after faults
+    # The planned faults of both sides.
+    schedule: list[ScheduledFault] = field(default_factory=list, kw_only=True)
+    # The requests of each phase; empty if the load had steps or slices.
+    phases: list[RunPhase] = field(default_factory=list, kw_only=True)
     control: bool = False  # a control run: the scenario's faults were not injected
     regions: list[Region] = field(default_factory=list)
     leader_regions: list[str] = field(default_factory=list)  # the leader's regions, in time order
@@ -237,6 +243,7 @@ class RunFindings:
     metric_definitions: int = 1  # version of the metric definitions; compare only equal versions
     stretch: int = 1  # the factor by which the scenario's times were multiplied
     scenario_notes: list[Note] = field(default_factory=list)  # as found before the run
+    setup: str = field(default="", kw_only=True)  # the cluster and the load, in a few words
 
     def __repr__(self) -> str:
         outcome = f"{self.verdict}. {self.answer}" if self.answer else self.verdict

@@ -16,6 +16,7 @@ from typing import Any
 from replication.errors import TIMEOUT
 from replication.history.load_slices import SlicedLoad
 from replication.history.load_steps import CapacitySearch
+from replication.history.schedule import ScheduledFault
 from replication.promises import Promises, WipeTolerance
 
 
@@ -186,6 +187,11 @@ class FaultRecord:
     deafens: bool = False  # one-way partition: the fault's nodes can send but not receive
     power_loss: bool = False  # whether the fault discards the unsynced writes of its nodes
     untriggered: bool = False  # whether the fault waited for a protocol event that never happened
+
+    @property
+    def label(self) -> str:
+        """The kind and the nodes, for a history whose schedule doesn't name the fault."""
+        return f"{self.kind} {', '.join(self.nodes)}".rstrip()
 
 
 def faults_end_ns(faults: Iterable[FaultRecord]) -> int | None:
@@ -400,6 +406,8 @@ class History:
     is_explicit: bool = field(default=False, kw_only=True)
     # In a control run, (number, start, end) of each omitted fault, relative to load_start_ns.
     control_windows: list[tuple[int, int, int]] | None = field(default=None, kw_only=True)
+    # The planned faults of both sides.
+    schedule: list[ScheduledFault] = field(default_factory=list, kw_only=True)
     # The lost disks that the guarantees allow for; None: not recorded, so they allow for all.
     wipe_tolerance: WipeTolerance | None = field(default=None, kw_only=True)
     # How far the clocks may have drifted, as text, if that is more than the system's leases allow.

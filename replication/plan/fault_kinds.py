@@ -5,7 +5,7 @@ To add a kind, add one entry to ``FaultKind`` and a handler to ``replication.run
 as the faults after which ``replication.batch.sides`` reuses a cluster.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum, StrEnum
 from string import Formatter
 from typing import Final, NamedTuple, Self
@@ -54,6 +54,8 @@ class FaultSpec:
     action_template: str = "{kind} {target}"  # with ACTION_PLACEHOLDERS and its keys
     lifecycle_template: str = "{action}"  # injection and healing, with LIFECYCLE_PLACEHOLDERS
     status_template: str = ""  # on the live page, with {} for the nodes; default: the action
+    # In the table of phases, with the placeholders of the action; default: the action.
+    label_template: str = field(default="", kw_only=True)
 
     # What it does.
     takes_down: bool = False  # its nodes are down until it ends, or permanently
@@ -80,6 +82,7 @@ class FaultSpec:
     def __post_init__(self) -> None:
         for template, known in (
             (self.action_template, (*ACTION_PLACEHOLDERS, *self.keys)),
+            (self.label_template, (*ACTION_PLACEHOLDERS, *self.keys)),
             (self.lifecycle_template, LIFECYCLE_PLACEHOLDERS),
             (self.status_template, ("",)),
         ):
@@ -129,6 +132,7 @@ class FaultKind(StrEnum):
     # fmt: off
     KILL = "kill", FaultSpec(
         "SIGKILL; the node restarts when the fault ends",
+        label_template="{target} killed",
         lifecycle_template="kill {target} (SIGKILL); restart {it} {end}",
         status_template="{} crashed",
         takes_down=True,
@@ -139,6 +143,7 @@ class FaultKind(StrEnum):
     )
     STOP = "stop", FaultSpec(
         "SIGTERM, a graceful shutdown; the node restarts when the fault ends",
+        label_template="{target} stopped",
         lifecycle_template="stop {target} cleanly (SIGTERM); restart {it} {end}",
         status_template="{} was shut down",
         takes_down=True,
@@ -149,6 +154,7 @@ class FaultKind(StrEnum):
     )
     RESTART = "restart", FaultSpec(
         "SIGTERM; the node restarts immediately",
+        label_template="{target} restarted",
         lifecycle_template="stop {target} cleanly and restart {it} immediately",
         restarts=True,
         is_graceful=True,
@@ -158,6 +164,7 @@ class FaultKind(StrEnum):
     )
     PAUSE = "pause", FaultSpec(
         "SIGSTOP; the node resumes (SIGCONT) when the fault ends",
+        label_template="{target} paused",
         lifecycle_template="pause {target} (SIGSTOP); resume {it} {end}",
         status_template="{} is paused",
         pauses=True,
@@ -169,6 +176,7 @@ class FaultKind(StrEnum):
     STUTTER = "stutter", FaultSpec(
         "the node is paused repeatedly, for `delay` each time, like long garbage collections",
         required_key=RequiredKey("delay", "the length of each pause", "50ms"),
+        label_template="{target} pauses for {delay} repeatedly",
         action_template="pause {target} repeatedly for {delay}",
         lifecycle_template="{action}; heal {end}",
         supported_on_databases=True,
@@ -176,6 +184,7 @@ class FaultKind(StrEnum):
     )
     WIPE = "wipe", FaultSpec(
         "the node is killed, and restarts with an empty disk",
+        label_template="{target} wiped",
         action_template="wipe the disk of {target}",
         lifecycle_template="kill {target} and wipe the disk; restart {it} without data {end}",
         takes_down=True,
@@ -185,6 +194,7 @@ class FaultKind(StrEnum):
     JOIN = "join", FaultSpec(
         "a spare node joins the cluster",
         FaultScope.CLUSTER,
+        label_template="{target} joins",
         action_template="add {target} to the cluster",
         lifecycle_template="start the spare node {target} and add it to the cluster",
         adds_member=True,
@@ -192,6 +202,7 @@ class FaultKind(StrEnum):
     LEAVE = "leave", FaultSpec(
         "a member leaves the cluster; its process keeps running",
         FaultScope.CLUSTER,
+        label_template="{target} leaves",
         action_template="remove {target} from the cluster",
         removes_member=True,
         hands_over=True,
@@ -199,6 +210,7 @@ class FaultKind(StrEnum):
     REPLACE = "replace", FaultSpec(
         "a node is killed permanently, and a spare replaces it",
         FaultScope.CLUSTER,
+        label_template="{target} replaced",
         action_template="kill {target} permanently and replace it with {spare}",
         takes_down=True,
         loses_data=True,
@@ -208,6 +220,7 @@ class FaultKind(StrEnum):
     TRANSFER = "transfer", FaultSpec(
         "the leader hands its leadership to the target, by default to the most suitable node",
         FaultScope.CLUSTER,
+        label_template="leadership to {target}",
         action_template="transfer the leadership to {target}",
         hands_over=True,
         leaderless_lacks="leadership to transfer",
@@ -217,6 +230,7 @@ class FaultKind(StrEnum):
         "`sharded`: the range that contains `key` is split there",
         FaultScope.CLUSTER,
         required_key=RequiredKey("key", "the first key of the new range", "k0003"),
+        label_template="range split at {key}",
         action_template="split the range at {key}",
         leaderless_lacks="ranges to split",
         fuzzed_at_times=False,
@@ -236,6 +250,7 @@ class FaultKind(StrEnum):
         FaultScope.LINKS,
         required_key=RequiredKey("delay", "the delay of each message", "100ms"),
         optional_keys=("jitter", "message"),
+        label_template="{target} delayed {delay_range}",
         action_template="delay {messages} by {delay_range}",
         status_template="messages of {} are delayed",
         affects_clients=True,
@@ -247,6 +262,7 @@ class FaultKind(StrEnum):
         FaultScope.LINKS,
         required_key=RequiredKey("jitter", "the longest delay of a message", "20ms"),
         optional_keys=("message",),
+        label_template="{target} delayed {delay_range}",
         action_template="delay {messages} by {delay_range}",
         status_template="messages of {} are delayed",
         affects_clients=True,
@@ -257,6 +273,7 @@ class FaultKind(StrEnum):
         FaultScope.LINKS,
         required_key=RequiredKey("loss", "the fraction of messages to drop", 0.3),
         optional_keys=("message",),
+        label_template="{loss} of {messages} lost at {target}",
         action_template="drop {loss} of the {messages}",
         status_template="messages of {} are dropped",
         affects_clients=True,
@@ -268,6 +285,7 @@ class FaultKind(StrEnum):
         FaultScope.LINKS,
         required_key=RequiredKey("duplicate", "the fraction of messages to send twice", 0.1),
         optional_keys=("hold", "message"),
+        label_template="{duplicate} of {messages} duplicated at {target}",
         action_template="duplicate {duplicate} of the {messages} (copies up to {hold} late)",
         status_template="messages of {} are duplicated",
     )
@@ -277,12 +295,14 @@ class FaultKind(StrEnum):
         FaultScope.LINKS,
         required_key=RequiredKey("reorder", "the fraction of messages to hold back", 0.1),
         optional_keys=("hold", "message"),
+        label_template="{reorder} of {messages} reordered at {target}",
         action_template="reorder {reorder} of the {messages} (up to {hold} late)",
     )
     BANDWIDTH = "bandwidth", FaultSpec(
         "each link of the target is limited to `bandwidth`; the target `all` includes the spares",
         FaultScope.LINKS,
         required_key=RequiredKey("bandwidth", "the limit per link", "64KB/s"),
+        label_template="{target} limited to {bandwidth}",
         action_template="limit the bandwidth to {bandwidth}",
     )
     CLOCK = "clock", FaultSpec(

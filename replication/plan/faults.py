@@ -143,9 +143,14 @@ def describe_fault_action(fault: PlannedFault, target: str = "") -> str:
         return describe_disk_fault(fault.disk, target)
     if fault.kind is FaultKind.TRANSFER and not target:
         return "transfer the leadership"
+    return fault.kind.spec.action_template.format_map(action_values(fault, target))
+
+
+def action_values(fault: PlannedFault, target: str) -> dict[str, object]:
+    """Return the value of each placeholder in the templates of a fault's action and label."""
     delay = duration_text(fault.delay_ns)
     longest = f" to {duration_text(fault.delay_ns + fault.jitter_ns)}" if fault.jitter_ns else ""
-    values = {
+    return {
         **fault.parameters,
         **{key: f"{getattr(fault, key) * 100:g}%" for key in ("loss", "duplicate", "reorder")},
         "kind": fault.kind,
@@ -158,7 +163,6 @@ def describe_fault_action(fault: PlannedFault, target: str = "") -> str:
         "hold": duration_text(fault.hold_ns),
         "bandwidth": bandwidth_text(fault.bytes_per_s),
     }
-    return fault.kind.spec.action_template.format_map(values)
 
 
 def describe_clock_fault(clock: ClockFault, target: str) -> str:

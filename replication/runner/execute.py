@@ -28,6 +28,7 @@ from replication.plan.configuration import configuration
 from replication.plan.fault_kinds import fault_spec
 from replication.plan.guarantees import describe_excess_drift, effective_guarantees
 from replication.plan.model import PlannedClient, PlannedOperation, ResolvedFault
+from replication.plan.outline import fault_schedule
 from replication.plan.plan import Plan
 from replication.plan.validation.model_coverage import coverage_warning
 from replication.plan.workload import ExplicitWorkload
@@ -189,6 +190,7 @@ class SideRun:
             workload=plan.workload.kind,
             read_modify_write=plan.reads_before_writes(family),
             is_explicit=isinstance(plan.workload, ExplicitWorkload),
+            schedule=fault_schedule(plan),
             control_windows=plan.control_windows(family),
             wipe_tolerance=backend.wipe_tolerance(choice.settings, len(plan.nodes)),
             excess_drift=describe_excess_drift(plan, family, promises),

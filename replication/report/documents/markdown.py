@@ -76,6 +76,9 @@ def _table_parts(table: Table) -> Iterator[str]:
     shown = table.rows[: RECORDS_MAX if table.content == "records" else None]
     alignment = "---:" if table.content == "numbers" else "---"
     rows = [[*map(_cell, table.columns)], ["---", *[alignment] * (len(table.columns) - 1)]]
+    for index, name in enumerate(table.groups):
+        first = 1 + index * table.group_size
+        rows[0][first] = f"{_cell(name)}: {rows[0][first]}"
     rows += ([*map(_cell, row)] for row in shown)
     yield _line(Span(table.title, "strong"))
     if shown:
@@ -119,6 +122,8 @@ def _span(span: Span, code_bar: str) -> str:
         fence, padding = _fence(text, "`"), " " * ("`" in text)
         return f"{fence}{padding}{text}{padding}{fence}".replace("|", code_bar)
     text = text.translate(_ESCAPES)
+    if span.style == "indented":
+        return f"… {text}"
     # Anchors within the page differ between the sites that show Markdown.
     if span.href.startswith("#"):
         return text

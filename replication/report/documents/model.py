@@ -11,7 +11,16 @@ from typing import Literal, TypeAlias
 from markupsafe import Markup
 
 Style: TypeAlias = Literal[
-    "", "strong", "note", "code", "held", "failed", "unclear", "informational", "markdown"
+    "",
+    "strong",
+    "note",
+    "code",
+    "held",
+    "failed",
+    "unclear",
+    "informational",
+    "markdown",
+    "indented",
 ]
 
 
@@ -98,6 +107,11 @@ class Table:
     title: str = ""
     note: Text = ""
     content: Literal["prose", "numbers", "records", "verdicts"] = "prose"
+    groups: Sequence[str] = ()  # headings above equally many of the columns after the first
+
+    @property
+    def group_size(self) -> int:
+        return (len(self.columns) - 1) // len(self.groups)
 
     @property
     def is_shown(self) -> bool:

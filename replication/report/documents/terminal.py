@@ -17,6 +17,7 @@ from replication.report.documents.formats import (
     escape_unprintable,
     join_units,
 )
+from replication.report.documents.grouped_columns import lay_out_groups
 from replication.report.documents.model import (
     Block,
     Bullets,
@@ -156,16 +157,24 @@ def _print_wrapped(console: Console, text: Text, first_indent: str = "", indent:
 
 def _print_table(console: Console, table: Table) -> None:
     width = min(console.width, WIDTH_MAX)
-    heads, *rows = ([*map(_cell, row)] for row in (table.columns, *table.rows))
     console.print()
     _print_wrapped(console, Span(table.title, "strong"))
+    if table.groups:
+        for line in lay_out_groups(table, width):
+            console.print(_styled(line), soft_wrap=True)
+    else:
+        _print_columns(console, table, width)
+    _print_wrapped(console, Span(plain_text(table.note), "note"))
+    console.print()
+
+
+def _print_columns(console: Console, table: Table, width: int) -> None:
+    heads, *rows = ([*map(_cell, row)] for row in (table.columns, *table.rows))
     for part in _split_columns(console, table, [heads, *rows], width):
         own_heads, *own_rows = ([row[index] for index in (0, *part)] for row in (heads, *rows))
         if part and part[0] > 1:
             console.print()
         console.print(_lay_out(console, table, own_heads, own_rows, width), width=width)
-    _print_wrapped(console, Span(plain_text(table.note), "note"))
-    console.print()
 
 
 def _split_columns(

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 
 from replication.analysis.findings import RunFindings
 from replication.analysis.metrics.control import headline_metrics
-from replication.analysis.metrics.lookup import with_companions
+from replication.analysis.metrics.lookup import metric_value, with_companions
 from replication.checker.findings import Verdict
 from replication.plan.stretch import stretch_notice
 from replication.report.documents.formats import join_units, sanitize_prose
@@ -28,6 +28,8 @@ from replication.report.pages.commands import reproduce_commands, simulate_comma
 from replication.report.pages.database_check import database_commands
 from replication.report.pages.differences import difference_blocks
 from replication.report.pages.notes import collect_notes, note_paragraphs
+from replication.report.pages.phase_table import phase_table
+from replication.report.pages.run_setup import describe_setup
 from replication.report.pages.variants import (
     ANSWERS_MAX,
     columns_of,
@@ -44,13 +46,23 @@ from replication.report.pages.verdicts import (
 from replication.wording.notes import Note, Priority
 
 COLUMNS_MAX = 5  # of variants on a page
+# The rows below the table of phases. Those of the second list appear if a system has more than 0.
+_TOTALS = ("lost-writes", "lost-updates", "stale-reads")
+_OTHER_TOTALS = (
+    "split-brains", "siblings-left", "lost-increments", "lost-elements", "resurrected-elements",
+    "miscounts", "wrong-sums", "half-orders", "nobody-on-call", "disagreements",
+)  # fmt: skip
 
 
 def shared_summary(runs: Sequence[RunFindings]) -> Iterator[Block]:
     """Yield the summary to paste into an issue or a chat."""
     yield Heading(sanitize_prose(runs[0].question or runs[0].title))
     yield from headline_blocks(runs)
-    yield main_table(runs)
+    if len(runs) == 1:
+        yield Paragraph(describe_setup(runs[0]))
+        yield from result_tables(runs[0])
+    else:
+        yield main_table(runs)
     notes = collect_notes(runs)
     yield from note_paragraphs(notes, Priority.WARNING)
     yield from note_blocks(runs, notes)
@@ -103,6 +115,27 @@ def main_metrics(runs: Sequence[RunFindings]) -> tuple[list[Series], list[list[r
     if len(runs) > 1 and has_unreliable_timing(runs):
         groups.insert(0, [*rows.unreliable_timing_rows(columns)])
     return columns, groups
+
+
+def result_tables(run: RunFindings) -> list[Table]:
+    """Return the phases of one run, and then its totals with the metrics that its scenario names.
+
+    A run without phases has only the main metrics.
+    """
+    phases = phase_table(run)
+    if phases is None:
+        columns, groups = main_metrics([run])
+        metrics = [row for group in groups for row in group]
+        return [rows.metrics_table(columns, metrics, with_settings=False)]
+    columns = [column.series for column in columns_of([run]) if not column.sides[0].problems]
+    names = []
+    for name in (*_TOTALS, *_OTHER_TOTALS):
+        values = {metric_value(column.runs[0].side, name) for column in columns}
+        if any(values) or (name in _TOTALS and values != {None}):
+            names.append(name)
+    names += named_metrics(run, columns)
+    metrics = [row for row in rows.headline_rows(columns, names) if row.name in names]
+    return [phases, rows.metrics_table(columns, metrics, with_settings=False)]
 
 
 def main_table(runs: Sequence[RunFindings]) -> Table:

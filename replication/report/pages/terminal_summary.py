@@ -17,6 +17,7 @@ from replication.report.pages.caveats import LOAD
 from replication.report.pages.clients import CAUSE
 from replication.report.pages.differences import difference_blocks
 from replication.report.pages.notes import note_paragraphs
+from replication.report.pages.run_setup import describe_setup
 from replication.report.pages.terminal_table import metric_tables
 from replication.report.pages.terminal_timeline import timeline_blocks
 from replication.report.pages.variants import (
@@ -38,16 +39,24 @@ def short_summary(runs: Sequence[RunFindings], notes: Sequence[Note], width: int
     """Return the summary for a terminal of ``width`` columns."""
     notes = _summary_notes(runs, notes)
     shown = [*_select_warnings(notes), *_select_explanations(notes)]
-    columns, groups = summary.main_metrics(runs)
     return [
         *_headline_blocks(runs),
         *note_paragraphs(shown, Priority.WARNING),
         *timeline_blocks(runs, width),
-        *metric_tables(runs[0], columns, groups, width),
-        *difference_blocks(runs, [group[0] for group in groups]),
+        *_table_blocks(runs, width),
         *note_paragraphs(shown, Priority.EXPLANATION),
         *_verdict_blocks(runs, len(notes) - len(shown)),
     ]
+
+
+def _table_blocks(runs: Sequence[RunFindings], width: int) -> Iterator[Block]:
+    """Yield the phases of one run, or a compact table of several."""
+    if len(runs) == 1:
+        yield from summary.result_tables(runs[0])
+        return
+    columns, groups = summary.main_metrics(runs)
+    yield from metric_tables(runs[0], columns, groups, width)
+    yield from difference_blocks(runs, [group[0] for group in groups])
 
 
 def _headline_blocks(runs: Sequence[RunFindings]) -> Iterator[Block]:
@@ -61,6 +70,8 @@ def _headline_blocks(runs: Sequence[RunFindings]) -> Iterator[Block]:
     else:
         yield Paragraph(Span(sanitize_prose(runs[0].question or runs[0].title), "strong"))
         yield from summary.headline_blocks(runs, answers_max=1)
+    if len(runs) == 1:
+        yield Paragraph(describe_setup(runs[0]))
 
 
 def _select_warnings(notes: Sequence[Note]) -> Iterator[Note]:

@@ -13,6 +13,7 @@ import msgspec
 from replication.analysis.analyse import RunHeader
 from replication.errors import ConfigError, check_format
 from replication.plan.load import PLAN_FILE
+from replication.plan.outline import outline_setup
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.portability import shell_join
@@ -41,6 +42,7 @@ def make_header(
         measures=plan.measures,
         stretch=plan.stretch,
         scenario_notes=plan.notes,
+        setup=outline_setup(plan),
     )
 
 

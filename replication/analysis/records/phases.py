@@ -1,0 +1,38 @@
+"""Result records for the phases of a run."""
+
+from dataclasses import dataclass, field
+
+from replication.analysis.records.service import Percentiles
+
+
+@dataclass(slots=True)
+class PhaseRequests:
+    """The reads or the writes of one group of clients in one phase."""
+
+    count: int  # requests in the phase
+    failed: int  # those that were refused, timed out, or waited for the healing
+    latency: Percentiles
+
+
+@dataclass(slots=True)
+class PhaseGroup:
+    """The clients on one side of a partition or, in a run without faults, in one region."""
+
+    clients: str  # name of the group: "clients in Frankfurt", "minority side"
+    writes: PhaseRequests
+    reads: PhaseRequests
+
+
+@dataclass(slots=True)
+class RunPhase:
+    """The time with one set of active faults, or the time without any that follows it.
+
+    A fault that repeats has the number of its first occurrence.
+    """
+
+    faults: list[int]  # numbers of the faults; empty: the time before the first fault
+    is_after: bool  # whether this is the time after these faults
+    intervals_ns: list[tuple[int, int]]  # start and end of each part, in ns since the run began
+    writes: PhaseRequests
+    reads: PhaseRequests
+    groups: list[PhaseGroup] = field(default_factory=list)  # empty: the clients are one group

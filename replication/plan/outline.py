@@ -1,0 +1,121 @@
+"""What the summary of a run says about its plan: the setup, and a label for each fault."""
+
+from dataclasses import replace
+
+from replication.history import OperationKind
+from replication.history.schedule import ScheduledFault
+from replication.plan.faults import ALL_TARGETS, TargetRole, action_values, parse_target
+from replication.plan.model import (
+    ClockFault,
+    Direction,
+    DiskEffect,
+    FaultKind,
+    PartitionShape,
+    PlannedFault,
+)
+from replication.plan.plan import Plan
+from replication.plan.units import duration_text
+from replication.plan.workload import ClosedArrival, GeneratedWorkload, OpenArrival
+from replication.protocol import Family
+from replication.wording.phrases import pluralize
+
+_ROLES = {
+    TargetRole.LEADER: "leader",
+    TargetRole.FOLLOWER: "follower",
+    TargetRole.RANDOM: "random node",
+    TargetRole.MINORITY: "minority",
+    TargetRole.MAJORITY: "majority",
+    TargetRole.ALL: "all nodes",
+    TargetRole.PREVIOUS: "same node",
+    TargetRole.FIRST_REPLICA: "first replica",
+    TargetRole.COORDINATOR: "coordinator",
+}
+_PARTITIONS = {
+    PartitionShape.ISOLATE: "{target} isolated",
+    PartitionShape.MINORITY_WITH_LEADER: "{target} in a minority",
+    PartitionShape.HALVES: "partition into halves",
+    PartitionShape.BRIDGE: "partition with a bridge",
+    PartitionShape.MAJORITIES_RING: "overlapping majorities",
+    Direction.INBOUND: "{target} can't receive",
+    Direction.OUTBOUND: "{target} can't send",
+    PartitionShape.NODES: "partition of {sides}",
+}
+_DISKS = {
+    DiskEffect.SLOW: "disk of {target} {delay} slower",
+    DiskEffect.STALL: "disk of {target} stalled",
+    DiskEffect.FULL: "disk of {target} full",
+    DiskEffect.LOSE_UNSYNCED: "power loss of {target}",
+}
+
+
+def outline_setup(plan: Plan) -> str:
+    """Return the cluster and the load: "5 nodes in 3 regions, 50 requests/s, 40 % writes, …"."""
+    parts = [pluralize(len(plan.nodes), "node")]
+    regions = len({*plan.regions[: len(plan.nodes)]})
+    if regions > 1:
+        parts[0] += f" in {regions} regions"
+    workload = plan.workload
+    if isinstance(workload, GeneratedWorkload):
+        if isinstance(workload.arrival, OpenArrival):
+            parts.append(f"{workload.arrival.rate_per_s:,g} requests/s")
+        elif isinstance(workload.arrival, ClosedArrival):
+            parts.append(f"{pluralize(len(plan.clients), 'client')} in a closed loop")
+        writes = sum(share for kind, share in workload.mix if OperationKind(kind).is_write)
+        is_update = any(map(plan.reads_before_writes, plan.families))
+        parts.append(f"{100 * writes:.3g} % {'read-modify-writes' if is_update else 'writes'}")
+        parts.append(pluralize(workload.keys.count, "key"))
+    return ", ".join(parts)
+
+
+def fault_schedule(plan: Plan) -> list[ScheduledFault]:
+    """Return the faults of both sides, or those that a control run omits."""
+    schedule = []
+    effects: list[PlannedFault] = []
+    faults = plan.omitted_faults or plan.faults
+    for fault in faults:
+        end_ns = fault.until_ns or plan.timing.duration_ns
+        if fault.kind.is_momentary:
+            end_ns = fault.at_ns
+        effects.append(replace(fault, number=0, at_ns=0, until_ns=end_ns - fault.at_ns))
+        first = faults[effects.index(effects[-1])].number
+        is_triggered = fault.trigger is not None
+        schedule.append(
+            ScheduledFault(fault.number, _label(fault), fault.at_ns, end_ns, first, is_triggered)
+        )
+    return schedule
+
+
+def _label(fault: PlannedFault) -> str:
+    target = _name_target(fault)
+    if fault.clock is not None:
+        return f"clock of {target} {_describe_skew(fault.clock)}"
+    if fault.disk is not None:
+        delay = duration_text(fault.disk.slow_ns)
+        return _DISKS[fault.disk.effect].format(target=target, delay=delay)
+    if fault.shape is not None and fault.kind is FaultKind.PARTITION:
+        way = fault.direction if fault.shape is PartitionShape.ONE_WAY else fault.shape
+        sides = " | ".join(", ".join(side) for side in fault.sides)
+        return _PARTITIONS[way].format(target=target, sides=sides)
+    spec = fault.kind.spec
+    return (spec.label_template or spec.action_template).format_map(action_values(fault, target))
+
+
+def _name_target(fault: PlannedFault) -> str:
+    """Return the target; "leader / n2" if the scenario gives each side its own."""
+    names = []
+    for family, text in fault.targets.items():
+        target = parse_target(text)
+        if target.key is not None and family is Family.LEADER:
+            names.append("leader")
+        elif text == ALL_TARGETS and fault.kind.needs_leader:
+            names.append("a follower")
+        else:
+            names.append(_ROLES.get(target.role, ", ".join(target.arguments)))
+    return names[0] if fault.shared_target else " / ".join(dict.fromkeys(names))
+
+
+def _describe_skew(clock: ClockFault) -> str:
+    if clock.offset_ns:
+        direction = "ahead" if clock.offset_ns > 0 else "behind"
+        return f"{duration_text(abs(clock.offset_ns))} {direction}"
+    return "fast" if clock.drift_ppm > 0 else "slow"

@@ -1,0 +1,130 @@
+"""The table of phases: the failures and latencies of both sides, in the same rows for every run."""
+
+from collections.abc import Iterator, Sequence
+from typing import Literal
+
+from replication.analysis.findings import RunFindings, SideFindings
+from replication.analysis.metrics.lookup import have_mixed_disks
+from replication.analysis.records.phases import PhaseRequests, RunPhase
+from replication.report.documents.model import Cell, Span, Table
+from replication.report.pages.fault_labels import fault_label, repetitions
+from replication.wording.amounts import DASH, format_duration_ns
+
+Kind = Literal["writes", "reads"]
+_KINDS: tuple[Kind, ...] = ("writes", "reads")
+_COLUMNS = ("failed", "median", "slowest")
+_NUMBERS_MAX = 3  # of the repetitions of a fault, in a label
+_CENSORED = ">"
+_CENSORED_NOTE = f"{_CENSORED}: a request timed out or waited for the healing; it counts as failed."
+
+
+def phase_table(run: RunFindings, fault: int = 0) -> Table | None:
+    """Return all phases or, given the number of a ``fault``, those before, during and after it.
+
+    Return None if the run has no phases: it failed, varied its load, or is of an earlier release.
+    """
+    sides = [side for side in run.sides.values() if side.phases and not side.problems]
+    phases = _common_phases(sides)
+    shown = _around_fault(phases, repetitions(run, fault)[0]) if fault else phases
+    rows: list[list[Cell]] = []
+    for kind in _KINDS:
+        if not any(getattr(phase, kind).count for side in sides for phase in side.phases):
+            continue
+        rows.append([Span(kind.capitalize(), "strong"), *[""] * len(_COLUMNS) * len(sides)])
+        for phase in shown:
+            label = "afterwards" if phase.is_after and phase is phases[-1] else _label(run, phase)
+            rows += _phase_rows(label, phase, kind, sides)
+    if not rows or not shown:
+        return None
+    is_censored = any(str(cell).startswith(_CENSORED) for row in rows for cell in row[1:])
+    return Table(
+        [rows[0][0], *_COLUMNS * len(sides)],
+        rows[1:],
+        note=_CENSORED_NOTE if is_censored else "",
+        content="numbers",
+        groups=[side.title for side in sides],
+    )
+
+
+def _find(phases: Sequence[RunPhase], like: RunPhase) -> RunPhase | None:
+    for phase in phases:
+        if (phase.faults, phase.is_after) == (like.faults, like.is_after):
+            return phase
+    return None
+
+
+def _common_phases(sides: Sequence[SideFindings]) -> list[RunPhase]:
+    """Return each phase once. One without a fault is left out if no side had a request in it."""
+    phases: list[RunPhase] = []
+    for side in sides:
+        position = 0
+        for phase in side.phases:
+            if known := _find(phases, phase):
+                position = phases.index(known) + 1
+            elif phase.writes.count or phase.reads.count or (phase.faults and not phase.is_after):
+                phases.insert(position, phase)
+                position += 1
+    return phases
+
+
+def _around_fault(phases: Sequence[RunPhase], number: int) -> list[RunPhase]:
+    """Return the phases in which a fault was active, and their neighbours."""
+    active = [i for i, phase in enumerate(phases) if number in phase.faults and not phase.is_after]
+    return [phase for i, phase in enumerate(phases) if {i - 1, i, i + 1}.intersection(active)]
+
+
+def _label(run: RunFindings, phase: RunPhase) -> str:
+    if not phase.faults:
+        return "no fault"
+    if phase.is_after:
+        return "after " + " + ".join(_numbers(run, number) for number in phase.faults)
+    return " + ".join(f"{_numbers(run, n)} {fault_label(run, n)}" for n in phase.faults)
+
+
+def _numbers(run: RunFindings, number: int) -> str:
+    """Return the numbers of a fault's repetitions: "2", "1,3" or "1,3,…,9"."""
+    numbers = [*map(str, repetitions(run, number))]
+    if len(numbers) > _NUMBERS_MAX:
+        numbers[2:-1] = ["..."]
+    return ",".join(numbers)
+
+
+def _phase_rows(
+    label: str, like: RunPhase, kind: Kind, sides: Sequence[SideFindings]
+) -> Iterator[list[Cell]]:
+    """Yield the row of a phase, and one for each group of its clients."""
+    totals: list[PhaseRequests | None] = []
+    groups: list[dict[str, PhaseRequests]] = []
+    for side in sides:
+        phase = _find(side.phases, like)
+        totals.append(getattr(phase, kind) if phase else None)
+        groups.append({g.clients: getattr(g, kind) for g in phase.groups} if phase else {})
+    # A total would average the sides of a partition, so it appears only if a system has no groups.
+    if all(groups):
+        yield [label, *[""] * len(_COLUMNS) * len(sides)]
+    else:
+        yield [label, *_cells(totals, sides)]
+    for name in dict.fromkeys(name for own in groups for name in own):
+        yield [Span(name, "indented"), *_cells([own.get(name) for own in groups], sides)]
+
+
+def _cells(figures: Sequence[PhaseRequests | None], sides: Sequence[SideFindings]) -> list[str]:
+    cells = []
+    for requests, side in zip(figures, sides, strict=True):
+        if requests is None or not requests.count:
+            cells += [DASH] * len(_COLUMNS)
+            continue
+        cells.append(f"{requests.failed:,} of {requests.count:,}")
+        if requests.failed == requests.count:
+            cells += ["", "none served"]
+        elif side.simulated_disks and have_mixed_disks(sides):
+            cells += ["", "simulated disk"]
+        else:
+            cells += [_latency(requests, "p50_ms"), _latency(requests, "max_ms")]
+    return cells
+
+
+def _latency(requests: PhaseRequests, name: str) -> str:
+    milliseconds = getattr(requests.latency, name)
+    text = format_duration_ns(None if milliseconds is None else milliseconds * 1e6)
+    return _CENSORED + text if name in requests.latency.lower_bounds else text

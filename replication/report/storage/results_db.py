@@ -42,7 +42,7 @@ from replication.report.storage import first_schema, old_columns
 BUSY_TIMEOUT_S = 30.0
 SCHEMA_VERSION = 6  # adding tables or columns needs no new version
 
-# Fields used only for charts. They make up most of findings.json and are not imported.
+# Fields used only for charts and summaries. They make up most of findings.json; none is imported.
 _CHART_FIELDS = {
     "latency_points",
     "roles",
@@ -55,6 +55,8 @@ _CHART_FIELDS = {
     "lost_writes_over_time",
     "siblings_over_time",
     "example",
+    "phases",
+    "schedule",
 }
 # As columns, these would make released joins ambiguous. The table "measures" has what they say.
 _OMITTED_FIELDS = {(SideFindings, "unmeasured"), (SnapshotInstall, "lower_bounds")}

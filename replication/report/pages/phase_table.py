@@ -31,8 +31,9 @@ def phase_table(run: RunFindings, fault: int = 0) -> Table | None:
         if not any(getattr(phase, kind).count for side in sides for phase in side.phases):
             continue
         rows.append([Span(kind.capitalize(), "strong"), *[""] * len(_COLUMNS) * len(sides)])
-        for phase in shown:
-            label = "afterwards" if phase.is_after and phase is phases[-1] else _label(run, phase)
+        for index, phase in enumerate(shown):
+            is_last = phase.is_after and phase is phases[-1]
+            label = "afterwards" if is_last else _label(run, phase, shown[:index])
             rows += _phase_rows(label, phase, kind, sides)
     if not rows or not shown:
         return None
@@ -73,16 +74,22 @@ def _around_fault(phases: Sequence[RunPhase], number: int) -> list[RunPhase]:
     return [phase for i, phase in enumerate(phases) if {i - 1, i, i + 1}.intersection(active)]
 
 
-def _label(run: RunFindings, phase: RunPhase) -> str:
+def _label(run: RunFindings, phase: RunPhase, above: Sequence[RunPhase]) -> str:
+    """Return the label of a row. Of overlapping faults, those named ``above`` are only numbers."""
     if not phase.faults:
         return "no fault"
     if phase.is_after:
         return "after " + " + ".join(_numbers(run, number) for number in phase.faults)
-    return " + ".join(f"{_numbers(run, n)} {fault_label(run, n)}" for n in phase.faults)
+    named = {number for each in above if not each.is_after for number in each.faults}
+    parts = []
+    for number in phase.faults:
+        is_known = number in named and len(phase.faults) > 1
+        parts.append(_numbers(run, number) + ("" if is_known else f" {fault_label(run, number)}"))
+    return " + ".join(parts)
 
 
 def _numbers(run: RunFindings, number: int) -> str:
-    """Return the numbers of a fault's repetitions: "2", "1,3" or "1,3,…,9"."""
+    """Return the numbers of a fault's repetitions: "2", "1,3" or "1,3,...,9"."""
     numbers = [*map(str, repetitions(run, number))]
     if len(numbers) > _NUMBERS_MAX:
         numbers[2:-1] = ["..."]

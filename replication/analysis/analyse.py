@@ -41,12 +41,12 @@ from replication.analysis.metrics.failover import failovers
 from replication.analysis.metrics.latency import (
     availability,
     driver_lag_fraction,
-    latency_points,
     leader_regions,
     percentiles,
     regional_latencies,
     throughput_per_s,
 )
+from replication.analysis.metrics.latency_points import latency_points
 from replication.analysis.metrics.leadership import (
     leadership,
     lease_periods,
@@ -144,6 +144,7 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         windows=fault_windows(view),
         schedule=scheduled_faults(view),
         phases=[] if capacity or history.slices else run_phases(view),
+        slow_request_ns=history.slow_request_ns,
         closed_loop=history.closed_loop,
         control=history.control_windows is not None,
         regions=regional_latencies(view),

@@ -45,6 +45,7 @@ from replication.errors import ConfigError, check_format
 from replication.history import DriverReport, FaultRecord, MachineReport
 from replication.history.load_slices import SlicedLoad
 from replication.history.old_phrases import upgrade_findings
+from replication.history.record import LOCAL_SLOW_REQUEST_NS
 from replication.history.schedule import ScheduledFault
 from replication.wording.amounts import format_rate
 from replication.wording.notes import Note
@@ -101,6 +102,8 @@ class SideFindings:
     schedule: list[ScheduledFault] = field(default_factory=list, kw_only=True)
     # The requests of each phase; empty if the load had steps or slices.
     phases: list[RunPhase] = field(default_factory=list, kw_only=True)
+    # A request that takes longer is slow. Both sides of a run have the same threshold.
+    slow_request_ns: int = field(default=LOCAL_SLOW_REQUEST_NS, kw_only=True)
     control: bool = False  # a control run: the scenario's faults were not injected
     regions: list[Region] = field(default_factory=list)
     leader_regions: list[str] = field(default_factory=list)  # the leader's regions, in time order

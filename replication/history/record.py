@@ -19,6 +19,9 @@ from replication.history.load_steps import CapacitySearch
 from replication.history.schedule import ScheduledFault
 from replication.promises import Promises, WipeTolerance
 
+# The threshold of a slow request within one region: far above the usual latency there.
+LOCAL_SLOW_REQUEST_NS = 50_000_000
+
 
 def extra_client_name(client: str, number: int) -> str:
     """Return the name of a client that sends requests of ``client`` while that one is busy."""
@@ -412,6 +415,8 @@ class History:
     wipe_tolerance: WipeTolerance | None = field(default=None, kw_only=True)
     # How far the clocks may have drifted, as text, if that is more than the system's leases allow.
     excess_drift: str = field(default="", kw_only=True)
+    # A request that takes longer is slow. Both sides of a run have the same threshold.
+    slow_request_ns: int = field(default=LOCAL_SLOW_REQUEST_NS, kw_only=True)
     wall_start_ns: int = 0  # Unix time at the start of the run
     settings: dict[str, Any] = field(default_factory=dict)  # backend settings by name
     # Summary of the settings that determine the result, for column headers.

@@ -20,15 +20,12 @@ from replication.analysis.metrics.leadership import nodes_in_partition, role_per
 from replication.analysis.metrics.outages import Outages, find_outages, load_outages
 from replication.analysis.metrics.service import classify_fault_ends, served_mask, success_rate
 from replication.analysis.metrics.timeouts import timed_out_mask
-from replication.analysis.records.service import Availability, LatencyPoint, Percentiles, Region
-from replication.checker.view import FAIL, NEVER, OK, UNKNOWN, Mask, OperationColumns, Times, View
+from replication.analysis.records.service import Availability, Percentiles, Region
+from replication.checker.view import FAIL, NEVER, OK, UNKNOWN, Mask, Times, View
 from replication.history import FaultRecord
 from replication.plan.fault_kinds import fault_spec
 from replication.plan.metrics import READ, WRITE
 
-POINTS_MAX = 4_000
-_FAILURES_MAX = 1_000  # points reserved for failed operations
-_SLOWEST_MAX = 500  # points reserved for the slowest operations
 _QUANTILES = {"p50_ms": 0.5, "p90_ms": 0.9, "p99_ms": 0.99, "p999_ms": 0.999, "max_ms": 1.0}
 
 
@@ -216,51 +213,6 @@ def throughput_per_s(view: View, *, only_writes: bool = False) -> float:
     intended = view.columns.intended
     offered = counted & (intended >= history.measure_start_ns) & (intended < history.load_end_ns)
     return int(min(np.count_nonzero(inside), np.count_nonzero(offered))) * 1e9 / duration_ns
-
-
-def latency_points(view: View) -> tuple[list[LatencyPoint], str | None]:
-    """Return (points of the latency plot, note on downsampling or None if all are included).
-
-    Above ``POINTS_MAX``, failures and the slowest operations are kept as far as possible, and the
-    others are sampled evenly. An operation that never completed counts until the end of the load.
-    """
-    columns = view.columns
-    latencies_ns = view.cached(waiting_times_ns)
-    measured = np.flatnonzero(columns.measured)
-    order = measured[np.argsort(columns.intended[measured], kind="stable")]
-    thinned = None
-    if len(order) > POINTS_MAX:
-        order, thinned = _downsample(columns, order, latencies_ns)
-    shown = (columns.operations[index] for index in order.tolist())
-    points = [
-        LatencyPoint(due_ns, latency_ns / 1e6, op.outcome.value, op.kind.value, op.index)
-        for op, due_ns, latency_ns in zip(
-            shown, columns.intended[order].tolist(), latencies_ns[order].tolist(), strict=True
-        )
-    ]
-    return points, thinned
-
-
-def _downsample(columns: OperationColumns, order: Times, latencies_ns: Times) -> tuple[Times, str]:
-    failed, acknowledged = order[~columns.ok[order]], order[columns.ok[order]]
-    shown_failures = _sample_evenly(failed, _FAILURES_MAX)
-    by_latency = acknowledged[np.argsort(latencies_ns[acknowledged], kind="stable")]
-    slowest = by_latency[-_SLOWEST_MAX:]
-    rest = acknowledged[~np.isin(acknowledged, slowest)]
-    shown = _sample_evenly(rest, POINTS_MAX - len(shown_failures) - len(slowest))
-    kept = np.concatenate((shown_failures, slowest, shown))
-    kept = kept[np.argsort(columns.intended[kept], kind="stable")]
-    text = (
-        f"{len(kept):,} of {len(order):,} operations shown: {len(shown_failures):,} of "
-        f"{len(failed):,} not acknowledged, the {len(slowest):,} slowest, and an even sample of "
-        "the rest"
-    )
-    return kept, text
-
-
-def _sample_evenly(indexes: Times, count: int) -> Times:
-    count = min(count, len(indexes))
-    return indexes[np.arange(count, dtype=np.int64) * len(indexes) // count]
 
 
 BUCKET_NS = 100_000_000

@@ -23,7 +23,7 @@ from replication.analysis.findings import (
     RunFindings,
     SideFindings,
 )
-from replication.analysis.headline.template import build_headline
+from replication.analysis.headline.compose import build_headline
 from replication.analysis.metrics.atomicity import with_atomicity
 from replication.analysis.metrics.background import (
     gossip_report,

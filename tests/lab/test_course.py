@@ -241,8 +241,8 @@ def test_answers_copied_from_the_output_are_accepted(
     run, _ = re.findall(r"replication (simulate .*)", sheet)
     output = " ".join(command(*run.split()).split())
     for name, pattern in {
-        "raft-outage": r"Raft was unavailable for writes for (\S+ ms)",
-        "dynamo-outage": r"Dynamo had (no outage)",
+        "raft-outage": r"Longest write outage: Raft (\S+ ms)",
+        "dynamo-outage": r"ms, Dynamo (none)",
         "dynamo-p99": r"Write latency during the fault, p99\D+\S+ m?s\D+(\S+ m?s)",
         "raft-acknowledged": r"Acknowledged writes, including the warm-up (\d+)",
         "dynamo-acknowledged": r"Acknowledged writes, including the warm-up \d+ (\d+)",

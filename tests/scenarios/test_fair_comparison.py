@@ -6,9 +6,10 @@ from statistics import median
 import pytest
 
 from replication import api
-from replication.analysis.metrics.lookup import metric_value
+from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.history.files import read_history
 from replication.plan.plan import ASSUMED_COSTS
+from tests.support.own_scenarios import summary_text
 
 pytestmark = pytest.mark.long
 
@@ -30,7 +31,9 @@ def test_a_slow_leader_affects_more_requests_than_a_crashed_one_without_an_outag
     affected = [metric_value(side, "fault-failed-or-slow") for side in (follower, crashed, slow)]
     assert 0 == affected[0] < affected[1] < 0.5 < 0.9 < affected[2]
     assert metric_value(slow, "write-outage") == 0 < metric_value(crashed, "write-outage")
-    assert f"{slow.windows[1].requests} requests" in findings.answer
+    assert format_metric("write-p50", slow.phases[1].writes.latency.p50_ms) in summary_text(
+        findings
+    )
 
 
 def test_failed_or_slow_requests_equal_a_recount_from_the_history(tmp_path):
@@ -50,8 +53,9 @@ def test_with_w_equal_to_n_on_five_nodes_most_writes_fail_without_an_outage():
     findings, side = simulate("single-fault:leader-crash", "leaderless", *SHORT, *settings)
     assert metric_value(side, "write-outage") == 0
     assert metric_value(side, "fault-failed-or-slow") > 0.4
-    writes = side.availability["writes"]
-    assert f"{writes.unserved} of {writes.due} writes (no quorum" in findings.answer
+    writes = side.phases[1].writes
+    assert f"{writes.failed} of {writes.count}" in summary_text(findings)
+    assert "no quorum" in summary_text(findings)
 
 
 def test_a_strict_quorum_with_w_1_stays_writable_on_the_minority_side():

@@ -4,7 +4,7 @@
 """
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from replication.plan.metrics import (
@@ -76,8 +76,3 @@ def metrics_in(sentences: Iterable[Sentence]) -> list[Metric]:
     """Return the metrics that the sentences report, without duplicates."""
     metrics = (find_metric(name) for sentence in sentences for name in sentence.names)
     return list(dict.fromkeys(filter(None, metrics)))
-
-
-def metric_names_in(sentences: Sequence[Sentence]) -> set[str]:
-    """Return the names of the reported metrics, whether a placeholder has the name or the path."""
-    return {metric.name for metric in metrics_in(sentences)}

@@ -1,34 +1,20 @@
-"""Builds a run's headline from its harms, and from the scenario's answer template if it has one.
+"""Fills in a scenario's answer template.
 
 A clause in square brackets is repeated for each compared system, except for systems that lack a
 metric used in that clause.
 """
 
 import re
-from collections.abc import Collection, Iterator, Mapping, Sequence, Set
+from collections.abc import Collection, Iterator, Sequence
 from itertools import pairwise
 
 from replication.analysis.findings import SideFindings, Verdict
-from replication.analysis.headline.availability import (
-    describe_no_outage,
-    describe_partial_availability,
-)
+from replication.analysis.headline.comparison import describe_outage, describe_rare_harm
 from replication.analysis.headline.counts import count_in_sentence, qualify_as_seen
-from replication.analysis.headline.derived import derive_loss_template, derive_templates
-from replication.analysis.headline.harms import (
-    UNAVAILABLE,
-    Harm,
-    Severity,
-    describe_outage,
-    find_harms,
-    harms_hidden_by_medians,
-    headline_harms,
-)
 from replication.analysis.headline.sentences import (
     Clause,
     Placeholder,
     Sentence,
-    metric_names_in,
     metrics_in,
     parse_template,
 )
@@ -44,87 +30,24 @@ from replication.analysis.metrics.lookup import (
 from replication.plan.metrics import (
     LEADER_REGION,
     SYSTEM,
+    Metric,
     find_metric,
 )
 from replication.plan.quantity import is_none_seen
-from replication.wording.amounts import format_rate
 from replication.wording.phrases import join_names, plural, upper_first
 
-BUSY_MACHINE_WARNING = "This machine was too busy: latencies and success rates are unreliable."
-CONTROL_RUN_PREFIX = "Control run, without faults:"
 _CONJUNCTIONS = (", ", " and ", " or ")
 # A verb that also fits a plural subject: "returned", but not "was" or "has".
 _PLURAL_VERB = re.compile(r" \w*[^s\W]\b")
 _TIMES = {1: "once", 2: "twice"}
 
 
-def build_headline(
-    template: str, sides: Mapping[str, SideFindings], measures: Sequence[str] = ()
-) -> str:
-    """Return the sentences that state a run's main result, or "" if there is nothing to state.
-
-    The harms that ``template`` leaves out follow it. Without one, they make up the headline, the
-    largest first, together with the first of the scenario's ``measures``.
-
-    If a system failed to run, the headline begins with its error. Of its metrics, the headline
-    has only the violated guarantees and the lost data.
-    """
-    sentences = []
-    for side in sides.values():
-        if side.problems:
-            sentences.append(_describe_failure(side))
-            if phrases := [harm.phrase for harm in find_harms(side)]:
-                sentences.append(f"It {_join_phrases(phrases)}.")
-    served = [side for side in sides.values() if not side.problems]
-    if template:
-        losses = derive_loss_template(served, metric_names_in(_applicable(template, served)))
-        templates = {Severity.GUARANTEE: template, Severity.DATA_LOSS: losses}
-    else:
-        templates = derive_templates(served, measures)
-    forms = {severity: _applicable(text, served) for severity, text in templates.items()}
-    whole_form = [sentence for form in forms.values() for sentence in form]
-    named = metric_names_in(whole_form)
-    harms = [(side, _harms_to_add(side, named, has_template=bool(template))) for side in served]
-    is_busy = any(side.has_unreliable_timing for side in served)
-    for severity in Severity:
-        for sentence in forms.get(severity, ()):
-            sentences += _fill_sentence(sentence, whole_form, served)
-        for side, own in harms:
-            phrases = [harm.phrase for harm in own if harm.severity is severity]
-            if phrases and not (is_busy and severity.depends_on_timing):
-                sentences.append(f"{side.title} {_join_phrases(phrases)}.")
-        if severity is Severity.UNAVAILABILITY:
-            sentences += describe_partial_availability(named, served, always=not template)
-    for side in served:
-        sentences += (f"{side.title} {harm.phrase}." for harm in harms_hidden_by_medians(side))
-        if not side.operations.get("ok"):
-            sentences.append(f"{side.title} acknowledged no operations.")
-    if len(sides) == 1 and served:
-        sentences = _with_pronouns(sentences, served[0].title)
-    if is_busy:
-        sentences += (text for side in served for text in _describe_checks_passed(side))
-        sentences += timing_warnings(served)
-    if sentences and any(side.control for side in served):
-        sentences.insert(0, CONTROL_RUN_PREFIX)
-    return " ".join(sentences)
-
-
-def timing_warnings(sides: Collection[SideFindings]) -> list[str]:
-    """Return the sentences that say why the latencies and rates of ``sides`` are unreliable."""
-    limits: dict[str, float] = {}
-    for side in sides:
-        if side.driver.limit_per_s is not None:
-            limits[side.title] = max(side.driver.limit_per_s, limits.get(side.title, 0))
-    warnings = []
-    if limits:
-        rates = join_names([f"{title} {format_rate(rate)}" for title, rate in limits.items()], None)
-        warnings.append(
-            f"The load generator was the limit: it could only offer {rates}, "
-            "so latencies and success rates are unreliable."
-        )
-    if any(side.machine.too_busy for side in sides):
-        warnings.append(BUSY_MACHINE_WARNING)
-    return warnings
+def fill_template(form: Sequence[Sentence], sides: Sequence[SideFindings]) -> list[str]:
+    """Return the sentences with the values of the ``sides``."""
+    sentences: list[str] = []
+    for sentence in form:
+        sentences += _fill_sentence(sentence, sides)
+    return _with_pronouns(sentences, sides[0].title) if len(sides) == 1 else sentences
 
 
 def _with_pronouns(sentences: Sequence[str], title: str) -> list[str]:
@@ -137,25 +60,7 @@ def _with_pronouns(sentences: Sequence[str], title: str) -> list[str]:
     ]
 
 
-def _join_phrases(phrases: Sequence[str]) -> str:
-    """Join verb phrases, and say "was unavailable" only once."""
-    outages = [each.removeprefix(UNAVAILABLE) for each in phrases if each.startswith(UNAVAILABLE)]
-    others = [each for each in phrases if not each.startswith(UNAVAILABLE)]
-    if not outages:
-        return join_names(others, None)
-    unavailable = UNAVAILABLE + join_names(outages, None)
-    return f"{unavailable}, and {join_names(others, None)}" if others else unavailable
-
-
-def _describe_failure(side: SideFindings) -> str:
-    if side.beyond_tolerance:
-        fault = f"a fault beyond what it tolerates ({side.beyond_tolerance})"
-        problem = side.problems[0].replace("AssertionError: ", "this invariant no longer held: ")
-        return f"{side.title} stopped after {fault}: {problem}."
-    return f"{side.title} failed to run: {side.problems[0]}."
-
-
-def _applicable(template: str, sides: Collection[SideFindings]) -> list[Sentence]:
+def applicable_sentences(template: str, sides: Collection[SideFindings]) -> list[Sentence]:
     """Return the sentences of a template whose conditions hold, and whose metrics are valid."""
     form = [
         sentence
@@ -167,23 +72,6 @@ def _applicable(template: str, sides: Collection[SideFindings]) -> list[Sentence
     if have_mixed_disks(sides):
         form = [one for one in form if not any(m.is_latency for m in metrics_in([one]))]
     return form
-
-
-def _harms_to_add(side: SideFindings, named: Set[str], *, has_template: bool) -> list[Harm]:
-    """Return the harms that the sentences with the metrics ``named`` would leave out."""
-    harms = headline_harms(side, named)
-    return [harm for harm in harms if not (has_template and harm.is_routine)]
-
-
-def _describe_checks_passed(side: SideFindings) -> Iterator[str]:
-    """Yield a sentence with the guarantees that were verified, which no timing can invalidate."""
-    passed = [
-        name.replace("_", " ")
-        for name, finding in side.findings.items()
-        if finding.promised and finding.verdict is Verdict.VALID
-    ]
-    if passed:
-        yield f"{side.title} passed these checks: {', '.join(passed)}."
 
 
 def _meets_conditions(sentence: Sentence, side: SideFindings) -> bool:
@@ -200,9 +88,7 @@ def _is_independent_of_timing(sentence: Sentence) -> bool:
     return all(metric and metric.is_data_metric for metric in map(find_metric, sentence.names))
 
 
-def _fill_sentence(
-    sentence: Sentence, template: Sequence[Sentence], sides: Collection[SideFindings]
-) -> Iterator[str]:
+def _fill_sentence(sentence: Sentence, sides: Collection[SideFindings]) -> Iterator[str]:
     """Yield the sentence with its values, unless no system has the metrics of one of its clauses.
 
     A side without an outage gets its own sentence instead of "unavailable for 0 ms".
@@ -225,7 +111,13 @@ def _fill_sentence(
             text = qualify_as_seen(text)
         # A system's name, such as "etcd", keeps its case.
         yield text if text.startswith(tuple(side.title for side in sides)) else upper_first(text)
-    yield from (describe_no_outage(side, outages, metrics_in(template)) for side in unaffected)
+    yield from (_describe_no_outage(side, outages) for side in unaffected)
+
+
+def _describe_no_outage(side: SideFindings, outages: Sequence[Metric]) -> str:
+    kinds = {metric.operation for metric in outages}
+    subject = f"{kinds.pop()} outage" if len(kinds) == 1 else "outage"
+    return f"{side.title} had no {subject}{describe_rare_harm(outages[0], side)}."
 
 
 def _fill_for_each(clause: Clause, sides: Sequence[SideFindings]) -> str | None:

@@ -228,6 +228,11 @@ def with_companions(names: Sequence[str], sides: Collection[SideFindings]) -> li
     return [*dict.fromkeys(result)]
 
 
+def measured_faults(sides: Iterable[SideFindings]) -> list[int]:
+    """Return the numbers of the faults that have metrics, such as ``fault2-write-p50``."""
+    return sorted({window.fault for side in sides for window in side.windows if window.fault})
+
+
 def metrics_row(side: SideFindings) -> dict[str, Any]:
     """Return one system's results as a flat record: seed, name, verdict and every metric.
 

@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field
 
 from replication.analysis.records.service import Percentiles
+from replication.wording.phrases import join_names
 
 
 @dataclass(slots=True)
@@ -36,3 +37,12 @@ class RunPhase:
     writes: PhaseRequests
     reads: PhaseRequests
     groups: list[PhaseGroup] = field(default_factory=list)  # empty: the clients are one group
+
+    @property
+    def name(self) -> str:
+        """Words such as "during fault 2" or "after faults 1 and 2"."""
+        if not self.faults:
+            return "before any fault"
+        noun = "fault" if len(self.faults) == 1 else "faults"
+        numbers = join_names([*map(str, self.faults)], None)
+        return f"{'after' if self.is_after else 'during'} {noun} {numbers}"

@@ -65,14 +65,6 @@ class Denominator:
 
 
 @dataclass(frozen=True, slots=True)
-class CountPhrase:
-    """How a headline states a count after the name of a system."""
-
-    wording: str  # "lost {}"
-    noun: str  # follows the number, in singular or plural
-
-
-@dataclass(frozen=True, slots=True)
 class Absence:
     """What the warning needs which says that a count of 0 is no guarantee."""
 
@@ -91,7 +83,7 @@ class Metric:
     _: KW_ONLY
     unit: Unit = Unit.COUNT  # in the catalogue, the default is the unit that the path names
     better: PreferredDirection = PreferredDirection.LESS
-    is_primary: bool = False  # shown first if the sides differ in it
+    is_primary: bool = False  # the table of all metrics has it even if it is 0
     builtin_only: bool = False  # only our own nodes report it, real databases do not
     operation: str = ""  # READ or WRITE, if it is about only one of them
     # It is a number or a fraction of lost, stale, resurrected, duplicated or inconsistent data.
@@ -101,7 +93,6 @@ class Metric:
     counts_mechanism: bool = False
     digits: int | None = None  # significant digits, if it rests on too few requests for three
     denominator: Denominator | None = None
-    phrase: CountPhrase | None = None
     absence: Absence | None = None
     companion: str = ""  # a metric without which it would mislead, and which is shown after it
     # The catalogue sets these two.

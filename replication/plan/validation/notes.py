@@ -31,13 +31,14 @@ from replication.protocol import MILLISECOND_NS, Family
 from replication.wording.notes import Note, Priority, distinct_notes
 from replication.wording.phrases import pluralize
 
+MANUAL_FAILOVER = "manual-failover"  # a kind of note
 _LEADER_ROLES = (TargetRole.LEADER, TargetRole.MINORITY)
 _UNUSED_RETRIES = (
     "workload.retries has no effect: leaderless clients never resend a write of unknown outcome."
 )
-_MANUAL_FAILOVER = (
-    "There is no automatic failover: an outage lasts until an operator promotes a standby "
-    "or the leader returns."
+_NO_FAILOVER = (
+    "There is no automatic failover: if the leader fails, the outage lasts until it returns or "
+    "an operator promotes a standby."
 )
 
 
@@ -106,7 +107,7 @@ def _failover_notes(plan: Plan, leader: SelectedBackend) -> Iterator[Note]:
         return
     election = leader.promises.election
     if election is not None and election.manual:
-        yield Note("manual-failover", _MANUAL_FAILOVER, Priority.EXPLANATION, Family.LEADER.value)
+        yield Note(MANUAL_FAILOVER, _NO_FAILOVER, Priority.EXPLANATION, Family.LEADER.value)
         return
     timeout_ns = _detection_timeout_ns(leader)
     durations_ns = (

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator, Sequence
 
 from replication.analysis.findings import RunFindings, SideFindings
-from replication.analysis.headline.template import timing_warnings
+from replication.analysis.headline.compose import timing_warnings
 from replication.history import CPU_SHARE_MAX, SEND_LAG_NS_P99_MAX, WAITED_SHARE_MAX, MachineReport
 from replication.report.pages.checks import has_own_section
 from replication.wording.amounts import (

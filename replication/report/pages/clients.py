@@ -3,9 +3,8 @@
 from collections.abc import Iterator, Sequence
 
 from replication.analysis.findings import RunFindings, SideFindings
-from replication.analysis.headline.harms import request_harms_outside_headline
 from replication.analysis.metrics.control import headline_metrics
-from replication.analysis.metrics.lookup import combine_seeds
+from replication.analysis.records.service import Availability
 from replication.plan import client_policy
 from replication.plan.metrics import MetricGroup
 from replication.report.pages.variants import columns_of
@@ -28,18 +27,20 @@ def client_notes(runs: Sequence[RunFindings]) -> list[Note]:
 
 
 def request_notes(runs: Sequence[RunFindings]) -> Iterator[Note]:
-    """Yield the failed and slow requests that the headlines omit, with their causes.
-
-    With several variants, they are details if they are minor or the scenario names its metrics.
-    """
-    columns = [column for column in columns_of(runs) if not column.is_control]
-    has_variants = len({column.variant for column in columns}) > 1
-    for column in columns:
-        for harm in request_harms_outside_headline(combine_seeds(column.sides)):
-            is_detail = has_variants and (harm.is_minor or runs[0].measures)
-            priority = Priority.DETAIL if is_detail else Priority.EXPLANATION
-            text = f"{column.series.full_name} {harm.phrase}."
-            yield Note("affected-requests", text, priority, column.series.family)
+    """Yield the main cause of each system's failed requests; a detail if there are over two."""
+    causes = []
+    for column in columns_of(runs):
+        groups: list[Availability] = []
+        for side in column.sides:
+            if not (column.is_control or side.problems or side.has_unreliable_timing):
+                groups += filter(None, map(side.availability.get, ("reads", "writes")))
+        worst = max(groups, key=lambda group: group.unserved or 0, default=None)
+        if worst and worst.unserved and worst.failure_cause:
+            causes.append((column.series, worst))
+    priority = Priority.EXPLANATION if len(causes) <= 2 else Priority.DETAIL
+    for series, group in causes:
+        text = f"Why {group.name} failed with {series.full_name}: {group.failure_cause}."
+        yield Note("affected-requests", text, priority, series.family)
 
 
 def _transfer_clients(sides: Sequence[SideFindings]) -> list[Note]:

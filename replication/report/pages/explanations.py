@@ -2,16 +2,18 @@
 
 import re
 from collections.abc import Iterator, Sequence
-from itertools import chain, permutations
+from itertools import chain, pairwise, permutations
 
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.metrics.lookup import is_lower_bound, metric_value
 from replication.protocol import Family
 from replication.report.documents.formats import format_time
+from replication.report.pages.verdicts import variant_name
 from replication.wording.amounts import format_duration_ns
 from replication.wording.notes import Note, Priority, distinct_notes
 from replication.wording.phrases import pluralize
 
+_EVENTS = "lease-expired", "no-standby", "leader-region"  # these notes are about one variant
 _NUMBERED_FAULT = re.compile(r"\bfault(\d+)-")
 _COUNTS_CONFLICTS = re.compile("discarded|lost-updates")
 _COUNTS_DIVERGENCE = re.compile("converged|differing")
@@ -28,15 +30,39 @@ _BLIND_PUTS = (
 def explain_figures(runs: Sequence[RunFindings]) -> list[Note]:
     """Return the notes on all runs. Of several seeds, the first that has a note gives it."""
     notes: dict[tuple[str, str], Note] = {}
+    has_variants = len({run.name for run in runs if not run.control}) > 1
     for run in runs:
         for side in (side for side in run.sides.values() if not side.problems):
             for kind, text in chain(
+                _explain_lease(side),
                 _explain_losses(run, side),
                 _explain_durations(run, side),
                 _explain_repair(run, side),
             ):
-                notes.setdefault((kind, side.title), Note(kind, text, Priority.EXPLANATION))
+                prefix = f"{variant_name(run)}: " if has_variants and kind in _EVENTS else ""
+                note = Note(kind, prefix + text, Priority.EXPLANATION)
+                notes.setdefault((kind, prefix + side.title), note)
     return distinct_notes(notes.values())
+
+
+def _explain_lease(side: SideFindings) -> Iterator[tuple[str, str]]:
+    """Say why a running primary stopped serving although no other node took over."""
+    if not side.settings.get("fencing"):
+        return
+    periods = sorted(side.roles, key=lambda period: (period.node, period.start_ns))
+    for led, after in pairwise(periods):
+        is_demoted = led.role == "leader" and after.role in ("follower", "candidate")
+        if not is_demoted or after.node != led.node or after.start_ns >= side.load_end_ns:
+            continue
+        later = [each for each in periods if each.role == "leader" and each.start_ns > led.start_ns]
+        if min(later, key=lambda period: period.start_ns, default=led).node == led.node:
+            at = format_time(after.start_ns, side.load_start_ns)
+            note = (
+                f"At {at}, the lease of {side.title}'s primary {led.node} expired, because no "
+                "majority of the nodes answered it. Without a lease it serves no request, not even "
+                "a read. `--set fencing=false` turns the lease off."
+            )
+            yield "lease-expired", note
 
 
 def _explain_losses(run: RunFindings, side: SideFindings) -> Iterator[tuple[str, str]]:
@@ -59,6 +85,10 @@ def _explain_losses(run: RunFindings, side: SideFindings) -> Iterator[tuple[str,
 
 
 def _explain_durations(run: RunFindings, side: SideFindings) -> Iterator[tuple[str, str]]:
+    # With regions, the latency depends on where the leader happens to be.
+    if side.leader_regions and not run.answer_form:
+        regions = ", then ".join(side.leader_regions)
+        yield "leader-region", f"The leader of {side.title} was in {regions}."
     if any("longest_outage_ns" in group.lower_bounds for group in side.availability.values()):
         has_end = all((f.healed_ns or side.load_end_ns) < side.load_end_ns for f in side.faults)
         advice = "raise run.duration" + ("" if has_end else ", or give the fault an end")

@@ -14,7 +14,7 @@ from replication.analysis.findings import Finding, RunFindings, SideFindings, Ve
 from replication.report.documents import formats
 from replication.report.documents.model import plain_text
 from replication.report.pages import checks, rows
-from replication.report.pages.summary import first_metrics
+from replication.report.pages.summary import named_metrics
 from replication.report.pages.variants import series_of
 
 Case = tuple[str, float, str, str, Sequence[str]]  # name, seconds, tag, message, lines
@@ -23,7 +23,7 @@ Case = tuple[str, float, str, str, Sequence[str]]  # name, seconds, tag, message
 def junit_xml(run: RunFindings) -> str:
     served = [side for side, findings in run.sides.items() if not findings.problems]
     columns = [series_of([run], side) for side in served]
-    metrics = rows.headline_rows(columns, first_metrics(run, columns))
+    metrics = rows.headline_rows(columns, named_metrics(run, columns))
     root = Element("testsuites", name=run.name)
     for side, findings in run.sides.items():
         name = f"{run.name}.{side}"

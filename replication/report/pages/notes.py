@@ -6,6 +6,7 @@ from replication.analysis.findings import RunFindings, SideFindings
 from replication.backends.models import load_models
 from replication.backends.registry import LIKE
 from replication.plan.validation.model_coverage import coverage_note
+from replication.plan.validation.notes import MANUAL_FAILOVER
 from replication.report.documents.formats import sanitize_prose
 from replication.report.documents.model import Block, Bullets, Details, Paragraph
 from replication.report.pages.capacity import capacity_notes
@@ -40,6 +41,11 @@ def _lost_its_leader(side: SideFindings) -> bool:
     return any(failover.old_leader for failover in side.failovers)
 
 
+def _had_leader_failure(side: SideFindings) -> bool:
+    """Return whether a fault affected the leader itself, and not only its followers."""
+    return any(each.old_leader and not each.took_the_majority for each in side.failovers)
+
+
 def _had_extra_elections(side: SideFindings) -> bool:
     leadership = side.leadership
     if leadership is None:
@@ -54,7 +60,7 @@ _EVIDENCE: Mapping[str, Callable[[SideFindings], bool]] = {
     "wiped-majority": lambda side: False,
     "short-election-timeout": _had_extra_elections,
     "short-timeout": _had_failed_requests,
-    "manual-failover": _lost_its_leader,
+    MANUAL_FAILOVER: _had_leader_failure,
     "short-fault": _had_faults,
     "weak-fault": _had_faults,
     "partition-sides": _had_faults,
@@ -123,7 +129,7 @@ def _scenario_notes(run: RunFindings) -> Iterator[Note]:
         has_evidence = _EVIDENCE.get(note.kind, lambda side: True)
         if any(map(has_evidence, sides)):
             yield note
-        elif sides:
+        elif sides and note.kind != MANUAL_FAILOVER:
             yield note.as_detail()
 
 

@@ -1,21 +1,24 @@
 """Rows of the side-by-side metrics table, built from the metric definitions in ``METRICS``."""
 
+import re
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from replication.analysis.findings import SideFindings
-from replication.analysis.headline.harms import Severity, harms_hidden_by_medians, largest_harms
+from replication.analysis.headline.comparison import describe_rare_harm
+from replication.analysis.metrics.anomalies import WORKLOAD_ANOMALIES, has_occurred
 from replication.analysis.metrics.lookup import (
     AT_LEAST,
-    NONE_SEEN,
     combine_seeds,
     format_metric,
     have_mixed_disks,
     is_lower_bound,
+    measured_faults,
     metric_value,
     path_segment,
     with_companions,
 )
+from replication.analysis.records.windows import ALL_CLIENTS, DURING, window_name
 from replication.plan.metrics import (
     BY_REGION,
     DURING_FAULTS,
@@ -25,11 +28,13 @@ from replication.plan.metrics import (
     PreferredDirection,
     Unit,
     find_metric,
+    metric_path,
 )
 from replication.plan.quantity import bounded_max, with_refused_share
 from replication.report.documents import formats
 from replication.report.documents.model import Cell, Line, Span, Table, plain_text
 from replication.report.documents.series import Series
+from replication.report.pages.compared_metrics import further_metrics, harm_metrics
 from replication.wording.amounts import DASH, format_rate
 from replication.wording.phrases import pluralize, upper_first
 
@@ -54,7 +59,9 @@ _OPTIONAL_GROUPS = (MetricGroup.FAULTS, MetricGroup.CONSENSUS, MetricGroup.SERVI
 _COMPARATIVES = {Unit.DURATION: ("longer", "shorter"), Unit.COUNT: ("more", "fewer")}
 
 
-ROWS_MAX = 7  # of the short table
+ROWS_MAX = 7  # of the short table, unless the scenario and the harms need more
+_NUMBERED_FAULT = re.compile(r"^fault\d+-")
+_FAULTS_MAX = 3  # that get rows of their own
 NOT_OBSERVABLE = "not observable"  # cannot be observed from outside the nodes
 SIMULATED_DISK = "simulated disk"  # a simulated disk, while other sides use real disks
 
@@ -69,7 +76,7 @@ class Row:
     label: str
     cells: Sequence[Line]
     note: str = ""  # the second column compared with the first: "2.4 times longer"
-    headline: bool = True  # belongs on the first screen; the others only where there is room
+    is_optional: bool = False  # the scenario does not name its metric, and it shows no harm
     metric: Metric | None = None  # if every column shows an exact value of it
     name: str = ""  # of its metric
 
@@ -100,26 +107,6 @@ def unreliable_timing_rows(columns: Columns) -> Iterator[Row]:
         yield Row("Machine too busy", [[Span(text)] for text in texts])
 
 
-def leading_metrics(columns: Columns, measures: Sequence[str], *, has_template: bool) -> list[str]:
-    """Return the metrics of the first rows: the scenario's ``measures``, and those of harms.
-
-    Without an answer template, lost data and unavailability come before the ``measures``.
-    """
-    sides = (combine_seeds(_sides([column])) for column in columns)
-    harms = [
-        harm for side in sides for harm in (*largest_harms(side), *harms_hidden_by_medians(side))
-    ]
-    harms.sort(key=lambda harm: (harm.is_minor, harm.severity))
-    grave = [h for h in harms if h.severity <= Severity.UNAVAILABILITY and not h.is_minor]
-    first, later = ([], grave) if has_template else (grave, harms)
-    names = [
-        *(m for h in first for m in h.metrics),
-        *measures,
-        *(m for h in later for m in h.metrics),
-    ]
-    return with_companions(names, _sides(columns))
-
-
 def headline_rows(columns: Columns, requested: Sequence[str]) -> list[Row]:
     """Return the rows of the short summary table that compares the systems."""
     return [row for group in headline_groups(columns, requested) for row in group]
@@ -128,41 +115,29 @@ def headline_rows(columns: Columns, requested: Sequence[str]) -> list[Row]:
 def headline_groups(columns: Columns, requested: Sequence[str]) -> list[list[Row]]:
     """Return the rows of each metric in the short summary table.
 
-    The metrics in ``requested`` come first, followed by metrics on which the systems differ. Among
-    those, data integrity metrics lead, because a lost write matters more than latency.
+    The metrics in ``requested`` come first, and then every harm that a run had. Latencies follow
+    while the table has fewer than ``ROWS_MAX`` rows.
     """
     sides = _sides(columns)
-    # A whole-run average hides the effect of faults, so the fault-window metric replaces it.
-    windowed = {
-        metric.name.removeprefix("fault-")
-        for metric in METRICS
-        if metric.subject is MetricGroup.FAULTS and any(side.windows for side in sides)
-    }
-    if any(metric_value(side, "baseline-conflicts") for side in sides):
-        windowed.add("siblings-left")  # these are not the fault's: there were conflicts before it
+    # A scenario that asks about one of its faults doesn't get the same metric over all of them.
+    pooled = {_NUMBERED_FAULT.sub("fault-", name) for name in requested}
+    harms = [name for name in harm_metrics(sides) if name not in pooled]
+    names = with_companions([*requested, *harms], sides)
+    groups = metric_groups(columns, names)
+    further = [name for name in further_metrics(sides) if name not in names]
+    for group in metric_groups(columns, further):
+        if sum(map(len, groups)) < ROWS_MAX:
+            groups.append([replace(row, is_optional=True) for row in group])
+    return groups
 
-    outage_requested = any((found := find_metric(name)) and found.is_outage for name in requested)
 
-    def rank(metric: Metric) -> tuple[float, bool]:
-        place: float = len(requested)
-        if metric.name in requested:
-            place = requested.index(metric.name)
-        elif (whole_run := metric.name.removeprefix("fault-")) in requested and metric.is_primary:
-            place = requested.index(whole_run) + 0.5
-        elif metric.name == "fault-failed-or-slow" and outage_requested:
-            place -= 0.5  # an outage alone misses a fault that affects only some requests
-        return place, metric.subject is not MetricGroup.DATA
-
-    shown: dict[str, list[Row]] = {}  # the rows of a metric's regions or sides count as one
-    for metric in sorted(_expand_metrics(columns, requested), key=rank):
-        row = _metric_row(metric, columns, requested)
-        if row and row.headline and (metric.name in requested or metric.name not in windowed):
-            shown.setdefault(metric.name, []).append(row)
-    return [
-        group
-        for index, (name, group) in enumerate(shown.items())
-        if index < ROWS_MAX or name in requested
-    ]
+def metric_groups(columns: Columns, names: Sequence[str]) -> list[list[Row]]:
+    """Return the rows of each named metric: its own, and those of its regions, sides or faults."""
+    groups: dict[str, list[Row]] = {name: [] for name in names}
+    for metric in _expand_metrics(columns, names):
+        if metric.name in groups and (row := _metric_row(metric, columns, names)):
+            groups[metric.name].append(row)
+    return [group for group in groups.values() if group]
 
 
 def tables_by_subject(columns: Columns, requested: Sequence[str]) -> Iterator[Table]:
@@ -193,9 +168,9 @@ def _expand_metrics(columns: Columns, requested: Sequence[str]) -> Iterator[Metr
     """Yield the metrics to display, with a copy per region or partition side where that applies."""
     sides = _sides(columns)
     regions = dict.fromkeys(region.name for side in sides for region in side.regions)
-    groups = dict.fromkeys(group for side in sides for group in side.client_groups)
+    faults = measured_faults(sides)
     named = (metric for name in requested if (metric := find_metric(name)) and metric.name == name)
-    for metric in dict.fromkeys([*METRICS, *named]):
+    for metric in dict.fromkeys([*METRICS, *WORKLOAD_ANOMALIES, *named]):
         if metric.counts_mechanism and metric.name not in requested:
             continue
         if metric.path.startswith(BY_REGION):
@@ -205,16 +180,41 @@ def _expand_metrics(columns: Columns, requested: Sequence[str]) -> Iterator[Metr
                     metric, label=label, path=metric.path.replace("*", path_segment(name), 1)
                 )
             continue
-        yield metric
-        if metric.name == "fault-writes-acknowledged" and _any_metric_value_below(1, metric, sides):
-            for name in groups:
-                path = metric.path.replace(DURING_FAULTS, f"{DURING_FAULTS}_{path_segment(name)}")
-                yield replace(metric, label=f"… {formats.sanitize_prose(name)}", path=path)
+        if len(faults) > 1 and metric.path.startswith(f"{DURING_FAULTS}."):
+            yield replace(metric, label=metric.label_for(window="over all faults"))
+        else:
+            yield metric
+        if metric.name == "fault-writes-acknowledged" and has_occurred(metric, sides):
+            for window, label in _parts_of_faults(sides).items():
+                path = metric.path.replace(DURING_FAULTS, f"windows.{path_segment(window)}")
+                if path not in map(metric_path, requested):
+                    yield replace(metric, label=f"… {formats.sanitize_prose(label)}", path=path)
 
 
-def _any_metric_value_below(limit: float, metric: Metric, sides: Sequence[SideFindings]) -> bool:
-    values = (metric_value(side, metric.path) for side in sides)
-    return any(value is not None and value < limit for value in values)
+def _parts_of_faults(sides: Sequence[SideFindings]) -> dict[str, str]:
+    """Return the label of each window that is one fault, or one group of clients during it."""
+    faults = measured_faults(sides)
+    if len(faults) == 1:
+        return {window_name(DURING, name): name for side in sides for name in side.client_groups}
+    if len(faults) > _FAULTS_MAX:
+        return {}
+    labels = {}
+    for fault in faults:
+        groups = _partition_sides(sides, fault)
+        for name in groups:
+            labels[window_name(DURING, name, fault)] = f"fault {fault}, {name}"
+        if not groups:
+            labels[window_name(DURING, fault=fault)] = f"fault {fault}"
+    return labels
+
+
+def _partition_sides(sides: Sequence[SideFindings], fault: int) -> list[str]:
+    """Return the names of the groups into which a fault divided the clients."""
+    names: list[str] = []
+    for side in sides:
+        others = {ALL_CLIENTS, *(region.name for region in side.regions)}
+        names += (w.clients for w in side.windows if w.fault == fault and w.clients not in others)
+    return [*dict.fromkeys(names)]
 
 
 def _metric_row_label(metric: Metric, columns: Columns) -> str:
@@ -254,6 +254,8 @@ def _metric_row(metric: Metric, columns: Columns, requested: Collection[str]) ->
         if figure and figure.frequency:
             # The frequency is no note, so that narrow tables keep it.
             shown: Line = [Span(figure.text_with_frequency)]
+        elif figure and (rare := describe_rare_harm(metric, combine_seeds(own))):
+            shown = [Span(format_metric(metric.path, summaries[-1])), Span(rare)]
         else:
             shown = median_and_range(metric.path, summaries[-1], values)
         cells.append([Span(withheld)] if withheld else shown)
@@ -267,8 +269,6 @@ def _metric_row(metric: Metric, columns: Columns, requested: Collection[str]) ->
         label=_metric_row_label(metric, columns),
         cells=cells,
         note=_comparison_note(metric, summaries) if is_exact and not busy else "",
-        headline=metric.name in requested
-        or (metric.is_primary and _is_informative([*map(plain_text, cells)])),
         metric=metric if is_exact else None,
         name=metric.name,
     )
@@ -295,16 +295,6 @@ def median_and_range(metric: str, median: float | None, values: Sequence[float])
         low, high = (format_metric(metric, end) for end in ends)
         spread = "" if high in (low, f"{AT_LEAST} {low}") else f" ({low} to {high})"
     return [Span(format_metric(metric, median)), Span(spread, "note")]
-
-
-def _is_informative(texts: Sequence[str]) -> bool:
-    """Return whether a row's cell ``texts`` are worth showing: they differ, or are a single value.
-
-    A count of 0 is not, on its own or next to a dash (not applicable).
-    """
-    if {*texts} <= {DASH, "0", NONE_SEEN}:
-        return False
-    return len(texts) == 1 or len({*texts}) > 1
 
 
 def _comparison_note(metric: Metric, values: list[float | None]) -> str:

@@ -7,6 +7,7 @@ them out for a terminal.
 from collections.abc import Iterator, Sequence
 
 from replication.analysis.findings import RunFindings
+from replication.analysis.metrics.anomalies import WORKLOAD_ANOMALIES, catalogued, has_occurred
 from replication.analysis.metrics.control import headline_metrics
 from replication.analysis.metrics.lookup import metric_value, with_companions
 from replication.checker.findings import Verdict
@@ -48,10 +49,7 @@ from replication.wording.notes import Note, Priority
 COLUMNS_MAX = 5  # of variants on a page
 # The rows below the table of phases. Those of the second list appear if a system has more than 0.
 _TOTALS = ("lost-writes", "lost-updates", "stale-reads")
-_OTHER_TOTALS = (
-    "split-brains", "siblings-left", "lost-increments", "lost-elements", "resurrected-elements",
-    "miscounts", "wrong-sums", "half-orders", "nobody-on-call", "disagreements",
-)  # fmt: skip
+_OTHER_TOTALS = (*map(catalogued, ("split-brains", "siblings-left")), *WORKLOAD_ANOMALIES)
 
 
 def shared_summary(runs: Sequence[RunFindings]) -> Iterator[Block]:
@@ -90,11 +88,6 @@ def headline_blocks(runs: Sequence[RunFindings], answers_max: int = ANSWERS_MAX)
             yield Paragraph([*label, Span(join_units(text))])
 
 
-def first_metrics(run: RunFindings, columns: Sequence[Series]) -> list[str]:
-    """Return the names of the metrics that the table begins with."""
-    return rows.leading_metrics(columns, _asked_metrics(run), has_template=bool(run.answer_form))
-
-
 def named_metrics(run: RunFindings, columns: Sequence[Series]) -> list[str]:
     """Return the metrics that the scenario names, with those that they would mislead without."""
     sides = [each.side for column in columns for each in column.runs]
@@ -111,7 +104,7 @@ def main_metrics(runs: Sequence[RunFindings]) -> tuple[list[Series], list[list[r
     """Return a column for each system in each variant, and the rows of each main metric."""
     # The metrics of a single run that failed would describe the failure.
     columns = [c.series for c in columns_of(runs) if len(runs) > 1 or not c.sides[0].problems]
-    groups = rows.headline_groups(columns, first_metrics(runs[0], columns)) if columns else []
+    groups = rows.headline_groups(columns, named_metrics(runs[0], columns)) if columns else []
     if len(runs) > 1 and has_unreliable_timing(runs):
         groups.insert(0, [*rows.unreliable_timing_rows(columns)])
     return columns, groups
@@ -128,13 +121,12 @@ def result_tables(run: RunFindings) -> list[Table]:
         metrics = [row for group in groups for row in group]
         return [rows.metrics_table(columns, metrics, with_settings=False)]
     columns = [column.series for column in columns_of([run]) if not column.sides[0].problems]
-    names = []
-    for name in (*_TOTALS, *_OTHER_TOTALS):
-        values = {metric_value(column.runs[0].side, name) for column in columns}
-        if any(values) or (name in _TOTALS and values != {None}):
-            names.append(name)
+    sides = [column.runs[0].side for column in columns]
+    names = [name for name in _TOTALS if any(metric_value(s, name) is not None for s in sides)]
+    names += [metric.name for metric in _OTHER_TOTALS if has_occurred(metric, sides)]
     names += named_metrics(run, columns)
-    metrics = [row for row in rows.headline_rows(columns, names) if row.name in names]
+    groups = rows.metric_groups(columns, names)
+    metrics = [row for group in groups for row in group]
     return [phases, rows.metrics_table(columns, metrics, with_settings=False)]
 
 

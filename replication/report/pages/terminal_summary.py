@@ -55,15 +55,15 @@ def _table_blocks(runs: Sequence[RunFindings], width: int) -> Iterator[Block]:
         yield from summary.result_tables(runs[0])
         return
     columns, groups = summary.main_metrics(runs)
-    yield from metric_tables(runs[0], columns, groups, width)
+    yield from metric_tables(columns, groups, width)
     yield from difference_blocks(runs, [group[0] for group in groups])
 
 
 def _headline_blocks(runs: Sequence[RunFindings]) -> Iterator[Block]:
-    """Yield a headline for each variant or, if those are long, the question and the worst cases."""
+    """Yield each variant's answer if those are short, or else the question and one headline."""
     variants = len(group_by_variant(split_controls(runs)[0]))
     is_short = variants == 1
-    if 1 < variants <= ANSWERS_MAX:
+    if 1 < variants <= ANSWERS_MAX and runs[0].answer_form:
         is_short = sum(len(text) for _, text in variant_headlines(runs)) <= PROSE_CHARACTERS_MAX
     if is_short:
         yield from summary.headline_blocks(runs)

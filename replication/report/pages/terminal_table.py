@@ -6,23 +6,22 @@ from dataclasses import replace
 
 from rich.cells import cell_len
 
-from replication.analysis.findings import RunFindings
 from replication.report.documents.cells import wrap_cells
 from replication.report.documents.formats import NO_BREAK_SPACE, join_units
 from replication.report.documents.model import Cell, Table, plain_text
 from replication.report.documents.terminal import COLUMN_GAP
 from replication.report.pages import rows
-from replication.report.pages.summary import first_metrics, named_metrics
 
 _LABEL_WIDTH_MIN = 28  # for the names of metrics; with less, they take three lines or more
 _HEADING_WIDTH_MIN = 9
 _METRICS_MIN = 4  # in a table of variants, if there is room for them
 _CONFIGURATIONS_MAX = 9  # of one system, below the table; the report has all
+_BEFORE_BRACKET = re.compile(r" (?=\()")  # a cell may wrap there
 _NUMBERED_FAULT = re.compile(r"(?<=\bfault) (?=\d)")
 
 
 def metric_tables(
-    run: RunFindings, columns: rows.Columns, groups: Sequence[Sequence[rows.Row]], width: int
+    columns: rows.Columns, groups: Sequence[Sequence[rows.Row]], width: int
 ) -> list[Table]:
     """Return a row for each metric or, if the columns do not fit ``width``, for each variant.
 
@@ -32,7 +31,7 @@ def metric_tables(
     if len(columns) <= 2 or _columns_width(columns, metrics) <= width - _LABEL_WIDTH_MIN:
         table = rows.metrics_table(columns, metrics, with_settings=False)
         return [replace(table, note=_describe_settings(columns))]
-    tables = [*_tables_by_variant(run, columns, metrics, width)]
+    tables = [*_tables_by_variant(columns, metrics, width)]
     if tables:
         tables[-1] = replace(tables[-1], note=_describe_settings(columns))
     return tables
@@ -43,23 +42,21 @@ def _columns_width(columns: rows.Columns, metrics: Sequence[rows.Row]) -> int:
     total = 0
     for index, column in enumerate(columns):
         texts = [*column.system.split(), *column.label.split()]
-        texts += (span.text.strip() for row in metrics for span in row.cells[index])
+        for row in metrics:
+            texts += _BEFORE_BRACKET.split(plain_text(row.cells[index]))
         total += max(map(cell_len, texts)) + COLUMN_GAP
     return total
 
 
 def _tables_by_variant(
-    run: RunFindings, columns: rows.Columns, metrics: Sequence[rows.Row], width: int
+    columns: rows.Columns, metrics: Sequence[rows.Row], width: int
 ) -> Iterator[Table]:
-    """Yield as many tables as the scenario's metrics need or, if it names none, those of harms."""
+    """Yield as many tables as the scenario's metrics and the harms need."""
     names = _variant_names(columns, width)
     room = width - min(max(map(cell_len, names)), width // 2)
-    # The rows without a name say for which variants the timings are unreliable.
-    required = {"", *(named_metrics(run, columns) or first_metrics(run, columns))}
-    shown = [row for row in metrics if row.name in required]
+    shown = [row for row in metrics if not row.is_optional]
     for row in metrics:
-        is_optional = row.name not in required and len(shown) < _METRICS_MIN
-        if is_optional and len(_split([*shown, row], room)) == 1:
+        if row.is_optional and len(shown) < _METRICS_MIN and len(_split([*shown, row], room)) == 1:
             shown.append(row)
     for part in _split(shown, room):
         spare = max(room - sum(_column_width(row) + COLUMN_GAP for row in part), 0) // len(part)

@@ -1,35 +1,25 @@
 """Groups the runs of a scenario into columns, one for each system in each variant."""
 
-import re
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
 from urllib.parse import quote
 
 from replication.analysis.findings import RunFindings, SideFindings
-from replication.analysis.headline.harms import (
-    Harm,
-    Severity,
-    harms_hidden_by_medians,
-    headline_harms,
-)
-from replication.analysis.headline.template import build_headline
+from replication.analysis.headline.compose import build_headline
+from replication.analysis.headline.figure import choose_figure
 from replication.analysis.metrics.control import (
     control_run_name,
     describe_unaffected_metrics,
     headline_metrics,
 )
 from replication.analysis.metrics.lookup import combine_seeds
-from replication.plan.metrics import Metric
 from replication.report.documents.formats import HEADLINE_CHARACTERS_MAX, sanitize_prose
 from replication.report.documents.series import Run, Series
 from replication.report.pages.verdicts import variant_name
-from replication.wording.phrases import join_names, upper_first
 
 ANSWERS_MAX = 5  # more variants than this get one combined headline
-_NAMES_MAX = 4  # of the further variants that had a harm
-_FAULT_WINDOW = re.compile(r"^fault\d*-")  # the prefix of a metric during a fault
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,16 +92,19 @@ def variant_headlines(
 ) -> list[tuple[str, str]]:
     """Return (variant name, headline) pairs, computed from the runs of all seeds.
 
-    Runs that only differ in the system share one headline, and so do more than ``answers_max``
-    variants. The name is "" for such a shared headline. The headline of a fault-free control run
-    follows that of its run with faults.
+    Variants share one headline, whose name is "", unless there is an answer template and they are
+    at most ``answers_max``. So do runs that only differ in the system. The headline of a fault-free
+    control run follows that of its run with faults.
     """
     columns, groups = columns_of(all_runs), group_by_variant(split_controls(all_runs)[0])
     compared = [column for column in columns if not column.is_control]
+    run = all_runs[0]
     if len(groups) > 1 and all("=" in c.variant and not c.series.label for c in compared):
-        return [("", text) for text in _headlines(all_runs[0], columns)]
-    if len(groups) > answers_max and (together := _describe_together(all_runs[0], compared)):
-        return [("", together)]
+        return [("", text) for text in _headlines(run, columns)]
+    if len(groups) > (answers_max if run.answer_form else 1):
+        paths = [metric.path for metric in headline_metrics(run.answer_form, run.measures)]
+        shared = replace(run, answer_form="", measures=paths)
+        return [("", text) for text in _headlines(shared, columns, names_variants=True)]
     listed = []
     for name, runs in groups.items():
         own = [c for family in runs[0].sides for c in columns if c.series.family == family]
@@ -126,97 +119,25 @@ def _sanitize_headline(text: str) -> str:
     return sanitize_prose(text, HEADLINE_CHARACTERS_MAX)
 
 
-def _headlines(run: RunFindings, columns: Sequence[Column]) -> list[str]:
+def _headlines(
+    run: RunFindings, columns: Sequence[Column], *, names_variants: bool = False
+) -> list[str]:
     """Return the headline of ``columns``, then that of their control runs, if there are any."""
-
-    def medians(is_control: bool) -> Mapping[str, SideFindings]:
-        chosen = (column for column in columns if column.is_control == is_control)
-        return {f"{c.variant} {c.series.family}": combine_seeds(c.sides) for c in chosen}
-
-    sides, controls = medians(False), medians(True)
+    sides: dict[str, SideFindings] = {}
+    controls: dict[str, SideFindings] = {}
+    for column in columns:
+        key, side = f"{column.variant} {column.series.family}", combine_seeds(column.sides)
+        if column.is_control:
+            controls[key] = replace(side, title=sides[key].title)
+        else:
+            sides[key] = replace(side, title=column.series.full_name) if names_variants else side
     metrics = headline_metrics(run.answer_form, run.measures[:1])
     unchanged = describe_unaffected_metrics(metrics, ((sides[n], c) for n, c in controls.items()))
     texts = [
         " ".join(filter(None, [build_headline(run.answer_form, sides, run.measures), *unchanged]))
     ]
-    texts += [build_headline(run.answer_form, controls, run.measures)] if controls else []
+    if controls:
+        # The control runs answer the same question as the runs with faults.
+        figure = choose_figure([*sides.values()], run.measures)
+        texts.append(build_headline(run.answer_form, controls, [figure.path] if figure else []))
     return [*map(_sanitize_headline, texts)]
-
-
-def _describe_together(run: RunFindings, columns: Sequence[Column]) -> str:
-    """Return one headline for all variants: the worst harms, and the range of a sole metric.
-
-    Of several metrics, the first has its range given only if there is no harm to state.
-    """
-    names = [column.series.full_name for column in columns]
-    by_kind = _harms_by_kind(run, columns, names)
-    sentences = [*_describe_worst_harms(by_kind, names)]
-    metrics = headline_metrics(run.answer_form, run.measures)
-    if len(metrics) == 1 or not sentences:
-        sentences += _describe_ranges(metrics[:1], columns, names)
-    return _sanitize_headline(" ".join(sentences))
-
-
-def _harms_by_kind(
-    run: RunFindings, columns: Sequence[Column], names: Sequence[str]
-) -> list[list[tuple[Harm, str]]]:
-    """Return the cases of each kind of harm, with the names of their columns; the largest first.
-
-    Outages of reads and of writes are one kind. A harm that the scenario's later metrics show is
-    left to the table, unless it is a violated guarantee, lost data or an outage.
-    """
-    asked = [*run.measures, *(metric.name for metric in headline_metrics(run.answer_form))]
-    in_table = {_FAULT_WINDOW.sub("", name) for name in asked if name != asked[0]}
-    by_kind: dict[str, list[tuple[Harm, str]]] = {}
-    for column, name in zip(columns, names, strict=True):
-        side = combine_seeds(column.sides)
-        for harm in (*headline_harms(side), *harms_hidden_by_medians(side)):
-            is_shown = any(_FAULT_WINDOW.sub("", metric) in in_table for metric in harm.metrics)
-            is_omitted = is_shown or (harm.is_routine and run.answer_form)
-            if harm.is_outage:
-                by_kind.setdefault("outage", []).append((harm, name))
-            elif harm.severity <= Severity.DATA_LOSS or not is_omitted:
-                by_kind.setdefault(harm.kind, []).append((harm, name))
-    return sorted(by_kind.values(), key=lambda cases: cases[0][0].severity)
-
-
-def _describe_worst_harms(
-    by_kind: Sequence[Sequence[tuple[Harm, str]]], names: Sequence[str]
-) -> Iterator[str]:
-    """Yield the worst case of each kind of harm, and who else lost data or violated a guarantee."""
-    subject = ""  # of the previous sentence, if that names no other column
-    for cases in by_kind:
-        harm, name = max(cases, key=lambda case: case[0].size)
-        others = [other for _, other in cases if other != name]
-        previous, subject = subject, "" if others else name
-        if not others:
-            yield f"{'It' if name == previous else name} {harm.phrase}."
-        elif harm.severity > Severity.DATA_LOSS:
-            yield f"At worst, {name} {harm.phrase}."
-        else:
-            who = join_names(others, _NAMES_MAX)
-            if len(others) > 1 and len(cases) == len(names):
-                who = "All others"
-            verb = "lost data" if harm.severity is Severity.DATA_LOSS else "had this problem"
-            yield f"{name} {harm.phrase}. {who} also {verb}."
-
-
-def _describe_ranges(
-    metrics: Sequence[Metric], columns: Sequence[Column], names: Sequence[str]
-) -> list[str]:
-    """Return a sentence on each metric's lowest and highest value among the variants."""
-    sentences = []
-    for metric in metrics:
-        figures = zip((column.series.figure(metric.path) for column in columns), names, strict=True)
-        if ranked := sorted(
-            (f.shown.value, name, f.text_with_frequency) for f, name in figures if f
-        ):
-            (low, low_name, low_text), (high, high_name, high_text) = ranked[0], ranked[-1]
-            noun, _, qualifiers = upper_first(metric.label).partition(", ")
-            subject = f"{noun} ({qualifiers})" if qualifiers else noun
-            if low == high:
-                sentences.append(f"{subject} did not differ between the variants: {low_text}.")
-            else:
-                lowest, highest = f"{low_text} with {low_name}", f"{high_text} with {high_name}"
-                sentences.append(f"{subject} ranged from {lowest} to {highest}.")
-    return sentences

@@ -11,7 +11,7 @@ from replication.analysis.checks.elements import (
     classify_elements,
     out_of_bounds_reads,
 )
-from replication.analysis.headline.template import build_headline
+from replication.analysis.headline.compose import build_headline
 from replication.checker.findings import Verdict
 from replication.client.requests import apply_update
 from replication.history import History, Outcome, SeenVersion

@@ -1,14 +1,18 @@
 """The headline names each loss correctly, whatever the scenario's template asks."""
 
+import re
 from pathlib import Path
 
 import pytest
 
 from replication import api
 from replication.analysis.findings import Finding, SideFindings, Verdict
-from replication.analysis.headline.template import build_headline
+from replication.analysis.headline.compose import build_headline
+from replication.report.documents.series import Series
+from replication.report.pages.rows import headline_rows
 from tests.support.findings_sample import leader_crash
 from tests.support.oracles import recount
+from tests.support.own_scenarios import summary_text
 from tests.support.paths import TESTS
 
 LOST = "[{system} lost {lost-writes} of {acknowledged-writes:acknowledged write}]."
@@ -31,9 +35,7 @@ def raft(check: str = "", violations: int = 0, **counts: int) -> SideFindings:
 def test_lost_updates_are_not_reported_as_lost_writes() -> None:
     side = raft("elements", 227, lost=227)
     side.conflicts.lost_update_count = 227
-    assert build_headline(LOST, {"leader": side}) == (
-        "Raft lost 0 of 541 acknowledged writes. It had 227 lost updates."
-    )
+    assert build_headline(LOST, {"leader": side}) == ("Raft lost 0 of 541 acknowledged writes.")
     asked = "[{system} had {lost-updates:lost update}]."
     assert build_headline(asked, {"leader": side}) == "Raft had 227 lost updates."
 
@@ -48,16 +50,15 @@ def test_a_mechanism_is_counted_only_if_the_template_names_it() -> None:
 @pytest.mark.parametrize("template", ["", LOST, "[{system} took {write-p50}]."])
 def test_a_loss_of_one_side_is_given_for_both(template: str) -> None:
     first, second = raft(), raft()
-    first.conflicts.lost_update_count = 0
-    second.title, second.conflicts.lost_update_count = "Dynamo", 17
+    second.title, second.conflicts.lost_count = "Dynamo", 17
     headline = build_headline(template, {"leader": first, "leaderless": second})
-    assert "Raft had no lost updates, Dynamo 17." in headline
+    assert re.search(r"Raft (lost )?0.*, Dynamo 17 of 541\.", headline)
 
 
 @pytest.mark.parametrize(
     ("template", "count", "sentence"),
     [
-        ("", 3, "Raft lost at least 3 of 541 acknowledged writes."),
+        ("", 3, "Acknowledged writes lost: Raft at least 3 of 541."),
         (LOST, 0, "Raft lost 0 of 541 acknowledged writes, as far as reads show."),
         ("[{system} lost {lost-writes:write}].", 1, "Raft lost at least 1 write."),
         ("[{system} lost {lost-writes:write}].", 0, "Raft lost no writes, as far as reads show."),
@@ -78,25 +79,26 @@ def test_a_sentence_that_counts_every_loss_is_kept() -> None:
 
 
 @pytest.mark.parametrize(
-    ("check", "violations", "counts", "phrase"),
+    ("check", "violations", "counts", "metric", "value"),
     [
-        ("counter", 9, {"lost": 4}, "lost 4 increments"),
-        ("counter", 9, {"lost": 0}, "returned 9 wrong counter values"),
-        ("counter", 9, {"lost": 0, "too_high": 0}, "lost no increments, but returned 9 stale"),
-        ("counter", 9, {"lost": 0, "too_high": 9}, "applied increments more than once (9 counter"),
-        ("elements", 2, {"lost": 2}, "lost 2 elements"),
-        ("elements", 1, {"lost": 0}, "returned 1 duplicated, reordered or unexpected element"),
-        ("money", 3, {"wrong_sums": 3, "left": 1000}, "returned 3 wrong account totals"),
-        ("money", 1, {"wrong_sums": 0, "left": 990}, "ended with a wrong account total of 990"),
-        ("orders", 2, {}, "returned 2 incomplete orders"),
-        ("on-call", 2, {}, "had no doctor on call in 2 reads"),
-        ("posts", 2, {}, "showed posts in contradictory orders 2 times"),
+        ("counter", 9, {"lost": 4}, "lost-increments", 4),
+        ("counter", 9, {"lost": 0, "too_high": 0}, "miscounts", 9),
+        ("counter", 9, {"lost": 0, "too_high": 8}, "findings.counter.counts.too_high", 8),
+        ("elements", 2, {"lost": 2}, "lost-elements", 2),
+        ("elements", 1, {"duplicated": 1}, "findings.elements.counts.duplicated", 1),
+        ("money", 3, {"wrong_sums": 3, "left": 1000}, "wrong-sums", 3),
+        ("money", 1, {"wrong_sums": 0, "left": 990}, "money-left", 990),
+        ("orders", 2, {}, "half-orders", 2),
+        ("on-call", 2, {}, "nobody-on-call", 2),
+        ("posts", 2, {}, "disagreements", 2),
     ],
 )
-def test_a_violated_invariant_reaches_the_headline_even_if_not_guaranteed(
-    check: str, violations: int, counts: dict[str, int], phrase: str
+def test_a_violated_invariant_reaches_the_summary_even_if_not_guaranteed(
+    check: str, violations: int, counts: dict[str, int], metric: str, value: int
 ) -> None:
-    assert f"Raft {phrase}" in build_headline("", {"leader": raft(check, violations, **counts)})
+    side = raft(check, violations, **counts)
+    [row] = (row for row in headline_rows([Series.of([side])], []) if row.name == metric)
+    assert build_headline("", {"leader": side}) == f"{row.label}: Raft {value}."
 
 
 @pytest.mark.long
@@ -108,4 +110,4 @@ def test_a_counter_scenario_that_asks_for_lost_writes_reports_its_lost_increment
     history = Path(findings.folder or "") / "leaderless" / "history.jsonl"
     lost = recount.lost_increments(recount.read_records(history))
     assert lost > 0
-    assert f"Raft had no lost updates, Dynamo {lost}." in findings.answer
+    assert f"Counter increments lost 0 {lost} " in summary_text(findings)

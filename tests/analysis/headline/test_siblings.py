@@ -1,4 +1,4 @@
-"""A headline names siblings from concurrent writes, and those of blind writes only on request."""
+"""A summary has siblings from concurrent writes, and those of blind writes only on request."""
 
 from dataclasses import replace
 
@@ -6,8 +6,8 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import SideFindings
-from replication.analysis.headline.losses import describe_count
-from replication.analysis.headline.template import build_headline
+from replication.analysis.headline.compose import build_headline
+from replication.report.pages.compared_metrics import harm_metrics
 from replication.report.pages.variants import variant_headlines
 from tests.support import findings_sample as sample
 from tests.support.histories import Script
@@ -44,6 +44,6 @@ def test_a_scenario_can_ask_for_the_siblings_from_blind_writes():
     assert "913" in build_headline("[{system} kept {blind-siblings}].", {"leaderless": side})
 
 
-def test_siblings_from_concurrent_writes_come_before_the_speed():
-    for headline in headlines(side_with_siblings(concurrent=7, blind=913), ["throughput"]):
-        assert describe_count("concurrent-siblings", 7) in headline.split(". ")[0]
+def test_only_siblings_from_concurrent_writes_are_a_harm():
+    assert harm_metrics([side_with_siblings(concurrent=7, blind=913)]) == ["concurrent-siblings"]
+    assert harm_metrics([side_with_siblings(concurrent=0, blind=913)]) == []

@@ -10,9 +10,8 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import SideFindings, Verdict
-from replication.analysis.headline.template import build_headline
+from replication.analysis.headline.compose import BUSY_MACHINE_WARNING, build_headline
 from replication.analysis.metrics.lookup import format_metric
-from replication.analysis.records.windows import ALL_CLIENTS, RequestMetrics, WindowMetrics
 from replication.backends.registry import load_backend
 from replication.history import MachineReport
 from replication.plan.load import load_scenario
@@ -74,12 +73,11 @@ def test_a_cause_appears_only_for_a_run_that_had_it() -> None:
     assert "lagged" not in build_headline(template, lossy)
 
 
-def test_a_busy_machine_keeps_the_decided_verdicts() -> None:
+def test_a_busy_machine_has_no_timing_in_its_headline() -> None:
     result = sides()
     result["leader"].machine = MachineReport(0.85, 0.385)
-    headline = build_headline(OUTAGE, result)
-    assert "linearizability" in headline
-    assert "unavailable" not in headline
+    assert build_headline(OUTAGE, result) == BUSY_MACHINE_WARNING
+    assert " ms" not in build_headline("", result, ["write-outage"])
 
 
 def test_counted_nouns_get_their_plural() -> None:
@@ -89,28 +87,15 @@ def test_counted_nouns_get_their_plural() -> None:
 
 
 def test_lost_writes_are_reported_whatever_the_template_asks() -> None:
-    assert "lost 58 of 551 acknowledged writes." in build_headline(OUTAGE, sides(add_lost_writes))
+    assert "Raft 58 of 551" in build_headline(OUTAGE, sides(add_lost_writes))
     asked = "[{system} lost {lost-writes} of {acknowledged-writes:acknowledged write}]."
-    assert (
-        build_headline(asked, sides(add_lost_writes)).count("lost 58 of 551 acknowledged writes")
-        == 1
-    )
+    assert build_headline(asked, sides(add_lost_writes)).count("58") == 1
 
 
-def test_outages_are_reported_whatever_the_template_asks() -> None:
-    result = {"leader": leader_crash().sides["leader"]}
-    assert build_headline("[{system} is fine].", result) == (
-        "Raft is fine. It was unavailable for writes for 347 ms and for reads for 347 ms."
-    )
-
-
-def test_stale_reads_are_reported_whatever_the_template_asks() -> None:
-    result = sides()
+def test_outages_and_stale_reads_are_left_to_the_tables() -> None:
+    result = leader_crash().sides
     result["leaderless"].staleness.stale = 7
-    assert build_headline(OUTAGE, result).endswith("Dynamo-style returned 7 stale reads.")
-    headline = build_headline("[{system} returned {stale-reads:stale read}].", result)
-    assert headline.startswith("Raft returned no stale reads, Dynamo-style 7. ")
-    assert headline.count("stale") == 1
+    assert build_headline("All is well.", result) == "All is well."
 
 
 @pytest.mark.parametrize(
@@ -128,19 +113,6 @@ def test_counts_that_are_all_zero_are_not_contrasted(verb: str, expected: str) -
     assert build_headline(template, result).startswith(expected)
 
 
-def test_requests_refused_without_an_outage_are_reported() -> None:
-    def refuse(side: SideFindings) -> None:
-        writes = RequestMetrics(due=100, ok=72, fail=28, ok_share=0.72)
-        side.windows = [
-            WindowMetrics("during", 0, "during", ALL_CLIENTS, 3 * 10**9, writes, writes)
-        ]
-        side.availability["writes"].longest_outage_ns = 209_000_000
-
-    assert "During the fault, Raft acknowledged 72.0 % of writes." in build_headline(
-        OUTAGE, sides(refuse)
-    )
-
-
 def test_the_second_side_is_abbreviated_if_unambiguous() -> None:
     result = sides(add_lost_writes)
     of = "{lost-writes} of {acknowledged-writes:acknowledged write}"
@@ -148,7 +120,7 @@ def test_the_second_side_is_abbreviated_if_unambiguous() -> None:
     result["leaderless"].conflicts.lost_count = 0
     result["leaderless"].staleness.stale = 0
     headline = build_headline(f"[{{system}} lost {of}].", result)
-    assert headline.startswith("Raft lost 58 of 551 acknowledged writes, Dynamo-style 0 of 498. ")
+    assert headline.startswith("Raft lost 58 of 551 acknowledged writes, Dynamo-style 0 of 498.")
     headline = build_headline(f"[{{system}} lost {of} and refused {{failed-writes}}].", result)
     assert "; Dynamo-style lost 0 of 498 acknowledged writes and refused" in headline
 
@@ -177,17 +149,17 @@ def test_a_side_that_failed_to_run_still_has_its_data_loss_and_violations(templa
     result = sides(add_lost_writes)
     result["leader"].problems = ["n2 stopped responding"]
     result["leader"].findings["durability"].verdict = Verdict.VIOLATED
-    assert build_headline(template, result).startswith(
-        "Raft failed to run: n2 stopped responding. It violated its guarantees (durability) and "
-        "lost 58 of 551 acknowledged writes. "
-    )
+    headline = build_headline(template, result)
+    assert headline.startswith("Raft failed to run: n2 stopped responding.")
+    assert "Raft 58 of 551" in headline
+    assert "Raft violated its guarantees (durability)" in headline
 
 
 @pytest.mark.parametrize("ending", ["].", ".]", ".]."])
 def test_the_full_stop_may_be_inside_or_outside_the_brackets(ending: str) -> None:
     template = f"[{{system}} stopped for {{write-outage}}{ending} [It was {{system}}{ending}"
     assert build_headline(template, sides()).startswith(
-        "Raft stopped for 347 ms, Dynamo-style 9.00 ms. It was Raft, It was Dynamo-style. "
+        "Raft stopped for 347 ms, Dynamo-style 9.00 ms. It was Raft, It was Dynamo-style."
     )
 
 
@@ -202,16 +174,9 @@ def test_the_template_of_the_manual_gives_the_headline_of_the_manual() -> None:
     assert headline == example[2]
 
 
-def test_a_side_without_an_outage_says_so_if_the_fault_slowed_many_requests() -> None:
-    side = sides()["leader"]
-    side.availability["writes"].longest_outage_ns = 0
-    requests = RequestMetrics(due=100, ok=100, ok_share=1)
-    window = WindowMetrics("during", 0, "during", ALL_CLIENTS, 10**9, requests, requests)
-    side.windows = [window]
-    window.requests, window.failed_or_slow_share = 200, 0.01
-    assert build_headline(OUTAGE, {"leader": side}) == "Raft had no outage."
-    window.failed_or_slow_share = 0.3
-    assert "no outage, but during the fault, 30.0 %" in build_headline(OUTAGE, {"leader": side})
+@pytest.mark.parametrize("doubt", [{"interrupted": True}, {"unserved": "few were served"}])
+def test_a_run_without_enough_evidence_is_called_inconclusive(doubt: dict[str, object]) -> None:
+    assert "inconclusive" in build_headline("", {"leader": replace(sides()["leader"], **doubt)})
 
 
 def test_a_side_that_acknowledged_nothing_is_reported() -> None:

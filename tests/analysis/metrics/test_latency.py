@@ -4,7 +4,7 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import SideFindings
-from replication.analysis.headline.template import build_headline
+from replication.analysis.headline.compose import build_headline
 from replication.analysis.metrics.lookup import metric_value, path_segment
 from replication.protocol import Family
 from replication.report.documents.series import Series

@@ -6,13 +6,11 @@ import pytest
 
 from replication import api
 from replication.analysis.analyse import analyse, judge
-from replication.analysis.headline.harms import describe_failures, request_harms_outside_headline
-from replication.analysis.headline.template import build_headline
+from replication.analysis.headline.compose import build_headline
 from replication.analysis.metrics.lookup import metric_value
 from replication.analysis.metrics.service import normal_latency_ns
 from replication.checker.findings import Verdict
 from replication.checker.view import View
-from replication.history import Phase
 from replication.plan.model import Expectation
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
@@ -98,30 +96,12 @@ def test_a_closed_loop_has_an_outage_while_all_its_clients_are_blocked():
     assert write_availability(script).longest_outage_ns == 401 * MS
 
 
-@pytest.mark.parametrize(
-    ("warmup_ms", "total", "period"), [(0, 100, "the whole run"), (200, 80, "since the warm-up")]
-)
-def test_a_count_of_failures_says_if_it_omits_the_warm_up(warmup_ms, total, period):
-    script = Script(register=False, load_ms=1_000)
-    script.history.measure_start_ns += warmup_ms * MS
-    script.fault("pause", ["n1"], 400, 600)
-    for due in range(0, 1_000, 10):
-        phase = Phase.WARMUP if due < warmup_ms else Phase.LOAD
-        outcome = UNKNOWN if due == 500 else OK
-        script.write("c1", f"k{due}", due, due + 1, outcome=outcome, phase=phase)
-    text = describe_failures(analyse(script.history), ["write"])
-    assert text.startswith(f"1 of {total} writes")
-    assert text.endswith(period)
-
-
 def test_a_side_without_an_outage_says_so_instead_of_giving_zero():
     script = Script(register=False, load_ms=1_000)
     for due in range(0, 1_000, 10):
         script.write("c1", f"k{due}", due, due + 1, **({} if due % 500 else {"outcome": UNKNOWN}))
     sides = {"leaderless": analyse(script.history)}
-    expected = "Dynamo had no outage."
-    [failures] = request_harms_outside_headline(sides["leaderless"])
-    assert failures.phrase == "failed 2 of 100 writes (timed out)"
+    expected = "Dynamo had no write outage."
     assert build_headline(OUTAGE, sides) == expected
     assert (
         build_headline("No write was served [for {write-outage} with {system}].", sides) == expected

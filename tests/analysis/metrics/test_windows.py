@@ -4,13 +4,13 @@ import pytest
 
 from replication import api
 from replication.analysis.analyse import analyse
-from replication.analysis.headline.harms import find_harms
 from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.plan.quantity import LowerBound
 from replication.report.documents.denominators import describe_denominator
 from replication.report.documents.series import Series
 from replication.report.pages import windows
-from replication.report.pages.rows import leading_metrics
+from replication.report.pages.compared_metrics import harm_metrics
+from replication.report.pages.rows import headline_rows
 from replication.report.pages.summary import main_table
 from tests.support import reports
 from tests.support.histories import FAIL, OK, Script
@@ -88,13 +88,12 @@ def test_before_and_after_contain_no_other_fault():
 
 
 @pytest.mark.long
-def test_an_isolated_region_reaches_the_headline_and_the_tables(tmp_path):
+def test_an_isolated_region_reaches_the_tables(tmp_path):
     path = tmp_path / "region.toml"
     path.write_text(REGION_OUTAGE)
     [run] = api.simulate_each(
         [api.SimulationRequest(api.load_scenario(path))], runs=None, workers=1
     )
-    assert "(Frankfurt: 0 %)" in run.answer
     assert reports.rows_of(main_table([run]))["… Frankfurt"] == ["0 %"]
     [table] = windows.fault_window_tables(run)
     assert table.columns == ["", "Raft before", "Raft during", "Raft after"]
@@ -165,7 +164,7 @@ def test_failed_requests_are_shown_apart_from_slow_ones():
     side = analyse(script.history)
     names = ("fault-failed", "fault-slow", "fault-failed-or-slow")
     assert [metric_value(side, name) for name in names] == [0.1, 0.3, 0.4]
-    leading = leading_metrics([Series.of([side])], ["fault-client-downtime"], has_template=True)
+    leading = [row.name for row in headline_rows([Series.of([side])], ["fault-client-downtime"])]
     assert leading[:2] == ["fault-client-downtime", "fault-failed"]
 
 
@@ -178,9 +177,7 @@ def test_successful_updates_per_second_leave_out_reads_and_refused_writes(is_clo
         script.write("c1", "k", due + 1, due + 2, **refusal)
     side = analyse(script.history)
     assert [metric_value(side, name) for name in ("throughput", "update-throughput")] == [25, 5]
-    assert "update-throughput" in leading_metrics(
-        [Series.of([side])], ["throughput"], has_template=True
-    )
+    assert headline_rows([Series.of([side])], ["throughput"])[1].name == "update-throughput"
 
 
 def crash_script():
@@ -213,7 +210,7 @@ def test_a_blocked_write_is_unserved_in_the_success_rate_and_in_the_latency():
     side = analyse(script.history)
     assert metric_value(side, "fault-writes-acknowledged") == 0.4
     assert isinstance(metric_value(side, "fault-write-p50"), LowerBound)
-    assert "slowdown" not in [harm.kind for harm in find_harms(side)]
+    assert "fault-write-p50" not in harm_metrics([side])
 
 
 def test_a_fault_in_which_nothing_is_acknowledged_and_most_is_refused_has_no_latency():

@@ -10,7 +10,7 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import SideFindings
-from replication.analysis.headline.template import build_headline
+from replication.analysis.headline.compose import build_headline
 from replication.analysis.metrics.lookup import combine_seeds, metric_value
 from replication.checker.findings import Finding, Verdict
 from replication.plan.metrics import find_metric
@@ -103,7 +103,7 @@ def test_every_summary_has_the_worst_run_and_the_number_of_runs_with_any(seed: i
 def test_a_headline_takes_the_total_from_the_worst_run(template: str) -> None:
     combined = combine_seeds([planted(lost, 0) for lost in (0, 3, 0, 1, 0)])
     headline = build_headline(template, {"leader": combined})
-    assert numbers(re.search(r"lost [^.]*", headline)[0]) == [3, KEPT + 3, 2, 5]
+    assert numbers(re.search(r"lost:? [^.]*", headline)[0]) == [3, KEPT + 3, 2, 5]
 
 
 def test_a_suite_shows_a_rare_loss_in_its_text_and_its_terminal_table() -> None:

@@ -9,8 +9,8 @@ from random import Random
 
 import pytest
 
-from replication.analysis.headline.harms import Severity, find_harms
-from replication.analysis.metrics.lookup import metric_value
+from replication.analysis.headline.compose import build_headline
+from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.report.pages import summary
 from replication.report.pages.scope import scope_warnings
 from tests.support.levels import sample_sizes
@@ -51,15 +51,15 @@ def test_a_write_that_was_forwarded_to_a_crashed_node_did_not_lack_a_quorum(tmp_
     [run] = simulate_text(tmp_path, COORDINATOR_CRASHES)
     cause = run.sides["leaderless"].availability["writes"].failure_cause
     assert cause == "forwarding timed out: no answer from n2"
-    assert f"({cause})" in summary_text(run)
+    assert cause in summary_text(run)
 
 
 def test_a_harm_that_both_sides_have_is_in_the_headline_and_in_the_first_rows(tmp_path):
     [run] = simulate_text(tmp_path, MAJORITY_CRASHES)
     for side in run.sides.values():
-        assert f"{side.title} was unavailable for writes for at least" in run.answer
-    assert "(no reachable leader, with 1 of 3 nodes running)" in summary_text(run)
-    assert "(no quorum: " in summary_text(run)
+        assert f"{side.title} at least" in run.answer
+    assert "no reachable leader, with 1 of 3 nodes running" in summary_text(run)
+    assert "no quorum: " in summary_text(run)
     _, groups = summary.main_metrics([run])
     assert [group[0].name for group in groups[:2]] == ["write-outage", "read-outage"]
 
@@ -70,18 +70,17 @@ def test_a_harm_that_both_sides_have_is_in_the_headline_and_in_the_first_rows(tm
 def test_a_variant_that_fails_its_reads_does_not_look_best(tmp_path, healthy, template):
     text = template + ONE_OF_TWO_CRASHES + variants('"r=2"', *['"r=1"'] * healthy)
     runs = simulate_text(tmp_path, text)
-    reads = runs[0].sides["leaderless"].availability["reads"]
+    side = runs[0].sides["leaderless"]
     shown = summary_text(*runs)
-    assert f"{reads.unserved} of {reads.due} reads (no quorum" in shown
-    assert "unavailable for reads" in shown
+    for name in "read-outage", "fault-reads-acknowledged":
+        assert format_metric(name, metric_value(side, name)) in shown
+    assert "no quorum" in shown
 
 
 @pytest.mark.long
 def test_a_long_template_cannot_push_an_outage_out_of_the_summary(tmp_path):
     template = f'answer = "{"All is well. " * 60}"\n'
-    assert "for reads for at least" in summary_text(
-        *simulate_text(tmp_path, template + MAJORITY_CRASHES)
-    )
+    assert "none served" in summary_text(*simulate_text(tmp_path, template + MAJORITY_CRASHES))
 
 
 def test_a_run_without_harm_gives_its_latencies_and_no_rows_of_zeros(tmp_path):
@@ -89,19 +88,9 @@ def test_a_run_without_harm_gives_its_latencies_and_no_rows_of_zeros(tmp_path):
     [run] = simulate_text(
         tmp_path, text + 'workload = { arrival = { kind = "open", rate = "50/s" } }'
     )
-    assert find_harms(run.sides["leader"]) == []
-    assert run.answer.startswith("The median write took")
+    assert run.answer.startswith("Write latency, median")
     _, groups = summary.main_metrics([run])
     assert not any(row.cells[0][0].text == "0" for group in groups for row in group)
-
-
-@pytest.mark.long
-def test_a_slow_leader_is_a_harm(tmp_path):
-    text = MAJORITY_CRASHES.partition("fault")[0]
-    text += 'fault = [{ kind = "delay", at = "1s", delay = "60ms", target = "leader" }]'
-    [run] = simulate_text(tmp_path, text)
-    harms = find_harms(run.sides["leader"])
-    assert any(harm.severity is Severity.LATENCY and harm.phrase in run.answer for harm in harms)
 
 
 def draw_scenario(rng: Random) -> str:
@@ -167,7 +156,7 @@ def number_after(pattern: str, text: str) -> float:
 
 @pytest.mark.long
 @sample_sizes(8, 300)
-def test_the_summary_agrees_with_an_independent_recount(tmp_path, size):
+def test_the_headline_agrees_with_an_independent_recount(tmp_path, size):
     seen = set()
     for seed in range(size):
         text = draw_scenario(Random(seed))
@@ -175,24 +164,21 @@ def test_the_summary_agrees_with_an_independent_recount(tmp_path, size):
         [family] = run.sides
         history = recount.read_records(Path(run.folder) / family / "history.jsonl")
         shown = summary_text(run)
-        lost = number_after("lost N of", shown)
+        lost = number_after("writes lost:? (?:[A-Z]\\S+ )?(?:at least )?N", shown)
         assert bool(lost) == bool(lost_write_ids(history)), text
         seen |= {"loss"} if lost else set()
-        assert has_stale_read(history) or not number_after("returned N stale", shown), text
+        assert has_stale_read(history) or not number_after("Stale reads N", shown), text
         for kind in "read", "write":
             load = (op for op in history.operations if op["phase"] == "load")
             requests = [op for op in load if (op["kind"] == "get") == (kind == "read")]
-            failed = sum(op["outcome"] != "ok" for op in requests)
-            named = number_after(f"N of {len(requests)} {kind}s", shown)
-            assert named == failed or (not named and failed <= 0.05 * len(requests)), text
+            headline = build_headline("", run.sides, [f"{kind}-outage"])
             gap_ms = longest_gap_ns(history, requests) / MS
-            outage_ms = number_after(f"for {kind}s for (?:at least )?N", shown)
+            outage_ms = number_after(rf"{kind} outage: \S+ (?:at least )?N", headline)
             assert outage_ms <= 1.01 * gap_ms, text
             # At 40 requests a second, no gap this long comes about by chance.
             assert outage_ms > gap_ms / 2 or gap_ms < 1_100, text
-            seen |= {f"{kind} failures"} if named else set()
             seen |= {f"{kind} outage"} if outage_ms else set()
-    assert len(seen) == 5, "the scenarios must have every harm"
+    assert {"loss", "write outage"} <= seen, "the scenarios must have these harms"
 
 
 OVERLAPPING_FAULTS = """
@@ -246,7 +232,7 @@ def test_many_variants_have_the_worst_case_in_the_headline_and_each_in_the_table
     text = ONE_OF_TWO_CRASHES.replace("workload = {", "workload = { mix = { get = 1 },")
     runs = simulate_text(tmp_path, text + variants(*harmed, '"r=1"'))
     shown = summary_text(*runs)
-    assert re.search(r"At worst, Dynamo \(v[0-6]\) was unavailable for reads for \d", shown)
+    assert re.search(r"Longest read outage: .*Dynamo \(v[0-6]\)", shown)
     assert "Dynamo, v7 no outage 100 %" in shown
 
 
@@ -277,7 +263,7 @@ fault = [{ kind = "kill", at = "1s", target = "n2" }]
     [run] = simulate_text(tmp_path, text)
     slowest = metric_value(run.sides["leaderless"], "read-max")
     assert metric_value(run.sides["leaderless"], "fault-read-p99") < 50 < slowest
-    assert f"the slowest read took {slowest:.0f} ms" in summary_text(run)
+    assert f"{slowest:.3g} ms" in summary_text(run)
 
 
 def test_the_writes_of_pinned_clients_fail_with_their_real_cause(tmp_path):
@@ -287,7 +273,7 @@ cluster = { nodes = 3, leader = "like:etcd" }
 workload = { route = "pinned", arrival = { kind = "open", rate = "50/s" } }
 """
     shown = summary_text(*simulate_text(tmp_path, text))
-    assert "(refused by a follower, which does not forward requests)" in shown
+    assert "refused by a follower, which does not forward requests" in shown
     assert "not compared with the product for the route `pinned`" in shown
 
 

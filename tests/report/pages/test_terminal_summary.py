@@ -10,7 +10,7 @@ from rich.console import Console
 
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import ExpectationResult, RunFindings, Verdict
-from replication.analysis.headline.template import build_headline
+from replication.analysis.headline.compose import build_headline
 from replication.analysis.records.service import SplitBrain
 from replication.plan.faults import describe_disk_fault
 from replication.plan.metrics import metric_label
@@ -64,7 +64,7 @@ def test_five_metrics_of_seven_quorums_are_one_table_of_80_columns() -> None:
         run.name, run.measures = f"quorums:n3-w{number}-r1", QUORUM_METRICS
         run.sides["leaderless"].title = "Dynamo"
     runs[0].sides["leader"] = variants(1)[0].sides["leader"]
-    [table] = tables(runs)
+    table, _harms = tables(runs)
     assert (len(table.rows), len(table.columns)) == (8, 6)
     lines = reports.terminal(*runs, width=80).splitlines()
     assert max(map(len, lines)) <= 80
@@ -89,7 +89,7 @@ def test_data_loss_is_in_the_headline_of_many_variants_even_if_the_table_has_it(
         side = run.sides["leader"]
         side.findings["durability"].counts = {"acknowledged": 551}
         side.conflicts.lost_count = lost
-    expected = "Raft (v02) lost 58 of 551 acknowledged writes. Raft (v05) also lost data."
+    expected = "Raft (v02) 58 of 551, Raft (v05) 3 of 551"
     assert expected in words(reports.terminal(*runs))
 
 
@@ -101,7 +101,7 @@ def test_a_split_brain_is_in_the_headline(count: int, template: str) -> None:
     side.split_brains = [SplitBrain("n1", 1, "n2", 2, 0, 1, 5, 5, 0, [])]
     runs[0].answer = build_headline(template, runs[0].sides)
     headline = reports.terminal(*runs).partition("\n\n")[0]
-    assert "had a split brain" in words(headline)
+    assert re.search(r"Split brains [^:]*: Raft (\(v00\) )?1", words(headline))
 
 
 def test_settings_that_differ_name_their_variants() -> None:
@@ -111,11 +111,10 @@ def test_settings_that_differ_name_their_variants() -> None:
     assert tables(runs)[-1].note == "Raft (v00, v01): async. Raft (v02): one leader per key."
 
 
-def test_many_variants_have_their_longest_outage_in_the_headline_and_no_shorter_one() -> None:
-    runs = [replace(run, measures=["cpu", "read-outage"]) for run in variants(7, ("leader",))]
+def test_many_variants_have_an_outage_in_the_table_whatever_the_scenario_names() -> None:
+    runs = [replace(run, measures=["cpu"]) for run in variants(7, ("leader",))]
     runs[4].sides["leader"].availability["reads"].longest_outage_ns = 1_930_000_000
-    headline = reports.terminal(*runs).splitlines()[1]
-    assert headline == "At worst, Raft (v04) was unavailable for reads for 1.93 s."
+    assert re.search(r"v04 .* 1.93 s", reports.terminal(*runs, width=80))
 
 
 def test_a_run_that_failed_states_the_acknowledged_writes_that_a_node_truncated() -> None:
@@ -126,8 +125,8 @@ def test_a_run_that_failed_states_the_acknowledged_writes_that_a_node_truncated(
     sides = {"leader": analyse(script.history)}
     run = replace(variants(1)[0], sides=sides, answer=build_headline("", sides, ["lost-writes"]))
     text = words(reports.terminal(run))
-    assert "failed to run: n2 stopped responding. It " in text
-    assert "lost 1 of 1 acknowledged write." in text
+    assert "failed to run: n2 stopped responding." in text
+    assert "lost: Dynamo 1 of 1." in text
 
 
 @pytest.mark.long

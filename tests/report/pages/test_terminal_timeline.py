@@ -1,5 +1,6 @@
 """The timeline of a summary shows slow and failed requests where they were, next to the faults."""
 
+import re
 from copy import deepcopy
 from dataclasses import replace
 from io import BytesIO, TextIOWrapper
@@ -143,8 +144,6 @@ workload = { arrival = { kind = "open", rate = "100/s" }, mix = { put = 1 }, key
 fault = [{ kind = "kill", target = "leader", at = "1s" }]
 """
     [run] = simulate_text(tmp_path, text)
-    raft, dynamo = run.answer.split(". ")
-    assert raft.startswith("Raft was unavailable for writes for ")
-    assert dynamo == "Dynamo had no outage."
+    assert re.fullmatch(r"Longest write outage: Raft \d+ ms, Dynamo none.", run.answer)
     [elected] = [s for s in run.sides["leader"].failovers[0].steps if s.name == StepName.ELECTED]
     assert f", {elected.detail.split()[0]} elected " in summary_text(run)

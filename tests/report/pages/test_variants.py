@@ -28,7 +28,7 @@ from tests.support.findings_sample import leader_crash as sample
 
 @pytest.mark.parametrize("varied", list(Family))
 def test_every_variant_has_a_column_and_the_shared_side_one(varied: Family) -> None:
-    first = replace(sample(), name="demo:one")
+    first = replace(sample(), name="demo:one", answer_form="So it is.")
     second = replace(
         sample(), name="demo:two", sides={varied.value: sample().sides[varied]}, answer="So it is."
     )
@@ -91,7 +91,11 @@ def test_the_overview_chart_can_be_exported_as_svg(tmp_path: Path) -> None:
 def printed_lines(width: int, count: int) -> list[str]:
     runs = [
         replace(
-            sample(), name=f"demo:v{index}", measures=["write-outage"], answer=f"It is {index}."
+            sample(),
+            name=f"demo:v{index}",
+            measures=["write-outage"],
+            answer=f"It is {index}.",
+            answer_form="It is.",
         )
         for index in range(count)
     ]
@@ -115,15 +119,14 @@ def test_variants_that_do_not_fit_side_by_side_are_rows_under_their_answers() ->
 def test_too_many_variants_have_one_answer() -> None:
     text = " ".join(" ".join(printed_lines(60, 6)).split())
     assert text.startswith(sample().question)
-    assert "At worst, Raft (v0) was unavailable for writes for 347 ms." in text
-    assert text.count("Longest write outage ranged from 9.00 ms with Dynamo-style (v") == 1
+    assert text.count("Longest write outage: from 9.00 ms with Dynamo-style (v") == 1
 
 
-def test_the_metrics_of_the_scenario_come_first_or_follow_the_largest_harms() -> None:
+def test_the_metrics_of_the_scenario_come_before_the_harms() -> None:
     runs = [replace(sample(), name=f"demo:{name}", measures=["cpu"]) for name in ("one", "two")]
     labels = [*filter(None, reports.rows_of(summary.main_table(runs)))]
     cpu = "CPU time of all nodes per operation sent"
-    assert labels.index("Longest read outage") < labels.index(cpu) < labels.index("Stale reads")
+    assert labels.index(cpu) < labels.index("Stale reads") < labels.index("Longest read outage")
     runs = [replace(run, answer_form="[{system} used {cpu}].") for run in runs]
     labels = [*filter(None, reports.rows_of(summary.main_table(runs)))]
     assert labels[0] == cpu

@@ -340,8 +340,10 @@ def judge(
     for expectation in expectations:
         if expectation.side.value in sides:
             evaluate = _evaluate_metric if expectation.check is None else _evaluate_check
-            verdict, observed = evaluate(expectation, sides[expectation.side])
-            label = expectation.place, expectation.side.value, describe_expectation(expectation)
+            side = sides[expectation.side]
+            verdict, observed = evaluate(expectation, side)
+            text = describe_expectation(expectation, [side.slow_request_ns])
+            label = expectation.place, expectation.side.value, text
             results.append(ExpectationResult(*label, verdict, observed, expectation.measure))
     return results
 

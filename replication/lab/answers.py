@@ -259,7 +259,8 @@ def _check_measurement(question: Question, answer: object, seed: int, release: i
     elif not isinstance(answer, int | float | str):
         given = format_for_message(answer)
         return f'{question.name} is {given}, expected one value, such as 12 or "345 ms"'
-    row, variant = metric_label(name), split_variant(question.scenario)[1]
+    row = metric_label(name, [side.slow_request_ns])
+    variant = split_variant(question.scenario)[1]
     where = ", ".join(filter(None, (f'"{upper_first(row)}"', variant, side.title)))
     mismatch = f"Your run with seed {seed} shows another value: {where}"
     return f"{question.name} is {format_for_message(answer)}. {mismatch}"

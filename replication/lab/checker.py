@@ -31,7 +31,9 @@ from replication.lab.check_files import (
 from replication.lab.crash_points import CRASH_HINT
 from replication.lab.diagnosis import PartFailure, diagnose_history
 from replication.lab.legacy.releases import (
+    EARLIER_SLOW_REQUEST,
     FREE_FORWARDING_RELEASE,
+    INFERRED_LOSSES_RELEASE,
     UNBOUNDED_TURNS_RELEASE,
     earlier_releases,
     with_rules_of_release,
@@ -329,6 +331,8 @@ def _simulate(
 ) -> PartFailure | None:
     if release == UNBOUNDED_TURNS_RELEASE:  # its planner differs too
         tables = {**tables, "run": {"lab_format": release, **tables["run"]}}
+    if release <= INFERRED_LOSSES_RELEASE:
+        tables = {**tables, "run": {"slow_request": EARLIER_SLOW_REQUEST, **tables["run"]}}
     starter = starter_backend(lab)
     plan = read_plan(tables, part, source, starter)
     lab_format = None if release > FREE_FORWARDING_RELEASE else release

@@ -220,11 +220,11 @@ def _worst_failure(
     first = min(missed, key=lambda result: result.verdict is Verdict.UNKNOWN)
     expected = next(expected for expected in plan.expectations if expected.place == first.place)
     name = subjects[first.place]
-    message = _describe_miss(expected, first)
+    message = _describe_miss(expected, first, side.slow_request_ns)
     return PartFailure(message, (), _find_hint(part, plan, name), failed_check=name)
 
 
-def _describe_miss(expected: Expectation, result: ExpectationResult) -> str:
+def _describe_miss(expected: Expectation, result: ExpectationResult, slow_request_ns: int) -> str:
     """Return the expected and the observed value in the same unit."""
     if expected.measure is None:
         return f"expected: {result.words}; observed: {result.observed}"
@@ -234,7 +234,8 @@ def _describe_miss(expected: Expectation, result: ExpectationResult) -> str:
         for word, bound in bounds.items()
         if bound is not None
     )
-    return f"{metric_label(expected.measure)}: {result.observed}, but must be {wanted}"
+    label = metric_label(expected.measure, [slow_request_ns])
+    return f"{label}: {result.observed}, but must be {wanted}"
 
 
 def hint_from_witness(history: History, witness: Witness) -> str:

@@ -1,6 +1,7 @@
 """Describes a plan in sentences: exactly what a run will do."""
 
 from collections import Counter
+from collections.abc import Iterable
 from dataclasses import fields
 from itertools import combinations
 
@@ -69,7 +70,8 @@ def describe(plan: Plan) -> list[str]:
         f"replicas have up to {duration_text(plan.timing.settle_ns)} to converge, and every "
         "used key is read back.",
         *(
-            f"Expected on the {expectation.side} side: {describe_expectation(expectation)}."
+            f"Expected on the {expectation.side} side: "
+            f"{describe_expectation(expectation, [plan.timing.slow_request_ns])}."
             for expectation in plan.expectations
         ),
     ]
@@ -380,7 +382,7 @@ def describe_note(note: Note) -> str:
     return f"Warning: {note.text}" if note.is_warning else note.text
 
 
-def describe_expectation(expectation: Expectation) -> str:
+def describe_expectation(expectation: Expectation, thresholds_ns: Iterable[int] = ()) -> str:
     """Describe an expectation in words, such as "linearizability is valid"."""
     if expectation.check is not None:
         return f"{expectation.check} is {expectation.verdict}"
@@ -392,7 +394,7 @@ def describe_expectation(expectation: Expectation) -> str:
         for word, bound in bounds.items()
         if bound is not None
     ]
-    return f"{metric_label(measure)} is {' and '.join(texts)}"
+    return f"{metric_label(measure, thresholds_ns)} is {' and '.join(texts)}"
 
 
 def _format_bound(measure: str, value: float) -> str:

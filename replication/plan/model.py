@@ -11,6 +11,7 @@ from typing import Any
 
 from replication.compat import with_old_members
 from replication.history import OperationKind
+from replication.history.record import LOCAL_SLOW_REQUEST_NS
 from replication.node.clock import ClockFault as ClockFault
 from replication.node.link_faults import MessageFault
 from replication.plan.fault_kinds import FaultKind as FaultKind
@@ -242,6 +243,7 @@ class Timing:
     duration_ns: int  # of the load, warm-up included
     settle_ns: int  # longest wait for convergence after healing
     operation_timeout_ns: int  # client timeout per operation, redirects included
+    slow_request_ns: int = LOCAL_SLOW_REQUEST_NS  # a request that takes longer is slow
 
 
 @dataclass(frozen=True, slots=True)

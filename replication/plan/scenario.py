@@ -8,6 +8,7 @@ from typing import Any
 from replication.backends.registry import load_backend
 from replication.history.load_steps import LatencyObjective
 from replication.plan import parts
+from replication.plan.metrics import SLOW_REQUEST
 from replication.plan.model import Timing
 from replication.plan.plan import Plan
 from replication.plan.region_names import with_resolved_regions
@@ -15,6 +16,7 @@ from replication.plan.regions import merge_round_trips
 from replication.plan.schema.parsing import read_document
 from replication.plan.schema.tables import SEED_MAX
 from replication.plan.settings import FindBackend, changes_to_model, read_backends
+from replication.plan.slow_requests import slow_request_ns
 from replication.plan.stretch import stretch_factor, stretched
 from replication.plan.transfer_clients import recommended_transfer_clients
 from replication.plan.update_methods import update_kinds
@@ -43,6 +45,7 @@ from replication.plan.validation.unused_settings import (
     used_settings,
 )
 from replication.protocol import Family
+from replication.wording.amounts import format_exact_duration
 from replication.wording.notes import Note, distinct_notes
 from replication.wording.phrases import describe_objective
 
@@ -152,6 +155,8 @@ def read_scenario(
     stretch = stretch_factor(document, leader)
     document = stretched(document, stretch)
     run = document.run
+    workload = parts.build_workload(document)
+    slow_ns = slow_request_ns(document, workload)
     plan = Plan(
         name=name,
         title=document.title or name,
@@ -161,12 +166,12 @@ def read_scenario(
         clients=parts.build_clients(document),
         conflict_retries=document.workload.conflict_retries,
         faults=parts.build_faults(document),
-        timing=Timing(run.warmup, run.duration, run.settle, run.operation_timeout),
+        timing=Timing(run.warmup, run.duration, run.settle, run.operation_timeout, slow_ns),
         sync=document.cluster.sync,
         cpu_share=document.cluster.cpu_share,
         backends={family: backends[family].choice for family in Family},
         expectations=expectations,
-        workload=parts.build_workload(document),
+        workload=workload,
         preload=parts.preloads(document),
         scenario=deepcopy(dict(raw)),
         levels={family: getattr(document.workload.consistency, family) for family in Family},
@@ -180,7 +185,7 @@ def read_scenario(
         regions=tuple(document.cluster.regions),
         round_trips=merge_round_trips(document.cluster.round_trips),
         families=tuple(Family) if run.side is None else (run.side,),
-        answer=document.answer,
+        answer=document.answer.replace(SLOW_REQUEST, format_exact_duration(slow_ns)),
         measures=tuple(document.measures),
         moments=tuple(
             sorted((moment.at, moment.say, moment.ask, moment.show) for moment in document.moment)

@@ -194,6 +194,7 @@ class SideRun:
             control_windows=plan.control_windows(family),
             wipe_tolerance=backend.wipe_tolerance(choice.settings, len(plan.nodes)),
             excess_drift=describe_excess_drift(plan, family, promises),
+            slow_request_ns=plan.timing.slow_request_ns,
             wall_start_ns=system.clock.unix_ns(),
             settings=asdict(choice.settings),
             configuration=configuration(plan, family, backend),

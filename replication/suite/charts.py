@@ -27,8 +27,9 @@ def draw_chart(chart: ChartTable, results: Results) -> Chart | None:
     """Return a chart, or None if no run has its data."""
     if chart.kind == "grid":
         return grid_chart(plan_grid(chart, results))
-    title = chart.title or (metric_label(chart.metric) if chart.metric else "")
-    drawn = _draw(chart, title, results.select(chart.of))
+    all_series = results.select(chart.of)
+    title = chart.title or (metric_label(chart.metric, all_series) if chart.metric else "")
+    drawn = _draw(chart, title, all_series)
     return drawn and replace(
         drawn, caption=f"{plain_label(chart.caption, results)} {drawn.caption}".strip()
     )

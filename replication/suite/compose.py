@@ -235,7 +235,9 @@ def _content(section: SectionTable, results: Results) -> Iterator[Block]:
     """Yield a section's charts and tables, beginning with the one that is not collapsed."""
     all_series = results.select(section.of)
     if section.report == "table":
-        columns = [(metric_label(m) if h == m else h, m) for h, m in section.columns.items()]
+        columns = [
+            (metric_label(m, all_series) if h == m else h, m) for h, m in section.columns.items()
+        ]
         yield series_by_row(all_series, columns)
     elif section.report == "recovery":
         yield from filter(None, [missing_copies_chart(all_series)])
@@ -257,7 +259,7 @@ def _content(section: SectionTable, results: Results) -> Iterator[Block]:
 
 
 def _result_table(result: ResultTable, results: Results) -> Table:
-    label = result.label or metric_label(result.metric)
+    label = result.label or metric_label(result.metric, results.select(result.of))
     table = series_by_row(results.select(result.of), [("Value", result.metric)])
     return replace(table, title=label)
 

@@ -159,7 +159,7 @@ def _value(reference: Reference, results: Results, simulated: bool) -> Line:
     figure = results.figure(reference, simulated=simulated)
     assert figure is not None, "a condition that was tested has its values"
     name = results.series[reference.case_id].name + (", control run" if reference.control else "")
-    label = metric_label(reference.metric)
+    label = metric_label(reference.metric, [results.series[reference.case_id]])
     return [Span(f"{label} ({name}): "), *figure.with_interval(), Span(f"{figure.denominator()}.")]
 
 

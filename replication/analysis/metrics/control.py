@@ -86,7 +86,8 @@ def describe_unaffected_metrics(
     titles: dict[tuple[str, ...], list[str]] = {}
     for side, control in pairs:
         if unaffected := _unaffected_metrics(metrics, side, control):
-            labels = tuple(f'"{metric.label}"' for metric in unaffected)
+            labelled = (metric.with_thresholds([side.slow_request_ns]) for metric in unaffected)
+            labels = tuple(f'"{metric.label}"' for metric in labelled)
             titles.setdefault(labels, []).append(side.title)
     for labels, systems in titles.items():
         yield f"The fault had no effect on {' or '.join(labels)} with {join_names(systems, None)}."

@@ -35,6 +35,7 @@ FREE_FORWARDING_RELEASE = 6  # it also has today's CPU costs and turns
 STAGGERED_CRASHES_RELEASE = 7  # it differs from the next only in the scenario ``majority-lost``
 INFERRED_LOSSES_RELEASE = 8  # it has today's runs, and version 6 of the metric definitions
 
+EARLIER_SLOW_REQUEST = "50ms"  # up to ``INFERRED_LOSSES_RELEASE``, also between regions
 # Stating this cost selects all of ``replication.plan.hardware.UNFITTED_PROCESSOR``.
 _UNFITTED_COSTS = "simulation.processor.turn=100us"
 # By release and scenario: overrides that restore the defaults of that release.
@@ -88,6 +89,8 @@ def equivalent_release(scenario: str, release: int) -> int:
 def overrides_of_release(scenario: str, release: int) -> tuple[str, ...]:
     """Return the overrides that give ``scenario`` the settings that it had in ``release``."""
     overrides = _simulator_overrides(scenario, release)
+    if release <= INFERRED_LOSSES_RELEASE:
+        overrides += (f"run.slow_request={EARLIER_SLOW_REQUEST}",)
     if _is_majority_lost(scenario) and release <= STAGGERED_CRASHES_RELEASE:
         return (*overrides, *_EARLIER_MAJORITY_LOST)
     return overrides

@@ -14,13 +14,14 @@ The answer of a scenario is a sentence template with metric names as placeholder
 Text in brackets is repeated for each side, separated by commas. ``{system}`` is the side's title,
 ``{leader-region}`` the region of its leader. A noun after a colon follows the number in singular or
 plural ("1 key", "36 keys"). A sentence with ``{if lost-updates or lost-writes}`` appears only if
-one of these metrics is above 0. ``analysis.headline`` fills in the template.
+one of these metrics is above 0. ``analysis.headline`` fills in the template. Only
+``{slow-request}``, the threshold of a slow request, is filled in by the planner.
 
 A metric whose name begins with ``fault-`` covers all faults; ``fault2-`` selects the second one.
 """
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import lru_cache
 
@@ -52,6 +53,7 @@ __all__ = [
     "PLACEHOLDER",
     "READ",
     "SLOW_ANSWER",
+    "SLOW_REQUEST",
     "SLOW_REQUEST_NS",
     "SYSTEM",
     "WRITE",
@@ -153,11 +155,15 @@ def is_fraction(name: str) -> bool:
     return metric_unit(name) is Unit.SHARE
 
 
-def metric_label(name: str) -> str:
-    """Return the label of a metric, or ``name`` itself if it is not in the catalogue."""
+def metric_label(name: str, thresholds_ns: Iterable[int] = ()) -> str:
+    """Return the label of a metric, or ``name`` itself if it is not in the catalogue.
+
+    For ``thresholds_ns``, see ``Metric.with_thresholds``.
+    """
     metric = find_metric(name)
     if metric is None:
         return name
+    metric = metric.with_thresholds(thresholds_ns)
     position = _POSITION.search(name)
     if position is None:
         return metric.label
@@ -170,6 +176,7 @@ def metric_label(name: str) -> str:
 
 SYSTEM = "system"
 LEADER_REGION = "leader-region"
+SLOW_REQUEST = "{slow-request}"
 PER_SIDE_CLAUSE = re.compile(r"\[([^\[\]]*)\]")
 CONDITION = re.compile(r"\{if ([^{}]+)\} *")
 PLACEHOLDER = re.compile(r"\{([^{}:]+)(?::([^{}]+))?\}")
@@ -181,7 +188,7 @@ def answer_template_errors(template: str) -> Iterator[str]:
     for name in tested:
         if find_metric(name) is None:
             yield f'"{name}" in {{if ...}} is not a metric{suggest_metric(name)}'
-    template = CONDITION.sub("", template)
+    template = CONDITION.sub("", template).replace(SLOW_REQUEST, "")
     outside = PER_SIDE_CLAUSE.sub("", template)
     if "[" in outside or "]" in outside:
         yield "the square brackets in the template do not match"

@@ -1,17 +1,23 @@
 """The properties of a metric."""
 
+from collections.abc import Iterable
 from dataclasses import KW_ONLY, dataclass, replace
 from enum import Enum, StrEnum, auto
 
+from replication.wording.amounts import format_exact_duration
+
 # Metrics with this path prefix have one row per region in tables; elsewhere the maximum is used.
 BY_REGION = "regions.*."
-DEFAULT_PLACEHOLDERS = {"window": "during the fault", "region": "the slowest region"}
+DEFAULT_PLACEHOLDERS = {
+    "window": "during the fault",
+    "region": "the slowest region",
+    "slow": "were slow",
+}
 DURING_FAULTS = "windows.during"  # the window of all faults together, and of all clients
 # A slower request counts like a failed one. It is far above the latency within one data centre,
 # and below every timeout. Between regions it can be exceeded without a fault.
 SLOW_REQUEST_NS = 50_000_000
 SLOW_ANSWER = f"took over {SLOW_REQUEST_NS // 1_000_000} ms"
-SLOW_REQUEST = f"failed or {SLOW_ANSWER}"
 
 READ, WRITE = "read", "write"
 
@@ -97,11 +103,27 @@ class Metric:
     companion: str = ""  # a metric without which it would mislead, and which is shown after it
     # The catalogue sets these two.
     subject: MetricGroup = MetricGroup.CLIENTS
-    label_template: str = ""  # ``label`` with the placeholders {window} and {region}
+    label_template: str = ""  # ``label`` with the placeholders {window}, {region} and {slow}
+    placeholders: tuple[tuple[str, str], ...] = ()  # the texts that replace their defaults
 
     def label_for(self, **placeholders: str) -> str:
-        """Return the label with its ``{window}`` and ``{region}`` placeholders filled in."""
-        return self.label_template.format_map(DEFAULT_PLACEHOLDERS | placeholders)
+        """Return the label with other texts for some of its placeholders."""
+        texts = DEFAULT_PLACEHOLDERS | dict(self.placeholders) | placeholders
+        return self.label_template.format_map(texts)
+
+    def _with_placeholders(self, **texts: str) -> "Metric":
+        placeholders = (*self.placeholders, *texts.items())
+        return replace(self, label=self.label_for(**texts), placeholders=placeholders)
+
+    def with_thresholds(self, thresholds_ns: Iterable[int]) -> "Metric":
+        """Return this metric, labelled for runs with these thresholds of a slow request.
+
+        If they are all equal, the label says "took over 50 ms" instead of "were slow".
+        """
+        distinct_ns = set(thresholds_ns) if self.counts_slow_requests else set()
+        if len(distinct_ns) != 1:
+            return self
+        return self._with_placeholders(slow=f"took over {format_exact_duration(min(distinct_ns))}")
 
     def in_window(self, window: str, when: str) -> "Metric":
         """Return a ``fault-`` metric for the window with another path, which ``when`` describes."""
@@ -111,11 +133,15 @@ class Metric:
             minus = tuple(path.replace(DURING_FAULTS, window) for path in denominator.minus)
             denominator = replace(denominator, paths=paths, minus=minus)
         return replace(
-            self,
-            label=self.label_for(window=when),
+            self._with_placeholders(window=when),
             path=self.path.replace(DURING_FAULTS, window),
             denominator=denominator,
         )
+
+    @property
+    def counts_slow_requests(self) -> bool:
+        """Whether this metric is defined by the threshold of a slow request."""
+        return self.path.endswith(("slow_share", "client_downtime_ns"))
 
     @property
     def is_data_count(self) -> bool:

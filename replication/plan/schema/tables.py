@@ -117,6 +117,9 @@ class RunSection(Section):
     operation_timeout: Duration = schema_field(
         1_000_000_000, "client timeout per operation, retries included"
     )
+    slow_request: Duration | None = schema_field(
+        None, "a request that takes longer is slow; default: 50ms, more between regions", "200ms"
+    )
     seed: int = schema_field(1, "seed of all random choices", ge=0, le=SEED_MAX)
     side: Family | None = schema_field(None, "run only this side", "leader")
     control: bool = schema_field(

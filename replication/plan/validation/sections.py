@@ -85,6 +85,8 @@ def check_run(document: Document, problems: Problems) -> None:
     if run.operation_timeout < OPERATION_TIMEOUT_NS_MIN:
         message = f"too short, expected {duration_text(OPERATION_TIMEOUT_NS_MIN)} or more"
         here.add("operation_timeout", f"{duration_text(run.operation_timeout)} is {message}")
+    if run.slow_request == 0:
+        here.add("slow_request", '"0s" would make every request slow, expected more than 0s')
 
 
 def check_round_trips(document: Document, problems: Problems) -> None:

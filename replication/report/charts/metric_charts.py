@@ -19,6 +19,7 @@ from replication.report.documents.tables import (
     source_note,
     worst_run_note,
 )
+from replication.report.documents.thresholds import threshold_warning
 from replication.wording.amounts import MILLISECOND_NS, format_duration_ns, format_exact_ms
 
 LOSS_METRICS = (
@@ -45,7 +46,8 @@ def bar_chart(title: str, rows: Sequence[Result]) -> Chart | None:
     ]
     if not present:
         return None
-    caption = source_note(all_series)
+    warning = threshold_warning((series, metric) for _, series, metric, _ in present)
+    caption = f"{source_note(all_series)} {warning}".strip()
     data: list[list[Cell]] = [
         [label, [[*figure.with_interval(), Span(_control_note(series, metric), "note")]]]
         for label, series, metric, figure in present

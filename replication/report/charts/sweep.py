@@ -22,6 +22,7 @@ from replication.report.charts.svg import LinearScale, LogScale
 from replication.report.documents.model import Chart
 from replication.report.documents.series import Series
 from replication.report.documents.tables import source_note
+from replication.report.documents.thresholds import thresholds_ns
 from replication.wording.phrases import upper_first
 
 _RATE = "workload.arrival.rate"
@@ -54,6 +55,7 @@ class Curve:
 def metric_chart(metric: Metric, variants: Sequence[Variant]) -> Chart | None:
     """Return curves if the variants differ in a number, else bars; None if none has the metric."""
     present = [variant for variant in variants if variant.series.figure(metric.path)]
+    metric = metric.with_thresholds(thresholds_ns(variant.series for variant in present))
     title = upper_first(metric.label)
     bars = bar_chart(title, [(v.series.name, v.series, metric.path) for v in present])
     paths = dict.fromkeys(path for variant in present for path in variant.overrides)

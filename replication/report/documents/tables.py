@@ -16,6 +16,7 @@ from replication.report.documents.series import (
     base_metric,
     comparable,
 )
+from replication.report.documents.thresholds import thresholds_ns
 from replication.wording.phrases import lower_first, upper_first
 
 LabelledMetric = tuple[str, str]  # the label to print, and the name or path of the metric
@@ -23,13 +24,17 @@ Result = tuple[str, Series, str]  # the label to print, a series and one of its 
 _CONTROL_SHARE_MIN = 0.01
 
 
-def metric_label(metric: str) -> str:
-    """Return the catalogue's label of a metric, capitalised, or its path if it has none."""
+def metric_label(metric: str, all_series: Sequence[Series] = ()) -> str:
+    """Return the catalogue's label of a metric, capitalised, or its path if it has none.
+
+    It states the threshold of a slow request if ``all_series`` share one.
+    """
     if metric.startswith(RATIO):
-        return f"{metric_label(metric.removeprefix(RATIO))}, ratio"
+        return f"{metric_label(metric.removeprefix(RATIO), all_series)}, ratio"
     if metric.startswith(RANDOM_NODE):
-        return f"{metric_label(metric.removeprefix(RANDOM_NODE))}, random node"
-    return upper_first(catalogue_label(metric)) if find_metric(metric) else metric
+        return f"{metric_label(metric.removeprefix(RANDOM_NODE), all_series)}, random node"
+    label = catalogue_label(metric, thresholds_ns(all_series))
+    return upper_first(label) if find_metric(metric) else metric
 
 
 def notable_control(series: Series, metric: str) -> Figure | None:
@@ -151,14 +156,14 @@ def ranges_table(results: Iterable[tuple[Series, str]]) -> Table:
     rows: list[list[Cell]] = []
     zeros: dict[str, dict[str, None]] = {}  # the series, by the label of the metric
     for series, metric in {(id(s), metric): (s, metric) for s, metric in results}.values():
-        label = f"{series.name}: {lower_first(metric_label(metric))}"
+        label = f"{series.name}: {lower_first(metric_label(metric, [series]))}"
         for part in series.by_provenance():
             if (figure := part.figure(metric)) is None:
                 continue
             control = part.control_figure(metric)
             if is_zero(part, metric) and not (control and control.shown.value):
                 entry = f"{series.name} ({figure.text}{figure.denominator()})"
-                zeros.setdefault(metric_label(metric), {})[entry] = None
+                zeros.setdefault(metric_label(metric, [series]), {})[entry] = None
                 continue
             rows.append(_range_row(label, figure, control))
     columns = ["", "Source", "Value", "Out of", "Runs", "Lowest", "Highest", "Without the fault"]

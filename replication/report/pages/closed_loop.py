@@ -3,7 +3,6 @@
 from collections.abc import Iterator, Sequence
 
 from replication.analysis.findings import RunFindings, SideFindings
-from replication.plan.metrics import SLOW_REQUEST_NS
 from replication.report.pages.quoted import quoted_metrics
 from replication.wording.notes import Note, Priority
 
@@ -23,4 +22,4 @@ def closed_loop_notes(runs: Sequence[RunFindings]) -> Iterator[Note]:
 
 def _had_waiting_clients(side: SideFindings) -> bool:
     slowest_ms = max(side.reads.max_ms or 0, side.writes.max_ms or 0)
-    return side.closed_loop and bool(side.faults) and slowest_ms * 1e6 > SLOW_REQUEST_NS
+    return side.closed_loop and bool(side.faults) and slowest_ms * 1e6 > side.slow_request_ns

@@ -9,6 +9,7 @@ from replication.plan.validation.model_coverage import coverage_note
 from replication.plan.validation.notes import MANUAL_FAILOVER
 from replication.report.documents.formats import sanitize_prose
 from replication.report.documents.model import Block, Bullets, Details, Paragraph
+from replication.report.documents.thresholds import threshold_warning
 from replication.report.pages.capacity import capacity_notes
 from replication.report.pages.caveats import (
     fault_notes,
@@ -25,7 +26,7 @@ from replication.report.pages.recovery import exclusion_notes, recovery_notes
 from replication.report.pages.scope import scope_warnings
 from replication.report.pages.sharing import describe_sharing
 from replication.report.pages.throughput import ratio_notes, slice_notes
-from replication.report.pages.variants import group_by_variant, split_controls
+from replication.report.pages.variants import columns_of, group_by_variant, split_controls
 from replication.wording.notes import Note, Priority, distinct_notes, merge_notes
 
 
@@ -79,6 +80,7 @@ def collect_notes(runs: Sequence[RunFindings]) -> list[Note]:
         *system_notes(sides),
         *limit_notes(runs),
         *scope_warnings(runs),
+        *_threshold_notes(runs),
         *figure_notes(runs),
         *request_notes(runs),
         *client_notes(runs),
@@ -117,6 +119,12 @@ def limit_notes(runs: Sequence[RunFindings]) -> list[Note]:
     if len(runs) == 1:
         notes += ratio_notes(runs[0])
     return notes
+
+
+def _threshold_notes(runs: Sequence[RunFindings]) -> Iterator[Note]:
+    shown = ((column.series, "fault-failed-or-slow") for column in columns_of(runs))
+    if warning := threshold_warning(shown):
+        yield Note("slow-thresholds", warning)
 
 
 def _scenario_notes(run: RunFindings) -> Iterator[Note]:

@@ -173,6 +173,7 @@ def _expand_metrics(columns: Columns, requested: Sequence[str]) -> Iterator[Metr
     for metric in dict.fromkeys([*METRICS, *WORKLOAD_ANOMALIES, *named]):
         if metric.counts_mechanism and metric.name not in requested:
             continue
+        metric = metric.with_thresholds(side.slow_request_ns for side in sides)
         if metric.path.startswith(BY_REGION):
             for name in regions:
                 label = metric.label_for(region=formats.sanitize_prose(name))

@@ -378,7 +378,8 @@ def _metric_rows(run_id: str, run: RunFindings) -> Iterator[_Row]:
             notes = run.metric_definitions, isinstance(value, LowerBound)
             if unit is Unit.DURATION:
                 unit, value = "ms", value * unit_ns(metric.path) / 1e6
-            yield run_id, side, metric.name, metric.label, unit, value, *notes
+            label = metric.with_thresholds([findings.slow_request_ns]).label
+            yield run_id, side, metric.name, label, unit, value, *notes
 
 
 def _view_query(view: str, measures: Iterable[Metric]) -> str:

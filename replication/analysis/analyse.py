@@ -62,6 +62,7 @@ from replication.analysis.metrics.lookup import (
 )
 from replication.analysis.metrics.phases import run_phases, scheduled_faults
 from replication.analysis.metrics.replication_lag import replication_lag
+from replication.analysis.metrics.request_charts import request_charts
 from replication.analysis.metrics.staleness import analyse_pbs, staleness
 from replication.analysis.metrics.traffic import bytes_between_regions, messages_per_s
 from replication.analysis.metrics.updates import measure_updates
@@ -169,6 +170,7 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         faults=list(history.faults),
         roles=view.cached(role_periods),
         latency_points=points,
+        request_charts=request_charts(view),
         staleness=with_atomicity(view, staleness(view)) if has_write_ids else Staleness(),
         replication_lag=replication_lag(history.replication_lag),
         ladder=consistency_hierarchy(findings),

@@ -18,6 +18,7 @@ from replication.analysis.records.data import (
     Staleness,
 )
 from replication.analysis.records.phases import RunPhase
+from replication.analysis.records.requests import RequestCharts
 from replication.analysis.records.service import (
     Availability,
     CatchUpReport,
@@ -104,6 +105,8 @@ class SideFindings:
     phases: list[RunPhase] = field(default_factory=list, kw_only=True)
     # A request that takes longer is slow. Both sides of a run have the same threshold.
     slow_request_ns: int = field(default=LOCAL_SLOW_REQUEST_NS, kw_only=True)
+    # None in the findings of earlier releases.
+    request_charts: RequestCharts | None = field(default=None, kw_only=True)
     control: bool = False  # a control run: the scenario's faults were not injected
     regions: list[Region] = field(default_factory=list)
     leader_regions: list[str] = field(default_factory=list)  # the leader's regions, in time order

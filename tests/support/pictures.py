@@ -10,6 +10,7 @@ from importlib.resources import files
 from textwrap import wrap
 from threading import Thread
 
+from replication.history.record import LOCAL_SLOW_REQUEST_NS
 from replication.report.charts import svg
 from replication.report.charts.requests import legend_entries
 from tests.support.paths import ROOT
@@ -53,7 +54,7 @@ def figure_svg(grid):
                 parts.append(svg.element("svg", str(cell.drawing), y=top + 4, **box))
         top += ROW_HEIGHT
     left = MARGIN
-    for symbol, meaning in legend_entries():
+    for symbol, meaning in legend_entries([LOCAL_SLOW_REQUEST_NS]):
         parts.append(svg.element("svg", symbol, x=left, y=top + 10, class_="swatch"))
         parts.append(svg.text(meaning, left + 28, top + 21, ""))
         left += 52 + svg.text_width(meaning, 12)

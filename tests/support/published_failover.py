@@ -55,7 +55,7 @@ def _panel(side: SideFindings, y: plot.Axis, left: int) -> Iterator[str]:
     served, failed = [], []
     for point in side.latency_points:
         if scale.low <= (at_s := seconds(side, point.at_ns)) <= scale.high:
-            (served if point.outcome == "ok" else failed).append((at_s, point.latency_ms))
+            (served if point.is_served else failed).append((at_s, point.latency_ms))
     marks = [*fault_bands(side, x), plot.dots(x, y, served, f"request {side.family}")]
     for at_s, latency_ms in failed:
         cross = svg.path(["M0 0", CROSS], "line loss")

@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 
 from replication.analysis.records.diagrams import FailoverDiagram
+from replication.analysis.records.requests import CONFLICT
 
 
 @dataclass(slots=True)
@@ -342,6 +343,15 @@ class LatencyPoint:
     outcome: str
     kind: str
     operation: int
+    # The outcome, or "conflict" or "blocked" (see ``records.requests``). Default: the outcome.
+    result: str = field(default="", kw_only=True)
+
+    def __post_init__(self) -> None:
+        self.result = self.result or self.outcome
+
+    @property
+    def is_served(self) -> bool:
+        return self.result in ("ok", CONFLICT)
 
 
 @dataclass(slots=True)

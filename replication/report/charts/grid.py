@@ -309,7 +309,9 @@ def grid_chart(grid: Grid) -> Chart:
     """Return a grid as a chart, which has only its caption if it has no rows."""
     has_requests = _draws_requests(grid.columns, [row for row, _ in grid.rows])
     html = Markup(template_environment().get_template("grid.html").render(grid=grid))
-    html += request_legend() if has_requests and grid.rows else ""
+    if has_requests and grid.rows:
+        all_series = [series for row, _ in grid.rows for series in row.series if series]
+        html += request_legend(run.side for series in all_series for run in series.runs)
     heads = []
     for column in grid.columns:
         head = f"{column.group}: {column.title}" if column.group else column.title

@@ -5,9 +5,11 @@ from collections.abc import Sequence
 from markupsafe import Markup
 
 from replication.analysis.metrics.lookup import format_metric, path_segment
+from replication.analysis.records.requests import BLOCKED, CONFLICT
 from replication.analysis.records.windows import DURING, window_name
-from replication.plan.metrics import READ, Unit, find_metric, metric_path
+from replication.plan.metrics import Unit, find_metric, metric_path
 from replication.report.charts import plot, svg
+from replication.report.charts.request_data import request_data
 from replication.report.charts.svg import LinearScale
 from replication.report.documents.model import Cell, Chart, Span, Table
 from replication.report.documents.series import Figure, Series, comparable
@@ -20,7 +22,7 @@ from replication.report.documents.tables import (
     worst_run_note,
 )
 from replication.report.documents.thresholds import threshold_warning
-from replication.wording.amounts import MILLISECOND_NS, format_duration_ns, format_exact_ms
+from replication.wording.amounts import format_exact_ms
 
 LOSS_METRICS = (
     "lost-writes",
@@ -29,8 +31,9 @@ LOSS_METRICS = (
     "lost-increments",
 )
 _SPREAD_MIN = 1.05  # the runs get dots if the highest is this many times the lowest
-_CDF_POINTS = 200
 _TIMEOUTS = "A curve ends below 100 % by the requests that timed out. "
+_BLOCKED = "A curve ends below 100 % by the requests that timed out or waited for a fault to end. "
+_CONFLICTS = "A curve includes refused compare-and-sets, which the percentiles leave out. "
 
 
 def bar_chart(title: str, rows: Sequence[Result]) -> Chart | None:
@@ -145,50 +148,43 @@ def nodes_chart(title: str, all_series: Sequence[Series], metric: str) -> Chart 
 
 def latency_chart(title: str, all_series: Sequence[Series], kind: str) -> Chart | None:
     """Return the cumulative latency distribution of each series; ``kind`` is "read" or "write"."""
-    latencies: list[tuple[Series, list[float]]] = []
-    heights = []  # for each curve, the percentage of the requests that did not time out
+    curves: list[tuple[Series, list[plot.Point]]] = []
+    results: set[str] = set()
+    omitted = ""
     all_series = comparable(all_series)
     for series in all_series:
-        if series.runs:
-            side = series.typical_run(f"{kind}-p50").side
-            values = sorted(
-                point.latency_ms
-                for point in side.latency_points
-                if point.outcome == "ok"
-                and point.at_ns >= side.measure_start_ns
-                and (point.kind == "get") == (kind == "read")
-            )
-            if values:
-                counts = side.reads if kind == READ else side.writes
-                latencies.append((series, values))
-                heights.append(100 * counts.count / (counts.count + (counts.timed_out or 0)))
-    if not latencies:
+        side = series.typical_run(f"{kind}-p50").side if series.runs else None
+        # A report hides the latencies of a side by removing its points.
+        if side is None or not side.latency_points:
+            continue
+        data = request_data(side)
+        if quantiles := data.quantiles[f"{kind}s"]:
+            curves.append((series, [(ms, 100 * quantile) for ms, quantile in quantiles]))
+            results.update(data.results[f"{kind}s"])
+        elif side.thinned and side.request_charts is None:
+            omitted += f"{series.full_name} has no curve, because only a sample was stored. "
+    if not curves:
         return None
-    x = plot.log_axis(
-        [value for _, values in latencies for value in (values[0], values[-1])],
-        format_exact_ms,
-    )
+    x = plot.log_axis([ms for _, curve in curves for ms, _ in curve], format_exact_ms)
     y = plot.linear_axis(100, lambda percent: f"{percent:g} %", 2)
-    styles = line_styles([series.family for series, _ in latencies])
+    styles = line_styles([series.family for series, _ in curves])
     marks, names = [], []
-    for css, (series, values), height in zip(styles, latencies, heights, strict=True):
-        ranks = sorted({*range(0, len(values), len(values) // _CDF_POINTS or 1), len(values) - 1})
-        curve = [(values[rank], height * (rank + 1) / len(values)) for rank in ranks]
+    for css, (series, curve) in zip(styles, curves, strict=True):
         marks.append(plot.polyline(x, y, curve, css))
         median = series.figure(f"{kind}-p50")
-        middle = (
-            median.text if median else format_duration_ns(values[len(values) // 2] * MILLISECOND_NS)
-        )
-        names.append(f"{series.name}: median {middle}")
+        names.append(f"{series.name}: median {median.text}" if median else series.name)
     html = plot.draw_legend(zip(map(plot.swatch, styles), names, strict=True)) + plot.draw_plot(
         x, y, marks, x_title=f"{kind} latency (logarithmic)"
     )
     columns = [("Median", f"{kind}-p50"), ("p90", f"{kind}-p90"), ("p99", f"{kind}-p99")]
     caption = (
         f"Percentage of {kind}s that were at least this fast: a curve further left is faster. "
-        f"{_TIMEOUTS if min(heights) < 100 else ''}"
-        f"{source_note(all_series)}"
     )
+    if any(curve[-1][1] < 100 for _, curve in curves):
+        caption += _BLOCKED if BLOCKED in results else _TIMEOUTS
+    if CONFLICT in results:
+        caption += _CONFLICTS
+    caption += omitted + source_note(all_series)
     return Chart(title, html, series_by_row(all_series, columns), caption)
 
 

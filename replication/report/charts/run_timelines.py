@@ -23,11 +23,12 @@ from replication.report.documents.model import Chart
 from replication.wording.amounts import format_exact_ms, format_rate
 
 BARS_MAX = 240
+_OPTIONAL_OUTCOMES = series_timelines.RARE_MEANINGS | series_timelines.LOSS_MEANINGS
 OUTCOMES = {
     "kept": "ok",
     "unknown": "unknown",
     "fail": "fail",
-    **series_timelines.LOSS_MEANINGS,
+    **_OPTIONAL_OUTCOMES,
 }
 _OUTCOMES_HEIGHT = 96
 _LATENCY_HEIGHT = 150
@@ -94,9 +95,7 @@ class _OutcomePanels:
         layers = [series_timelines.outcome_layers(side, ("reads", "writes")) for side in self.sides]
         self.bar_s, stacks = series_timelines.stack_bars(self.sides, layers, BARS_MAX)
         self.stacks = {side.family: stack for side, stack in zip(self.sides, stacks, strict=True)}
-        self.drawn_losses = {
-            css for css in series_timelines.LOSS_MEANINGS if any(own[css] for own in layers)
-        }
+        self.drawn = {css for css in _OPTIONAL_OUTCOMES if any(own[css] for own in layers)}
         # After an outage the backlog is served at once, and that peak must not flatten the rest
         # of the run. Higher bars are clipped and labelled with their rate.
         rates = sorted(bar.total() / self.bar_s for stack in stacks for bar in stack if bar) or [1]
@@ -106,7 +105,7 @@ class _OutcomePanels:
     def title(self, side: SideFindings) -> str:
         if not any(side.operations.values()):
             return f"{side.title}: nothing was measured"
-        losses = describe_losses(side) if self.drawn_losses else ""
+        losses = describe_losses(side) if self.drawn & series_timelines.LOSS_MEANINGS.keys() else ""
         return f"{side.title}: {losses}" if losses else side.title
 
     def marks(self, side: SideFindings) -> Iterator[str]:
@@ -121,7 +120,7 @@ class _OutcomePanels:
             yield plot.label(self.x, self.y, top, f"▲ {format_rate(peak)}", "start", below=True)
 
     def legend(self) -> list[tuple[str, str]]:
-        unused = series_timelines.LOSS_MEANINGS.keys() - self.drawn_losses
+        unused = _OPTIONAL_OUTCOMES.keys() - self.drawn
         meanings = {css: text for css, text in OUTCOMES.items() if css not in unused}
         return [(plot.swatch(css), text) for css, text in {**meanings, "fault": "fault"}.items()]
 
@@ -205,10 +204,10 @@ def _latency_marks(side: SideFindings, x: plot.Axis, y: plot.Axis) -> Iterator[s
     """Yield the dots, with unsuccessful operations on top, and the data of their tooltips."""
     groups: dict[tuple[str, str], list[plot.Point]] = {}
     rows = []
-    for point in sorted(side.latency_points, key=lambda point: point.outcome != "ok"):
+    for point in sorted(side.latency_points, key=lambda point: not point.is_served):
         at, latency_ms = seconds(side, point.at_ns), point.latency_ms
-        groups.setdefault((point.outcome, point.kind), []).append((at, latency_ms))
-        group = list(groups).index((point.outcome, point.kind))
+        groups.setdefault((point.result, point.kind), []).append((at, latency_ms))
+        group = list(groups).index((point.result, point.kind))
         height = round(y.scale.at(latency_ms), 1)
         rows.append([round(at, 3), height, round(latency_ms, 3), group, point.operation])
     for (outcome, kind), points in groups.items():

@@ -6,20 +6,24 @@ from math import ceil
 
 from replication.analysis.findings import SideFindings
 from replication.analysis.headline.losses import describe_losses
+from replication.analysis.metrics.latency import BUCKET_NS
 from replication.analysis.metrics.lookup import format_metric, metric_value
+from replication.analysis.records.requests import BLOCKED, CONFLICT
 from replication.report.charts import plot
+from replication.report.charts.request_data import request_data
 from replication.report.documents.model import Cell, Chart, Span, Table
 from replication.report.documents.series import Run, Series, comparable
 from replication.report.documents.tables import source_note
 from replication.wording.amounts import SECOND_NS
 
-BUCKET_NS = 100_000_000  # of ``Availability.buckets``
 _BARS_MAX = 40
 _HEIGHT = 70
 _LOSS_HEIGHT_MIN = 0.03  # of the frame: a single lost write stays visible among thousands
 _ONE_RUN = "The counts are writes of one run: the worst, if any run lost data."
 # The layers of lost data, by CSS class.
 LOSS_MEANINGS = {"loss": "lost write", "overwritten": "lost update"}
+# A legend has these layers only if they occur.
+RARE_MEANINGS = {CONFLICT: "compare-and-set refused", BLOCKED: "blocked until the fault ended"}
 _LOSS_METRICS = {"loss": "lost-writes", "overwritten": "lost-updates"}
 Layers = Mapping[str, Counter[int]]  # CSS class -> count in each bucket; stacked in this order
 
@@ -31,14 +35,16 @@ def seconds(side: SideFindings, at_ns: int) -> float:
 
 def outcome_layers(side: SideFindings, kinds: Iterable[str]) -> Layers:
     """Return the outcomes of the "reads" or "writes"; in the warm-up, only the lost writes."""
-    layers: dict[str, Counter[int]] = {css: Counter() for css in ("kept", "fail", "unknown")}
-    warmup_buckets = (side.measure_start_ns - side.load_start_ns) // BUCKET_NS
-    for group in filter(None, map(side.availability.get, kinds)):
-        for index, counts in enumerate(group.buckets, warmup_buckets):
-            for layer, count in zip(layers.values(), counts, strict=True):
-                layer[index] += count
+    results = request_data(side).results
+    layers = {result: Counter[int]() for result in ("ok", *RARE_MEANINGS, "fail", "unknown")}
+    for kind in kinds:
+        for result, layer in layers.items():
+            layer.update(_by_bucket(side, results[kind].get(result, ())))
     lost = loss_layers(side)
-    return {**lost, **layers, "kept": layers["kept"] - lost["loss"] - lost["overwritten"]}
+    # A lost write was acknowledged, and must not be counted twice.
+    all_lost, ok = lost["loss"] + lost["overwritten"], layers.pop("ok")
+    layers[BLOCKED] -= all_lost - ok
+    return {**lost, "kept": ok - all_lost, **layers}
 
 
 def loss_layers(side: SideFindings) -> Layers:
@@ -62,7 +68,7 @@ def writes_chart(title: str, all_series: Sequence[Series], typical_by: str) -> C
     def layers(side: SideFindings) -> Layers:
         found = outcome_layers(side, ["writes"])
         return {
-            **{css: found[css] for css in (*LOSS_MEANINGS, "kept")},
+            **{css: found[css] for css in (*LOSS_MEANINGS, "kept", *RARE_MEANINGS)},
             "unserved": found["fail"] + found["unknown"],
         }
 
@@ -72,6 +78,7 @@ def writes_chart(title: str, all_series: Sequence[Series], typical_by: str) -> C
     meanings = {
         "kept": "acknowledged and kept",
         **LOSS_MEANINGS,
+        **RARE_MEANINGS,
         "unserved": "refused or timed out",
     }
     counted = f"{_ONE_RUN} They include the losses of its warm-up."
@@ -126,6 +133,8 @@ def _stacked_chart(
     if all(run.side.conflicts.lost_update_count is None for _, run in shown):
         meanings = {css: text for css, text in meanings.items() if css != "overwritten"}
     layers = [layers_of(run.side) for _, run in shown]
+    unused = [css for css in RARE_MEANINGS if not any(panel.get(css) for panel in layers)]
+    meanings = {css: text for css, text in meanings.items() if css not in unused}
     bar_s, stacks = stack_bars([run.side for _, run in shown], layers, _BARS_MAX)
     x = plot.linear_axis(len(stacks[0]) * bar_s, "{:g} s".format, 7)
     y = plot.count_axis(max(bar.total() for stack in stacks for bar in stack))

@@ -103,7 +103,7 @@ def _draw_phases(title: str, series: Series, run: Run, steps: Sequence[FailoverS
     rows: list[list[Cell]] = [[bar.label, bar.text] for bar in bars]
     return Chart(
         title or f"{series.system}: the phases of one failover",
-        Markup('<div class="phases">{}</div>').format(html) + request_legend(),
+        Markup('<div class="phases">{}</div>').format(html) + request_legend([run.side]),
         Table(["Phase", "Duration"], rows, content="numbers"),
         f"One run, from the moment of the fault. {source_note([series])}",
     )

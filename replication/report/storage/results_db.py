@@ -45,6 +45,7 @@ SCHEMA_VERSION = 6  # adding tables or columns needs no new version
 # Fields used only for charts and summaries. They make up most of findings.json; none is imported.
 _CHART_FIELDS = {
     "latency_points",
+    "request_charts",
     "roles",
     "picture",
     "space_time",

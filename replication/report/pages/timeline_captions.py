@@ -126,19 +126,22 @@ def _describe_elections(lane: Lane, failovers: Sequence[Failover]) -> Iterator[s
         # A leader that only lost its majority has not failed.
         elif not failover.took_the_majority:
             regained.append(failover)
-    if len(replaced) == 1:
-        yield f"{_subject(lane, replaced)}: {_describe_steps(lane.side, replaced[0])}"
-    elif replaced:
-        yield f"{_subject(lane, replaced)}: a new leader after {_election_times(replaced)}"
+    if replaced:
+        subject = _subject(lane, replaced) or f"{lane.name}'s failover"
+        if len(replaced) == 1:
+            yield f"{subject}: {_describe_steps(lane.side, replaced[0])}"
+        else:
+            yield f"{subject}: a new leader after {_election_times(replaced)}"
     if regained:
-        subject = _subject(lane, regained, "leader")
-        yield f"{subject} regained its role after {_election_times(regained)}"
+        subject = _subject(lane, regained) or lane.name
+        yield f"{subject}: the leader regained its role after {_election_times(regained)}"
 
 
-def _subject(lane: Lane, failovers: Sequence[Failover], noun: str = "failover") -> str:
+def _subject(lane: Lane, failovers: Sequence[Failover]) -> str:
+    """Return "Raft, fault 2"; "" if the run has only one fault."""
     if len(lane.side.faults) == 1:
-        return f"{lane.name}'s {noun}"
-    return f"{lane.name}'s {noun} in {_name_faults([each.fault for each in failovers]).lower()}"
+        return ""
+    return f"{lane.name}, {_name_faults([each.fault for each in failovers]).lower()}"
 
 
 def _observed_steps(failover: Failover) -> dict[str, FailoverStep]:

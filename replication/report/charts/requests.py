@@ -22,10 +22,16 @@ def load_axis(side: SideFindings) -> plot.Axis:
     return plot.Axis(LinearScale(start_s, max(end_s, start_s + 0.001), 0, 100))
 
 
+def latency_axis(side: SideFindings) -> plot.Axis:
+    """Return the axis of ``request_marks``, in ms. It is the same for both sides of a run."""
+    highest_ms = max(_HIGHEST_MS, 4 * side.slow_request_ns / MILLISECOND_NS)
+    return plot.Axis(LogScale(0.3, highest_ms, 4, 76))
+
+
 def request_marks(side: SideFindings, x: plot.Axis) -> Iterator[str]:
     """Yield the fault, the threshold of a slow request, and a mark for each request within x."""
     slow_ms = side.slow_request_ns / MILLISECOND_NS
-    y = plot.Axis(LogScale(0.3, max(_HIGHEST_MS, 4 * slow_ms), 4, 76))
+    y = latency_axis(side)
     fast: list[plot.Point] = []
     slow: list[plot.Point] = []
     failed: list[float] = []

@@ -53,7 +53,7 @@ def describe_faults(group: Sequence[Lane], numbers: list[int]) -> str:
     times = _describe_times(group[0], numbers)
     names: dict[str, list[str]] = {}
     for lane in group:
-        label = sanitize_prose(fault_label(lane.run, numbers[0]))
+        label = sanitize_prose(_label(lane, numbers[0]))
         names.setdefault(label, []).append(lane.series.full_name)
     if len(names) == 1:
         return f"{times}: {_with_nodes(next(iter(names)), group, numbers)}"
@@ -61,6 +61,13 @@ def describe_faults(group: Sequence[Lane], numbers: list[int]) -> str:
     if len(others) == 1 and len(others[0]) <= _OTHER_FAULT_CHARACTERS_MAX:
         return f"{times}: {first}; {others[0]}"
     return f"{times}: {first}; the others differ"
+
+
+def _label(lane: Lane, number: int) -> str:
+    if lane.side.schedule:
+        return fault_label(lane.run, number)
+    # The findings of earlier releases have no label that holds for both sides.
+    return next(fault.label for fault in lane.faults if fault.number == number)
 
 
 def _describe_times(lane: Lane, numbers: list[int]) -> str:

@@ -9,6 +9,7 @@ import pytest
 from rich.console import Console
 
 from replication.analysis.records.service import LatencyPoint, StepName
+from replication.history.schedule import ScheduledFault
 from replication.report import outputs
 from replication.report.documents.html import to_html_fragment
 from replication.report.documents.markdown import blocks_to_markdown
@@ -29,6 +30,7 @@ def crash(step_ms=10):
         side.load_start_ns = side.measure_start_ns = 500 * MS
         side.load_end_ns = 4_500 * MS
         side.faults = [replace(side.faults[0], injected_ns=1_500 * MS, healed_ns=None)]
+        side.schedule = [ScheduledFault(1, "leader killed", 1_000 * MS, 4_000 * MS, 1)]
         side.latency_points = [
             LatencyPoint((500 + due) * MS, 2, "ok", "put", due) for due in range(0, 4_000, step_ms)
         ]
@@ -36,7 +38,7 @@ def crash(step_ms=10):
         if 1_000 <= raft.operation < 1_400:
             raft.latency_ms = 1_400 - raft.operation
         if dynamo.operation == 1_000 or 3_000 <= dynamo.operation < 3_200:
-            dynamo.outcome = "fail"
+            dynamo.result = "fail"
     return run
 
 
@@ -46,7 +48,7 @@ def draw(*runs, width=WIDTH):
 
 def test_requests_are_drawn_at_their_time_below_the_fault():
     assert draw(crash())[:3] == [
-        "        0 s       1 s: kill the leader (n3)  4 s",
+        "        0 s       1 s: leader killed (n3)    4 s",
         "Raft    ▁▁▁▁▁▁▁▁▁▁█▆▄▂▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁",
         "Dynamo  ▁▁▁▁▁▁▁▁▁▁x▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁XX▁▁▁▁▁▁▁▁",
     ]
@@ -71,10 +73,11 @@ def test_several_faults_are_numbered_and_described():
     run = crash()
     for side in run.sides.values():
         times = {"injected_ns": 3_500 * MS, "healed_ns": 4_000 * MS}
-        side.faults.append(replace(side.faults[0], number=2, words="pause <b>", **times))
+        side.faults.append(replace(side.faults[0], number=2, **times))
+        side.schedule.append(ScheduledFault(2, "<b> paused", 3_000 * MS, 3_500 * MS, 2))
     lines = draw(run)
     assert lines[0] == "        0 s       1                   2----  4 s"
-    assert "Fault 2, 3 s to 3.5 s: pause <b>." in lines
+    assert "Fault 2, 3 s to 3.5 s: <b> paused (n3)." in lines
     blocks = [*timeline_blocks([run], WIDTH)]
     assert "<b>" not in to_html_fragment(blocks)
     assert f"<pre>{lines[0]}\n{lines[1]}\n" in to_html_fragment(blocks)
@@ -84,24 +87,50 @@ def test_several_faults_are_numbered_and_described():
 def test_a_fault_on_other_nodes_is_described_for_each_side():
     run = crash()
     run.sides["leaderless"].faults[0].nodes = ["n1"]
-    run.sides["leaderless"].faults[0].words = "kill n1"
-    assert "kill the leader (n3) with Raft; kill n1 with Dynamo" in " ".join(draw(run, width=100))
+    assert "leader killed (Raft: n3; Dynamo: n1)" in draw(run, width=100)[0]
+    for side in run.sides.values():
+        side.schedule = []
+    assert "kill n3 with Raft; kill n1 with Dynamo" in " ".join(draw(run, width=100))
 
 
 def test_a_partition_of_the_same_nodes_is_described_once():
     run = crash()
     for side, client in zip(run.sides.values(), ("c1.1", "c1.2"), strict=True):
         side.faults[0].sides = [["n3", client], ["n1", "n2"]]
-        side.faults[0].words = f"isolate n3 of {side.title}"
-    assert "1 s: isolate n3 of Raft  " in draw(run, width=80)[0]
+        side.faults[0].words = f"isolate n3 and {client}"
+        side.schedule = [replace(side.schedule[0], label="n3 isolated")]
+    assert "1 s: n3 isolated  " in draw(run, width=80)[0]
+
+
+def test_repeated_faults_share_a_line_and_so_do_their_failovers():
+    run = crash()
+    for side in run.sides.values():
+        for number in (2, 3):
+            at_ns = (500 + 1_000 * number) * MS
+            side.faults.append(replace(side.faults[0], number=number, injected_ns=at_ns))
+            side.schedule.append(replace(side.schedule[0], number=number))
+            side.failovers.append(replace(side.failovers[0], fault=number))
+    assert draw(run, width=80)[4:] == [
+        "Faults 1 to 3, at 1 s, 2 s and 3 s: leader killed (n3).",
+        "Raft, faults 1 to 3: a new leader after 198 ms",
+    ]
+
+
+def test_a_leader_that_regains_its_role_is_no_failover():
+    run = crash()
+    [failover] = run.sides["leader"].failovers
+    failover.old_leader = "n1"
+    assert draw(run, width=80)[4:] == ["Raft: the leader regained its role after 198 ms"]
+    failover.took_the_majority = True
+    assert draw(run, width=80)[4:] == []
 
 
 def test_variants_with_faults_at_other_times_have_their_own_axis():
     runs = [replace(deepcopy(crash()), name=f"demo:{name}") for name in "ab"]
-    assert sum("kill the leader" in line for line in draw(*runs, width=80)) == 1
+    assert sum("leader killed" in line for line in draw(*runs, width=80)) == 1
     for side in runs[1].sides.values():
         side.faults[0].injected_ns = 2_500 * MS
-    axes = [line for line in draw(*runs, width=80) if "kill the leader" in line]
+    axes = [line for line in draw(*runs, width=80) if "leader killed" in line]
     assert ["1 s: " in axes[0], "2 s: " in axes[1]] == [True, True]
 
 

@@ -7,7 +7,7 @@ It prints each wrong figure, and how often each metric was right, a true lower b
 A second table has the lost writes and lost updates of each protocol.
 
 With `--show` it prints the scenario, which `replication simulate` runs, and all its figures. The
-exit code is 1 if a figure is wrong, except for the known disagreements of docs/development.md.
+exit code is 1 if a figure is wrong.
 """
 
 import argparse
@@ -15,12 +15,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
 
-from tests.support.oracle.compare import (
-    Comparison,
-    compare_seed,
-    disagreements,
-    known_disagreements,
-)
+from tests.support.oracle.compare import Comparison, compare_seed, disagreements
 from tests.support.oracle.scenarios import draw_scenario, to_toml
 from tests.support.oracle.truth import ABSENT, Grade
 
@@ -97,7 +92,7 @@ def main() -> int:
     grades: dict[str, Counter[Grade]] = defaultdict(Counter)
     above_zero: Counter[str] = Counter()
     losses: dict[str, Counter[str]] = defaultdict(Counter)
-    wrong_seeds, known_count = [], 0
+    wrong_seeds = []
     for seed, comparisons in zip(
         options.seeds, compare_seeds(options.seeds, options.jobs), strict=True
     ):
@@ -113,14 +108,10 @@ def main() -> int:
             print(*(f"seed {seed}: {line}" for line in wrong), sep="\n", flush=True)
         if disagreements(comparisons):
             wrong_seeds.append(seed)
-        if (known := known_disagreements(comparisons)) and not options.show:
-            print(f"seed {seed}, known disagreement: {known[0]}", flush=True)
-            known_count += 1
     if not options.show:
         print_table(grades, above_zero)
         print_losses(losses)
         print(f"\n{len(wrong_seeds)} of {len(options.seeds)} scenarios have a wrong figure")
-        print(f"{known_count} have a known disagreement about requests at the end of a fault")
         if wrong_seeds:
             print(f"Reproduce: python -m tests.benchmarks.oracle --show --seeds {wrong_seeds[0]}")
     return int(bool(wrong_seeds))

@@ -10,7 +10,7 @@ counts only if its figures are right without the error. The exit code is 1 if an
 import argparse
 
 from tests.benchmarks.oracle import parse_seeds
-from tests.support.oracle.compare import all_disagreements, compare_scenario
+from tests.support.oracle.compare import compare_scenario, disagreements
 from tests.support.oracle.planted_errors import PlantedError, find_disagreements, load_errors
 
 
@@ -18,7 +18,7 @@ def catch(error: PlantedError, seeds: list[int]) -> tuple[str, list[str]] | None
     """Return a case or seed whose figures are wrong only with the error, and those figures."""
     remaining = [error.case, *map(str, seeds)]
     while found := find_disagreements(error.name, remaining):
-        if not all_disagreements(compare_scenario(found[0])):
+        if not disagreements(compare_scenario(found[0])):
             return found
         remaining = remaining[remaining.index(found[0]) + 1 :]
     return None

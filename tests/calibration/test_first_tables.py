@@ -7,7 +7,7 @@ from functools import cache
 import pytest
 
 from tests.support.harness.suites import plan_suite, shipped_suite
-from tests.support.oracle.compare import all_disagreements, compare_run
+from tests.support.oracle.compare import compare_run, disagreements
 from tests.support.oracle.run import observe
 from tests.support.paths import ROOT
 
@@ -56,4 +56,4 @@ def test_the_figures_of_a_first_table_are_graded_and_true(name):
     case = planned_cases(suite)[case_id]
     comparisons = compare_run(observe(case.scenario.plan, case.family))
     assert SHOWN[name] <= {comparison.metric for comparison in comparisons}
-    assert all_disagreements(comparisons) == []
+    assert disagreements(comparisons) == []

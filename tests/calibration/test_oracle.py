@@ -13,28 +13,15 @@ from replication.simulation.execute import simulate
 from tests.support.levels import sample_sizes
 from tests.support.oracle import compare, scenarios
 from tests.support.oracle.compare import (
-    all_disagreements,
     compare_case,
     compare_run,
     compare_seed,
     disagreements,
-    known_disagreements,
     observe_scenario,
 )
 from tests.support.oracle.planted_errors import find_disagreements, load_errors
 from tests.support.oracle.scenarios import load_cases, to_toml
 from tests.support.oracle.truth import ABSENT, MS, Grade, Truth, duration, greatest
-
-# In these, requests that only the healing released count as served during the fault.
-WITH_KNOWN_DISAGREEMENTS = (
-    "two power losses reuse log positions",
-    "every replica is empty at the end",
-    "a leader uses a lost dot again",
-    "a leader reuses a dot after a torn write",
-    "a put that overlapped a delete arrives after the purge",
-    "a replacement fails",
-    "a reused dot does not end the lag",
-)
 
 
 @pytest.mark.quick_cases(
@@ -42,10 +29,7 @@ WITH_KNOWN_DISAGREEMENTS = (
 )
 @pytest.mark.parametrize("name", load_cases())
 def test_the_figures_of_a_stored_case_are_true(name):
-    comparisons = compare_case(name)
-    assert disagreements(comparisons) == []
-    known = known_disagreements(comparisons)
-    assert bool(known) == (name in WITH_KNOWN_DISAGREEMENTS), known
+    assert disagreements(compare_case(name)) == []
 
 
 @pytest.mark.long
@@ -156,7 +140,7 @@ KNOWN_CASES = {
 def test_a_figure_is_present_and_true_where_the_run_has_its_cause(name):
     text, exact, bounds = KNOWN_CASES[name]
     comparisons = compare_run(observe_scenario(text))
-    assert all_disagreements(comparisons) == []
+    assert disagreements(comparisons) == []
     grades = {each.metric: each.grade for each in comparisons if each.value}
     expected = dict.fromkeys(exact, Grade.RIGHT) | dict.fromkeys(bounds, Grade.BOUND)
     assert {metric: grades.get(metric) for metric in expected} == expected
@@ -196,8 +180,6 @@ def test_the_truth_shares_no_code_with_the_figures():
         (duration(300 * MS, 340 * MS, cut_off_ns=200 * MS), 200, True, Grade.BOUND),
         (duration(300 * MS, 340 * MS, cut_off_ns=200 * MS), 400, True, Grade.WRONG),
         (duration(inf, inf, cut_off_ns=200 * MS), 200, False, Grade.WRONG),
-        (Truth(0, 0, known_error=Truth(0, MS)), 1, False, Grade.KNOWN),
-        (Truth(0, 0, known_error=Truth(0, MS)), 2, False, Grade.WRONG),
         (ABSENT, 0, False, Grade.WRONG),
         (ABSENT, None, False, Grade.ABSENT),
         (greatest([ABSENT, Truth(MS, MS), Truth(5 * MS, 5 * MS)]), 1, False, Grade.WRONG),
@@ -218,7 +200,7 @@ def test_a_bound_or_an_absent_figure_is_wrong_unless_the_truth_allows_it(
 def test_every_planted_error_applies_to_the_source():
     errors = load_errors().values()
     assert len([error.as_bug().sources() for error in errors]) >= 10
-    assert {error.case for error in errors} <= load_cases().keys() - WITH_KNOWN_DISAGREEMENTS
+    assert {error.case for error in errors} <= load_cases().keys()
 
 
 @pytest.mark.long

@@ -117,19 +117,15 @@ def test_parts_add_up_to_their_total(seed, family):
         return pytest.approx(sum(metric_value(side, name) or 0 for name in names))
 
     for kind in "read", "write":
-        periods = (f"windows.{period}.{kind}s.due" for period in ("during", "after"))
-        # The baseline leaves out the requests that are in flight at the injection.
-        in_flight = metric_value(side, f"requested-{kind}s") - total(*periods).expected
-        assert 0 <= in_flight - metric_value(side, f"windows.before.{kind}s.due") <= 2
+        periods = (f"windows.{period}.{kind}s.due" for period in ("before", "during", "after"))
+        assert total(*periods) == metric_value(side, f"requested-{kind}s")
         group = side.availability[f"{kind}s"]
         assert group.due == group.ok + group.fail + group.unknown
         assert group.fail + group.unknown == group.refused_conflicts + group.other_failures
         for window in side.windows:
             requests = getattr(window, f"{kind}s")
             assert requests.due == requests.ok + requests.late + requests.fail + requests.unknown
-            assert requests.latency.count <= requests.ok + requests.late * (
-                window.period != "during"
-            )
+            assert requests.latency.count == requests.ok
         sides = [each for each in side.availability.values() if each.partition_side]
         sides = [each for each in sides if each.request_type == kind]
         if sides:

@@ -2,7 +2,7 @@
 
 from statistics import fmean, median
 
-from replication.analysis.metrics.leadership import disables_nodes
+from replication.analysis.metrics.service import classify_requests
 from replication.checker.view import View
 from replication.errors import QuorumTimeout, QuorumUnreachable
 from replication.history import FaultRecord, Operation, Outcome
@@ -67,10 +67,11 @@ def _strict_quorum_cause(view: View) -> str | None:
     # If every node is a replica of every key, a sloppy quorum would have no fallback either.
     if not promises.strict_quorum or len(view.history.nodes) <= promises.n:
         return None
+    phases_ns = view.cached(classify_requests).phase_ns.tolist()
     during = [
         operation
-        for operation, due_ns in zip(requests.operations, requests.intended.tolist(), strict=True)
-        if any(disables_nodes(w.fault) and w.start_ns <= due_ns < w.end_ns for w in view.faults)
+        for operation, at_ns in zip(requests.operations, phases_ns, strict=True)
+        if any(window.start_ns <= at_ns < window.end_ns for window in view.faults)
     ]
     failed = sum(operation.error in _QUORUM_ERRORS for operation in during)
     if failed <= QUORUM_FAILURES_MIN * len(during):

@@ -28,14 +28,15 @@ class Downtime:
 
 
 def client_downtime(
-    view: View, clients: Mask, affected: Mask, start_ns: int, end_ns: int
+    view: View, clients: Mask, affected: Mask, phase_ns: Times, start_ns: int, end_ns: int
 ) -> Downtime:
     """Return the downtime in an interval. The masks select among ``view.columns``.
 
     ``clients`` are the requests of the clients in question, ``affected`` the failed or slow ones.
+    ``phase_ns`` says to which interval a request of an open loop belongs.
     """
     requests, is_closed = view.columns, view.history.closed_loop
-    begun = requests.intended
+    begun = requests.intended if is_closed else phase_ns
     ended = view.cached(_next_request_times) if is_closed else begun + 1
     inside = np.flatnonzero(clients & (begun < end_ns) & (ended > start_ns))
     inside = inside[np.argsort(begun[inside], kind="stable")]

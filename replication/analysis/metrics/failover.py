@@ -51,7 +51,7 @@ from replication.analysis.metrics.leadership import (
     role_history,
 )
 from replication.analysis.metrics.outages import load_outages
-from replication.analysis.metrics.service import classify_fault_ends
+from replication.analysis.metrics.service import classify_requests
 from replication.analysis.records.service import (
     Failover,
     FailoverPrediction,
@@ -370,8 +370,9 @@ def _count_outcomes(view: View, case: _FaultContext, report: Failover, end_ns: i
         return [int(np.count_nonzero(among & mask)) for mask in masks]
 
     _, report.failed, report.unknown, report.redirected = count(inside)
-    # An operation that was acknowledged after the healing was not served by its side.
-    inside &= ~columns.ok | (columns.complete <= case.window.end_ns)
+    classes = view.cached(classify_requests)
+    inside = (classes.phase_ns >= case.at_ns) & (classes.phase_ns < case.window.end_ns)
+    inside &= ~classes.blocked
     report.by_side = [
         PartitionSide(phrases.join_names(side), *count(inside & columns.client_mask(side)))
         for side in case.window.fault.sides
@@ -567,7 +568,7 @@ class _ServedOperations:
     """
 
     def __init__(self, view: View) -> None:
-        columns, blocked = view.columns, view.cached(classify_fault_ends).blocked
+        columns, blocked = view.columns, view.cached(classify_requests).blocked
         latency = columns.complete - columns.intended
         order = np.argsort(columns.intended, kind="stable")
         self._due = columns.intended[order]

@@ -18,7 +18,7 @@ from numpy.typing import NDArray
 from replication.analysis.metrics.failure_causes import most_frequent_cause
 from replication.analysis.metrics.leadership import nodes_in_partition, role_periods
 from replication.analysis.metrics.outages import Outages, find_outages, load_outages
-from replication.analysis.metrics.service import classify_fault_ends, served_mask, success_rate
+from replication.analysis.metrics.service import answered_mask, classify_requests, side_clients
 from replication.analysis.metrics.timeouts import timed_out_mask
 from replication.analysis.records.service import Availability, Percentiles, Region
 from replication.checker.view import FAIL, NEVER, OK, UNKNOWN, Mask, Times, View
@@ -65,31 +65,38 @@ def percentiles_within(view: View, start_ns: int, end_ns: int, *, is_baseline: b
 
 def latency_percentiles(view: View, chosen: Mask) -> Percentiles:
     """Return the latency percentiles of the ``chosen`` requests."""
-    waits_ns = view.cached(waiting_times_ns)
+    waits_ns = view.cached(classify_requests).latency_ns
     acknowledged, timed_out = chosen & view.columns.ok, chosen & view.cached(timed_out_mask)
     requested = int(np.count_nonzero(chosen))
     return censored_percentiles(waits_ns[acknowledged], waits_ns[timed_out], requested)
 
 
 def fault_latency_percentiles(view: View, chosen: Mask) -> Percentiles:
-    """Return the latency percentiles of the ``chosen`` requests, which were due during a fault.
+    """Return the latency percentiles of the ``chosen`` requests, which belong to one phase.
 
-    A request that was blocked until the fault ended ranks like a timeout: it would have waited
-    longer in a longer fault. Undecided requests are left out. There are no percentiles if no
-    request was acknowledged and most were refused.
+    A blocked request ranks like a timeout: it would have waited longer in a longer fault. There are
+    no percentiles if no request was served and most were refused.
     """
-    ends, waits_ns = view.cached(classify_fault_ends), view.cached(waiting_times_ns)
-    decided = chosen & ~ends.undecided
-    acknowledged = decided & view.columns.ok & ~ends.late
-    timed_out = decided & view.cached(timed_out_mask)
-    censored_ns = waits_ns[timed_out | (decided & ends.late)]
+    classes = view.cached(classify_requests)
     result = censored_percentiles(
-        waits_ns[acknowledged], censored_ns, int(np.count_nonzero(decided))
+        classes.latency_ns[chosen & classes.served],
+        classes.latency_ns[chosen & classes.timed_out],
+        int(np.count_nonzero(chosen)),
     )
     if not result.count and (result.refused_share or 0) > 0.5:
         result = Percentiles(refused_share=result.refused_share)
-    result.timed_out = int(np.count_nonzero(timed_out))
+    if chosen.any():
+        # As in the whole run, a compare-and-set that found another value counts as refused.
+        result.refused_share = float((~view.columns.ok & ~classes.timed_out)[chosen].mean())
+    result.timed_out = int(np.count_nonzero(chosen & classes.timed_out & ~classes.blocked))
     return result
+
+
+def success_rate(view: View, chosen: Mask) -> float | None:
+    """Return the fraction of the ``chosen`` requests that were acknowledged in their phase."""
+    acknowledged = view.columns.ok & view.cached(classify_requests).served
+    count = int(np.count_nonzero(chosen))
+    return int(np.count_nonzero(chosen & acknowledged)) / count if count else None
 
 
 def censored_percentiles(
@@ -117,16 +124,6 @@ def censored_percentiles(
     if total > count:
         result.lower_bounds.append("mean_ms")
     return result
-
-
-def waiting_times_ns(view: View) -> Times:
-    """Return how long each request in ``view.columns`` took. Call this through ``View.cached``.
-
-    One that never completed counts until the end of the load.
-    """
-    columns = view.columns
-    end_ns = np.maximum(columns.intended, view.history.load_end_ns)
-    return np.where(columns.complete == NEVER, end_ns, columns.complete) - columns.intended
 
 
 def region_clients(view: View) -> dict[str, list[str]]:
@@ -223,16 +220,17 @@ def availability(view: View) -> dict[str, Availability]:
     """Return the availability of "reads" and "writes", overall and per partition side."""
     history, columns = view.history, view.columns
     results = _read_and_write_availability(view, "", columns.measured, view.cached(load_outages))
-    late = view.cached(classify_fault_ends).late
+    classes = view.cached(classify_requests)
+    late = classes.blocked & columns.ok
     for window in view.faults:
         fault = window.fault
         if not fault_spec(fault.kind).partitions:
             continue
         start_ns = max(window.start_ns, history.measure_start_ns)
         end_ns = min(window.end_ns, history.load_end_ns)
-        during = columns.measured & (columns.intended >= start_ns) & (columns.intended < end_ns)
+        during = columns.measured & (classes.phase_ns >= start_ns) & (classes.phase_ns < end_ns)
         for title, side in zip(_side_names(view, fault), fault.sides, strict=True):
-            on_side = during & columns.client_mask(_side_clients(view, fault, side))
+            on_side = during & columns.client_mask(side_clients(view, fault, side))
             suffix = f" of {title} during fault {fault.number}"
             outages = find_outages(view, on_side, start_ns, end_ns)
             groups = _read_and_write_availability(view, suffix, on_side & ~late, outages)
@@ -267,7 +265,7 @@ def _read_and_write_availability(
 def partition_sides(view: View, fault: FaultRecord) -> dict[str, list[str]]:
     """Return the clients on each side of a partition, by the name of the side."""
     sides = zip(_side_names(view, fault), fault.sides, strict=True)
-    return {name: _side_clients(view, fault, side) for name, side in sides}
+    return {name: side_clients(view, fault, side) for name, side in sides}
 
 
 def _side_names(view: View, fault: FaultRecord) -> list[str]:
@@ -284,16 +282,6 @@ def _side_names(view: View, fault: FaultRecord) -> list[str]:
     ]
 
 
-def _side_clients(view: View, fault: FaultRecord, side: Sequence[str]) -> list[str]:
-    """Return the clients on one side of a network partition.
-
-    If the fault does not list any clients, each client is on the side of its home node.
-    """
-    homes = view.history.clients
-    named = any(name in homes for members in fault.sides for name in members)
-    return [name for name in view.columns.clients if (name if named else homes.get(name)) in side]
-
-
 def _group_availability(view: View, name: str, mask: Mask) -> Availability:
     columns = view.columns
     complete, outcome = columns.complete[mask], columns.outcome[mask]
@@ -303,7 +291,7 @@ def _group_availability(view: View, name: str, mask: Mask) -> Availability:
     result.refused_conflicts, result.other_failures = refused, fail + unknown - refused
     if len(outcome):
         result.ok_share = ok / len(outcome)
-        unserved = np.flatnonzero(mask & ~view.cached(served_mask)).tolist()
+        unserved = np.flatnonzero(mask & ~view.cached(answered_mask)).tolist()
         result.unserved = len(unserved)
         result.failure_cause = most_frequent_cause(view, [columns.operations[i] for i in unserved])
         result.buckets = _outcome_buckets(view, complete, outcome)

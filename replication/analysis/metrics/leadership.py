@@ -1,9 +1,9 @@
 """Leadership over time: roles, elections, leases and split brain.
 
 An election is *needless* if the previous leader could have continued: since its election, no fault
-had stopped it, paused it, or cost it the majority, and no operator had replaced it. Such elections
-result from a timeout that is too short for the network, or from a node that rejoins with a higher
-term.
+had hit its process or its disk, or cost it the majority, and no operator had replaced it. Such
+elections result from a timeout that is too short for the network, or from a node that rejoins with
+a higher term.
 
 A *lease* lets a leader serve reads based on its clock alone. Lease times are those that nodes
 report. A paused leader notices the expiry only when it resumes, so a reported end may be late,
@@ -21,6 +21,8 @@ from collections import defaultdict
 from dataclasses import dataclass
 from itertools import pairwise
 
+import numpy as np
+
 from replication.analysis.checks.lost_writes import lost_writes
 from replication.analysis.records.service import (
     Leadership,
@@ -32,7 +34,7 @@ from replication.analysis.records.service import (
 from replication.checker import phrases
 from replication.checker.view import FaultWindow, View, by_completion, end_ns
 from replication.history import FaultRecord, NodeEvent, Operation, Outcome
-from replication.plan.fault_kinds import fault_spec
+from replication.plan.fault_kinds import FaultScope, fault_spec
 
 DOWN = "down"
 PAUSED = "paused"
@@ -241,18 +243,41 @@ def _is_unnecessary_election(view: View, event: NodeEvent) -> bool:
     if event.fields.get("pre_vote") or not leaders:
         return False
     return not any(
-        _ends_leadership(view, window, leaders[-1].node)
+        _ends_leadership(view, window, leaders[-1])
         for window in view.faults
         if window.overlaps(leaders[-1].at_ns, event.time_ns)
     )
 
 
-def _ends_leadership(view: View, window: FaultWindow, leader: str) -> bool:
+def _ends_leadership(view: View, window: FaultWindow, leader: RoleChange) -> bool:
     spec = fault_spec(window.fault.kind)
     if spec.hands_over and not spec.removes_member:
         return True  # a transfer applies to the current leader, whichever node it names
-    is_affected = leader in affected_nodes(view, window)
-    return is_affected and (spec.hands_over or disables_nodes(window.fault))
+    affected = affected_nodes(view, window)
+    hits_node = spec.scope is FaultScope.NODES and not spec.skews_clock
+    if leader.node in affected and (hits_node or spec.hands_over or spec.partitions):
+        return True
+    may_take_majority = leader.node in affected or 2 * len(affected) >= len(view.history.nodes)
+    return may_take_majority and not _was_in_contact(view, window, leader)
+
+
+def _was_in_contact(view: View, window: FaultWindow, leader: RoleChange) -> bool:
+    """Return whether a leader committed a write or learned of a later term during a fault.
+
+    Without writes, a read counts. Without any request, nothing shows that the leader was isolated.
+    """
+    for change in view.cached(role_history).changes[leader.node]:
+        has_learned = change.role == "follower" and change.term > leader.term
+        if has_learned and window.start_ns < change.at_ns < window.end_ns:
+            return True
+    requests = view.columns
+    sent = (requests.invoke >= window.start_ns) & (requests.invoke < window.end_ns)
+    if not sent.any():
+        return True
+    if (sent & requests.write).any():
+        sent &= requests.write
+    positions = np.flatnonzero(sent & requests.ok & (requests.complete < window.end_ns))
+    return any(requests.operations[position].node == leader.node for position in positions)
 
 
 def lease_periods(view: View) -> list[LeasePeriod]:

@@ -19,8 +19,8 @@ were waiting already, it begins with the last served one. If the workload ends f
 *open*, and its duration is a lower bound.
 
 A run cannot rule out an outage in a gap without a proof, or in an *unobserved* interval: a fault,
-an overlap of faults, a failover or an outage of the other kind, in which no request was served.
-Such an outage may have lasted until the next served request.
+an overlap of faults, a failover or an outage of the other kind, in which no request was served, or
+whose second half lies in a gap. Such an outage may have lasted until the next served request.
 """
 
 from collections.abc import Iterator
@@ -30,11 +30,8 @@ from itertools import combinations_with_replacement
 import numpy as np
 
 from replication.analysis.metrics.leadership import affected_nodes, disables_nodes, role_history
-from replication.analysis.metrics.service import (
-    NORMAL_LATENCY_FACTOR,
-    normal_latency_ns,
-    served_mask,
-)
+from replication.analysis.metrics.normal_latency import NORMAL_LATENCY_FACTOR, normal_latency_ns
+from replication.analysis.metrics.service import answered_mask
 from replication.checker.view import Mask, Times, View
 from replication.plan.fault_kinds import fault_spec
 
@@ -187,7 +184,7 @@ class _OutageDetector:
         self._deadline = self._due + self._normal_ns
         self._clients = np.unique(columns.client[order])
         self._complete = columns.complete[order]
-        self._served = view.cached(served_mask)[order]
+        self._served = view.cached(answered_mask)[order]
         self._needs_leader = view.cached(_needs_leader_mask)[order]
         elections = view.cached(role_history).elections()
         self._elections_ns = [election.at_ns for election in elections]
@@ -234,6 +231,10 @@ class _OutageDetector:
             # A normal latency across the end shows service, unless others waited for that end.
             if not any(gap.start_ns < end_ns <= gap.end_ns for gap in unproven):
                 in_time |= self._complete[inside] <= self._deadline[inside]
+            # A fault can take effect late, as a full disk does, so early service shows nothing.
+            middle_ns = (start_ns + end_ns) // 2
+            if self._faults and any(g.start_ns <= middle_ns < end_ns <= g.end_ns for g in unproven):
+                in_time[:] = False
             may_hide_outage = end_ns - start_ns >= RESOLUTION_NS_MIN or any(
                 max(start_ns, gap.start_ns) < min(end_ns, gap.end_ns) for gap in unproven
             )

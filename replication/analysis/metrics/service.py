@@ -1,32 +1,29 @@
-"""Classifies each request: served or not, its normal latency, and its fate at a fault's end.
-
-Outages, success rates, latencies and recovery times all use these classes. Call the functions
-through ``View.cached``; their masks select among ``view.columns``.
+"""The one rule that says whether a request was served, and in which phase of the run.
 
 A request is *served* if it is acknowledged, or if it is a compare-and-set that found another value.
+It belongs to the phase in which it was due. There is an exception at each edge of a fault:
 
-A request that is due during a crash, pause or partition, and is acknowledged after its end, is
-*late*. A late request that was slow, and already overdue when the healing began, was *blocked*: the
-system did not serve it during the fault. Otherwise an isolated minority would seem available for
-the last ``operation_timeout`` of every partition. Any other late request was only due too close to
-the end. It and all requests due after it are *undecided*, because leaving out only the successes
-would lower the success rate. A late request that the fault only slowed down is undecided by itself:
-it waited no longer than others from its node that succeeded during the fault, or its quorum did not
-need the healing.
+- A request that is in flight at an injection belongs to that fault if it fails, or is slow and
+  slower than any before the faults. One that was already slow in an earlier fault stays there.
+- A request that is answered after a healing began, and took longer than was usual in the fault, was
+  not served during the fault. If it was overdue when the healing began, it is *blocked*, and counts
+  as failed. Otherwise it belongs to the following phase.
+
+Call the functions through ``View.cached``. Their arrays are parallel to ``view.columns``.
 """
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 import numpy as np
 
-from replication.analysis.metrics.leadership import disables_nodes
+from replication.analysis.metrics.healings import find_healings
 from replication.analysis.metrics.timeouts import timed_out_mask
-from replication.checker.view import NEVER, FaultWindow, Mask, Times, View, end_ns
+from replication.checker.view import NEVER, Mask, Times, View
 from replication.errors import Conflict
-from replication.history import FaultRecord, Operation
-from replication.plan.metrics import SLOW_REQUEST_NS
+from replication.history import FaultRecord
 
-NORMAL_LATENCY_FACTOR = 1.5  # times the 90th percentile
+USUAL_LATENCY_FACTOR = 2  # times the slowest similar request in the second half of the fault
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,7 +32,9 @@ class RequestClasses:
 
     due_ns: Times  # for the write of an update, that of its read plus the think time
     latency_ns: Times  # from ``due_ns``; until the end of the load if it never completed
-    phase_ns: Times  # a request belongs to a fault if start_ns <= phase_ns < end_ns
+    # A request belongs to a fault if start_ns <= phase_ns < end_ns. For a measured request, this
+    # lies between the warm-up and the end of the load.
+    phase_ns: Times
     served: Mask
     blocked: Mask  # not served, because only a healing released it
     timed_out: Mask  # not served and not refused: its client gave up, or it was blocked
@@ -44,181 +43,97 @@ class RequestClasses:
 
 def classify_requests(view: View) -> RequestClasses:
     """Return whether each request was served, and in which phase."""
-    requests = view.columns
-    due_ns = requests.intended
-    cut_off_ns = np.maximum(due_ns, view.history.load_end_ns)
+    history, requests = view.history, view.columns
+    due_ns, answered = requests.intended, view.cached(answered_mask)
+    cut_off_ns = np.maximum(due_ns, history.load_end_ns)
     latency_ns = np.where(requests.complete == NEVER, cut_off_ns, requests.complete) - due_ns
-    blocked = view.cached(classify_fault_ends).blocked
-    served = view.cached(served_mask) & ~blocked
+    phase_ns = _apply_injections(view, latency_ns)
+    # The write of an update can be due in the warm-up, and its retry after the load.
+    under_load_ns = np.clip(phase_ns, history.measure_start_ns, history.load_end_ns - 1)
+    phase_ns, served = _apply_healings(view, under_load_ns, latency_ns)
+    phase_ns = np.where(requests.measured, phase_ns, due_ns)
+    blocked = answered & ~served
     timed_out = view.cached(timed_out_mask) | blocked
-    slow = served & (latency_ns > SLOW_REQUEST_NS)
-    return RequestClasses(due_ns, latency_ns, due_ns, served, blocked, timed_out, slow)
+    slow = served & (latency_ns > history.slow_request_ns)
+    return RequestClasses(due_ns, latency_ns, phase_ns, served, blocked, timed_out, slow)
 
 
-def served_mask(view: View) -> Mask:
-    """Return which requests were served."""
+def answered_mask(view: View) -> Mask:
+    """Return which requests got a result at any time. They were either served or blocked."""
     requests = view.columns
     compared = (operation.error == Conflict.__name__ for operation in requests.operations)
     return requests.ok | np.fromiter(compared, dtype=np.bool_, count=len(requests.ok))
 
 
-def normal_latency_ns(view: View) -> Times:
-    """Return, for each request, the highest latency that counts as normal.
-
-    The limit is 1.5 times the 90th percentile latency of the acknowledged requests of the same kind
-    and region before the first fault, however few. If there were none, it is based on the median of
-    those outside faults, some of which may have waited for a recovery. Without those too, it is
-    based on the writes before the fault, of that region or else of all. The last resort is the
-    fastest request.
-    """
-    requests, regions = view.columns, view.history.regions
-    latency_ns = requests.complete - requests.intended
-    before, outside = requests.ok.copy(), requests.ok.copy()
+def _apply_injections(view: View, latency_ns: Times) -> Times:
+    """Return when each request was due, or else the injection that affected it in flight."""
+    requests, slow_ns = view.columns, view.history.slow_request_ns
+    phase_ns = requests.intended.copy()
+    if not view.faults:
+        return phase_ns
+    answered = view.cached(answered_mask)
+    healthy = requests.measured & answered & (requests.complete < view.faults[0].start_ns)
+    affected = ~answered
+    for of_kind in (requests.write, ~requests.write):
+        affected |= of_kind & (latency_ns > latency_ns[healthy & of_kind].max(initial=slow_ns))
+    in_earlier_fault = np.zeros_like(affected)
     for fault in view.faults:
-        before &= requests.complete < fault.start_ns
-        outside &= (requests.complete < fault.start_ns) | (requests.intended > fault.end_ns)
-    normal_ns = np.zeros(len(latency_ns), dtype=np.int64)
-    for region in {regions.get(client) for client in requests.clients}:
-        local = requests.client_mask(
-            client for client in requests.clients if regions.get(client) == region
-        )
-        for group in (local & requests.write, local & ~requests.write):
-            for sample, percentile in (
-                (group & before, 90),
-                (group & outside, 50),
-                (local & requests.write & before, 90),
-                (requests.write & before, 100),
-                (group & requests.ok, 0),
-            ):
-                sample_ns = latency_ns[sample]
-                if len(sample_ns):
-                    usual_ns = np.percentile(sample_ns, percentile, method="inverted_cdf")
-                    normal_ns[group] = int(NORMAL_LATENCY_FACTOR * usual_ns)
-                    break
-    return normal_ns
+        in_flight = (requests.intended < fault.start_ns) & (requests.complete >= fault.start_ns)
+        was_slow = fault.start_ns - requests.intended > slow_ns
+        phase_ns[in_flight & affected & ~(was_slow & in_earlier_fault)] = fault.start_ns
+        in_earlier_fault |= (phase_ns >= fault.start_ns) & (phase_ns < fault.end_ns)
+    return phase_ns
 
 
-@dataclass(frozen=True, slots=True)
-class FaultEnds:
-    """The requests that were in flight when a crash, pause or partition ended."""
-
-    late: Mask
-    undecided: Mask
-
-    @property
-    def blocked(self) -> Mask:
-        return self.late & ~self.undecided
-
-
-def classify_fault_ends(view: View) -> FaultEnds:
-    """Return the late and the undecided requests. Overlapping faults count as one."""
-    requests = view.columns
-    is_slow = requests.complete - requests.intended > SLOW_REQUEST_NS
-    late, undecided = np.zeros_like(requests.ok), np.zeros_like(requests.ok)
-    for start_ns, last in _blocking_periods(view):
-        inside = (requests.intended >= start_ns) & (requests.intended < last.end_ns)
-        crossing = inside & requests.ok & (requests.complete > last.end_ns)
-        late |= crossing
-        waited_ns = _healing_start_ns(view, last) - requests.intended
-        is_overdue = is_slow & (waited_ns > view.cached(normal_latency_ns))
-        too_close_ns = int(requests.intended[crossing & ~is_overdue].min(initial=last.end_ns))
-        undecided |= inside & (requests.intended >= too_close_ns)
-        # Requests of the first half may have waited for a failover.
-        steady = inside & (requests.intended >= (start_ns + last.end_ns) // 2)
-        in_time = inside & requests.ok & ~crossing
-        slowed_ns = _slowed_latency_ns(view, steady & in_time)
-        undecided |= crossing & (waited_ns <= slowed_ns)
-        for position in np.flatnonzero(crossing & ~undecided):
-            request = requests.operations[position]
-            is_quorum_known = bool(request.replicas) or _had_quorum(view, request, in_time, last)
-            undecided[position] = is_quorum_known and _bypassed_faults(view, request)
-    return FaultEnds(late, undecided)
-
-
-def _slowed_latency_ns(view: View, in_time: Mask) -> Times:
-    """Return, for each request, the highest latency of its home node's clients among ``in_time``.
-
-    A fault may slow the clients of a node down without blocking them, as when it sends them to
-    another region.
-    """
-    requests, homes = view.columns, view.history.clients
-    latency_ns = requests.complete - requests.intended
-    slowed_ns = np.zeros_like(latency_ns)
-    for home in {homes.get(client) for client in requests.clients}:
-        local = requests.client_mask(each for each in requests.clients if homes.get(each) == home)
-        slowed_ns[local] = latency_ns[local & in_time].max(initial=0)
-    return slowed_ns
-
-
-def _had_quorum(view: View, request: Operation, in_time: Mask, window: FaultWindow) -> bool:
-    """Return whether a request, whose response lists no replicas, reached a node that could serve.
-
-    If every node has every key, another request that was served ``in_time`` on its side shows
-    that. This one may still have waited for an affected node's write of its key.
-    """
-    promises, requests = view.history.promises, view.columns
-    if promises.has_leader or promises.n or (request.turned_ns or 0) > window.end_ns:
-        return False
-    in_flight = (requests.invoke < window.end_ns) & (requests.complete > window.end_ns)
-    for position in np.flatnonzero(in_flight & requests.write):
-        write = requests.operations[position]
-        if write.key == request.key and write.node in window.fault.nodes:
-            return False
-    alike = np.flatnonzero(in_time & (requests.write == request.kind.is_write))
-    side = next((side for side in window.fault.sides if request.node in side), view.history.nodes)
-    return any(requests.operations[position].node in side for position in alike)
-
-
-def _bypassed_faults(view: View, request: Operation) -> bool:
-    """Return whether a request had a quorum without any fault's healing.
-
-    A write that was sent only after the healing may have waited for its read.
-    """
-    healed = [
-        window.fault
-        for window in view.faults
-        if request.invoke_ns < window.end_ns < end_ns(request) and disables_nodes(window.fault)
-    ]
-    return bool(healed) and all(_bypassed(request, each) for each in healed)
-
-
-def _bypassed(request: Operation, fault: FaultRecord) -> bool:
-    quorum = {request.node, *request.replicas}
-    if fault.takes_down:
-        return quorum.isdisjoint(fault.nodes)
-    # The client may have waited for a silent node, and tried another one only on its answer.
-    contacted = quorum | {request.first_node or request.node}
-    if fault.sides:
-        return any({request.client, *contacted} <= {*side} for side in fault.sides)
-    return contacted.isdisjoint(fault.nodes)
-
-
-def success_rate(view: View, selected: Mask) -> float | None:
-    """Return the fraction of the decided requests that were acknowledged, and were not late."""
-    ends = view.cached(classify_fault_ends)
-    decided = selected & ~ends.undecided
-    count = int(np.count_nonzero(decided))
-    return int(np.count_nonzero(decided & view.columns.ok & ~ends.late)) / count if count else None
-
-
-def _blocking_periods(view: View) -> list[tuple[int, FaultWindow]]:
-    """Return the start of each period of overlapping faults, and the fault that ends it."""
-    periods: list[tuple[int, FaultWindow]] = []
-    for window in sorted(view.faults, key=lambda window: window.start_ns):
-        if not disables_nodes(window.fault):
+def _apply_healings(view: View, phase_ns: Times, latency_ns: Times) -> tuple[Times, Mask]:
+    """Return the instant that decides each request's phase, and which requests were served."""
+    history, requests = view.history, view.columns
+    phase_ns, served = phase_ns.copy(), view.cached(answered_mask).copy()
+    for healing in find_healings(view):
+        earlier = [fault for fault in view.faults if fault.start_ns < healing.start_ns]
+        if not earlier:
             continue
-        if not periods or window.start_ns > periods[-1][1].end_ns:
-            periods.append((window.start_ns, window))
-        elif window.end_ns > periods[-1][1].end_ns:
-            periods[-1] = periods[-1][0], window
-    return periods
+        # Requests of the first half may have waited for a failover.
+        middle_ns = (earlier[-1].start_ns + min(healing.start_ns, history.load_end_ns)) // 2
+        second_half = (requests.complete >= middle_ns) & (requests.complete < healing.start_ns)
+        pending = served & (phase_ns < healing.end_ns) & (requests.complete >= healing.start_ns)
+        waited_ns = healing.start_ns - requests.intended
+        for similar in _similar_requests(view, healing.start_ns):
+            slowest_ns = latency_ns[similar & served & second_half].max(initial=0)
+            usual_ns = USUAL_LATENCY_FACTOR * slowest_ns
+            released = similar & pending & (latency_ns > usual_ns)
+            overdue = waited_ns > max(usual_ns, history.slow_request_ns)
+            served[released & overdue] = False
+            if healing.end_ns < history.load_end_ns:
+                phase_ns[released & ~overdue] = healing.end_ns
+            elif not slowest_ns and (similar & ~served & (requests.complete >= middle_ns)).any():
+                # No phase follows, so they count like the similar requests, which all failed.
+                served[released] = False
+    return phase_ns, served
 
 
-def _healing_start_ns(view: View, window: FaultWindow) -> int:
-    """Return when the first of the fault's nodes was back; the fault ends when all of them are."""
-    restarts_ns = [
-        event.time_ns
-        for event in view.events_named("node_started")
-        if event.node in window.fault.nodes and window.start_ns < event.time_ns <= window.end_ns
-    ]
-    return min(restarts_ns) if restarts_ns and window.fault.takes_down else window.end_ns
+def _similar_requests(view: View, at_ns: int) -> list[Mask]:
+    """Divide the requests into reads and writes, and by the sides of the partitions at a time."""
+    requests = view.columns
+    sides = []
+    for window in view.faults:
+        if window.overlaps(at_ns, at_ns):
+            sides += [{*side_clients(view, window.fault, side)} for side in window.fault.sides]
+    groups: dict[tuple[bool, ...], list[str]] = {}
+    for client in requests.clients:
+        groups.setdefault(tuple(client in side for side in sides), []).append(client)
+    masks = []
+    for clients in groups.values():
+        of_group = requests.client_mask(clients)
+        masks += [of_group & requests.write, of_group & ~requests.write]
+    return masks
+
+
+def side_clients(view: View, fault: FaultRecord, side: Sequence[str]) -> list[str]:
+    """Return the clients on one side of a network partition.
+
+    If the fault does not list any clients, each client is on the side of its home node.
+    """
+    homes = view.history.clients
+    named = any(name in homes for members in fault.sides for name in members)
+    return [name for name in view.columns.clients if (name if named else homes.get(name)) in side]

@@ -1,14 +1,11 @@
 """Availability, latency, stale reads and conflicts before, during and after each fault.
 
-A request belongs to the window in which it was due. *During* is from the injection of a fault until
-it is healed. *Before* and *after* are the adjacent intervals without any fault, so overlapping
-faults share them. Fault 0 denotes all faults together: before the first, during any, and after
-the last. A request that is in flight at the injection is left out of *before*, the baseline.
+``service`` says whether a request was served, and to which window it belongs. *During* is from the
+injection of a fault until it is healed. *Before* and *after* are the adjacent intervals without any
+fault, so overlapping faults share them. Fault 0 denotes all faults together: before the first,
+during any, and after the last. For the side of a partition, *during* covers only the partitions.
 
-``service`` classifies the requests that are in flight when a fault ends. The success rate and the
-latency both count a blocked request as unserved, and both leave out the undecided ones.
-
-A request is *failed or slow* unless it was served within ``SLOW_REQUEST_NS`` of its due time,
+A request is *failed or slow* unless it was served within the history's threshold of its due time,
 retries included. Unlike an outage, this shows a fault that affects only some clients or keys.
 
 A cost that is paid once, such as an election, is a smaller fraction of a longer window, so
@@ -25,11 +22,11 @@ import numpy as np
 from replication.analysis.metrics.downtime import client_downtime
 from replication.analysis.metrics.latency import (
     fault_latency_percentiles,
-    latency_percentiles,
     partition_sides,
     region_clients,
+    success_rate,
 )
-from replication.analysis.metrics.service import classify_fault_ends, served_mask, success_rate
+from replication.analysis.metrics.service import classify_requests
 from replication.analysis.metrics.siblings import classify_siblings
 from replication.analysis.metrics.staleness import stale_reads
 from replication.analysis.records.windows import (
@@ -44,7 +41,6 @@ from replication.analysis.records.windows import (
 from replication.checker.verdicts import versions_identify_writes
 from replication.checker.view import FAIL, UNKNOWN, Mask, View
 from replication.history import FaultRecord, Operation
-from replication.plan.metrics import SLOW_REQUEST_NS
 
 Interval = tuple[int, int]  # [start, end) in nanoseconds
 Groups = dict[str, list[str]]  # clients by the name of their group
@@ -71,14 +67,19 @@ def fault_windows(view: View) -> list[WindowMetrics]:
     injected = [*(start_ns for start_ns, _ in busy), history.load_end_ns]
     quiet = list(zip(healed, injected, strict=True))
     recorder = _FaultWindowMetricsCalculator(view)
-    partitions = [fault.sides for fault in faults if fault.sides]
+    groups = {ALL_CLIENTS: view.columns.clients, **region_clients(view)}
+    metrics = list(recorder.windows(0, [quiet[0]], busy, [quiet[-1]], groups))
+    partitions = [fault for fault in faults if fault.sides]
     # Sides are comparable across faults only if every partition divides the clients alike.
-    common = partitions[0] if partitions and all(s == partitions[0] for s in partitions) else {}
-    metrics = list(recorder.windows(0, [quiet[0]], busy, [quiet[-1]], common))
+    if partitions and all(fault.sides == partitions[0].sides for fault in partitions):
+        divided = _merge_intervals(fault.interval for fault in partitions)
+        metrics += recorder.windows(0, [quiet[0]], divided, [quiet[-1]], partitions[0].sides)
     for fault in faults:
         index = next(i for i, (_, end_ns) in enumerate(busy) if fault.interval[1] <= end_ns)
         before, after = [quiet[index]], [quiet[index + 1]]
-        metrics += recorder.windows(fault.number, before, [fault.interval], after, fault.sides)
+        metrics += recorder.windows(
+            fault.number, before, [fault.interval], after, groups | fault.sides
+        )
     return metrics
 
 
@@ -124,10 +125,10 @@ def _merge_intervals(intervals: Iterable[Interval]) -> list[Interval]:
 class _FaultWindowMetricsCalculator:
     def __init__(self, view: View) -> None:
         self._view = view
-        self._requests = requests = view.columns
-        self._failed = ~view.cached(served_mask)
-        is_slow = requests.complete - requests.intended > SLOW_REQUEST_NS
-        self._failed_or_slow = is_slow | self._failed
+        self._requests = view.columns
+        self._classes = view.cached(classify_requests)
+        self._failed = ~self._classes.served
+        self._failed_or_slow = self._classes.slow | self._failed
         self._stale: Mask | None = None
         self._conflicting: Mask | None = None
         if view.cached(versions_identify_writes):
@@ -140,24 +141,22 @@ class _FaultWindowMetricsCalculator:
         before: Sequence[Interval],
         during: Sequence[Interval],
         after: Sequence[Interval],
-        sides: Groups,
+        groups: Groups,
     ) -> Iterator[WindowMetrics]:
-        """Yield a fault's metrics for all clients, for each region, and for each of ``sides``."""
-        groups = {ALL_CLIENTS: self._requests.clients, **region_clients(self._view), **sides}
+        """Yield a fault's metrics for each of the ``groups`` of clients."""
+        phase_ns = self._classes.phase_ns
         for name, clients in groups.items():
+            eligible = self._requests.client_mask(clients) & self._requests.measured
             for period, intervals in ((BEFORE, before), (DURING, during), (AFTER, after)):
-                eligible = self._requests.client_mask(clients)
-                if period == BEFORE:
-                    eligible &= self._requests.complete < intervals[-1][1]
-                selected = self._due_in(intervals) & eligible
+                selected = self._belongs_to(intervals) & eligible
                 due, affected = _count_true(selected), _count_true(selected & self._failed_or_slow)
                 duration_ns = sum(end_ns - start_ns for start_ns, end_ns in intervals)
                 second_halves = [((start + end) // 2, end) for start, end in intervals]
-                lasting = selected & self._due_in(second_halves)
+                lasting = selected & self._belongs_to(second_halves)
                 answered_reads = selected & ~self._requests.write & self._requests.ok
                 bursts = [
-                    client_downtime(self._view, eligible, self._failed_or_slow, *interval)
-                    for interval in intervals
+                    client_downtime(self._view, eligible, self._failed_or_slow, phase_ns, *each)
+                    for each in intervals
                 ]
                 downtime_ns = sum(burst.duration_ns for burst in bursts)
                 is_cut_off = any(burst.is_open for burst in bursts)
@@ -167,8 +166,8 @@ class _FaultWindowMetricsCalculator:
                     period,
                     name,
                     duration_ns,
-                    reads=self._outcomes(selected & ~self._requests.write, period),
-                    writes=self._outcomes(selected & self._requests.write, period),
+                    reads=self._outcomes(selected & ~self._requests.write),
+                    writes=self._outcomes(selected & self._requests.write),
                     stale_reads=_count_among(selected, self._stale),
                     conflicts=_count_among(selected, self._conflicting),
                     requests=due,
@@ -179,28 +178,26 @@ class _FaultWindowMetricsCalculator:
                     stale_read_share=_fraction_among(answered_reads, self._stale),
                     lower_bounds=["client_downtime_ns"] if is_cut_off else [],
                     failed_share=_fraction_among(selected, self._failed),
-                    slow_share=_fraction_among(selected, self._failed_or_slow & ~self._failed),
+                    slow_share=_fraction_among(selected, self._classes.slow),
                 )
 
-    def _outcomes(self, selected: Mask, period: str) -> RequestMetrics:
-        requests, ends = self._requests, self._view.cached(classify_fault_ends)
-        percentiles = fault_latency_percentiles if period == DURING else latency_percentiles
+    def _outcomes(self, selected: Mask) -> RequestMetrics:
+        requests, blocked = self._requests, self._classes.blocked
         return RequestMetrics(
             due=_count_true(selected),
-            ok=_count_true(selected & requests.ok & ~ends.late),
-            late=_count_true(selected & ends.late),
+            ok=_count_true(selected & requests.ok & ~blocked),
+            late=_count_true(selected & requests.ok & blocked),
             fail=_count_true(selected & (requests.outcome == FAIL)),
             unknown=_count_true(selected & (requests.outcome == UNKNOWN)),
             ok_share=success_rate(self._view, selected),
-            latency=percentiles(self._view, selected),
-            undecided=_count_true(selected & ends.undecided),
+            latency=fault_latency_percentiles(self._view, selected),
         )
 
-    def _due_in(self, intervals: Sequence[Interval]) -> Mask:
-        due = self._requests.intended
-        inside = np.zeros(len(due), dtype=np.bool_)
+    def _belongs_to(self, intervals: Sequence[Interval]) -> Mask:
+        at_ns = self._classes.phase_ns
+        inside = np.zeros(len(at_ns), dtype=np.bool_)
         for start_ns, end_ns in intervals:
-            inside |= (due >= start_ns) & (due < end_ns)
+            inside |= (at_ns >= start_ns) & (at_ns < end_ns)
         return inside
 
     def _mask(self, operations: Iterable[Operation]) -> Mask:

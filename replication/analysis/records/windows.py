@@ -21,14 +21,14 @@ def window_name(period: str, clients: str = ALL_CLIENTS, fault: int = 0) -> str:
 class RequestMetrics:
     """The outcomes and latencies of the reads or the writes that were due in a window."""
 
-    due: int = 0  # number of requests scheduled to start in the window
+    due: int = 0  # number of requests that belong to the window
     ok: int = 0
-    late: int = 0  # requests acknowledged after a crash, pause or partition ended; not part of ok
+    late: int = 0  # requests that were blocked until a healing, then acknowledged; not part of ok
     fail: int = 0
     unknown: int = 0
-    ok_share: float | None = None  # success rate of the due requests but the undecided ones, 0 to 1
+    ok_share: float | None = None  # success rate of the due requests, 0 to 1
     latency: Percentiles = field(default_factory=Percentiles)  # of all that were not refused
-    undecided: int = 0  # requests due too close to the fault's end to be served before it
+    undecided: int = 0  # only in earlier releases: requests that the success rate left out
 
 
 @dataclass(slots=True)
@@ -45,11 +45,11 @@ class WindowMetrics:
     stale_reads: int | None = None  # stale reads in the window; None: the workload can't show them
     conflicts: int | None = None  # writes in the window that became a sibling of an earlier one
     requests: int | None = None  # reads and writes that were due in the window
-    failed_or_slow: int | None = None  # requests that failed or were not served within 50 ms
+    failed_or_slow: int | None = None  # requests that failed or were slow
     failed_or_slow_share: float | None = None  # those as a fraction of the requests, 0 to 1
     client_downtime_ns: int | None = None  # mean time that a client lost in their first burst
     lasting_failed_or_slow_share: float | None = None  # their fraction in the window's second half
     stale_read_share: float | None = None  # stale reads as a fraction of the successful reads
     lower_bounds: list[str] = field(default_factory=list)  # durations that the window's end cut off
     failed_share: float | None = None  # fraction of the requests that failed or timed out
-    slow_share: float | None = None  # fraction of the requests that were served, but after 50 ms
+    slow_share: float | None = None  # fraction of the requests that were served, but slowly

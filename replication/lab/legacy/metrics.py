@@ -25,7 +25,12 @@ from replication.checker.view import View, end_ns
 from replication.history import History, Outcome
 from replication.lab.legacy.convergence import with_earlier_convergence
 from replication.lab.legacy.outages import longest_outage, normal_latency_ns
-from replication.lab.legacy.windows import window_in_version_4, window_in_version_5
+from replication.lab.legacy.windows import (
+    SLOW_REQUEST_NS,
+    window_in_version_4,
+    window_in_version_5,
+    window_in_version_6,
+)
 from replication.plan.metrics import find_metric, is_fraction, unit_ns
 from replication.protocol import Family
 
@@ -75,7 +80,11 @@ def analyse_as_released(history: History, release: int) -> SideFindings:
 
 
 def _analyse_in_version_6(history: History) -> SideFindings:
+    history = replace(history, slow_request_ns=SLOW_REQUEST_NS)
     side, view = analyse(history), View(history)
+    for index, window in enumerate(side.windows):
+        if window.name == DURING:
+            side.windows[index] = window_in_version_6(window, view)
     period_ns = history.measure_start_ns, history.load_end_ns
     outages = find_outages(view, view.columns.measured, *period_ns, weighs_faults=False)
     for name in outages.keys() & {"reads", "writes"}:

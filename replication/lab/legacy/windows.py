@@ -1,17 +1,22 @@
-"""The metrics during the faults of a run, as ``metric_definitions`` 4 and 5 defined them."""
+"""The metrics during the faults of a run, as ``metric_definitions`` 4 to 6 defined them."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 import numpy as np
 
-from replication.analysis.metrics.latency import latency_percentiles
+from replication.analysis.metrics.downtime import client_downtime
+from replication.analysis.metrics.latency import censored_percentiles, latency_percentiles
 from replication.analysis.metrics.leadership import disables_nodes
+from replication.analysis.metrics.service import classify_requests
+from replication.analysis.metrics.timeouts import timed_out_mask
+from replication.analysis.records.service import Percentiles
 from replication.analysis.records.windows import RequestMetrics, WindowMetrics
 from replication.checker.view import Mask, Times, View
+from replication.lab.legacy.fault_ends import classify_fault_ends
 from replication.lab.legacy.outages import served_mask
 
-_SLOW_REQUEST_NS = 50_000_000
+SLOW_REQUEST_NS = 50_000_000
 # A burst of failed or slow requests ends after this much time and this many requests without one.
 _QUIET_NS = 500_000_000
 _QUIET_REQUESTS = 30
@@ -57,6 +62,37 @@ def window_in_version_5(window: WindowMetrics, view: View, normal_ns: Times) -> 
     result.client_downtime_ns = downtime_ns if due.any() or downtime_ns else None
     if any(is_open for _, is_open in bursts):
         result.lower_bounds = ["client_downtime_ns"]
+    return result
+
+
+def window_in_version_6(window: WindowMetrics, view: View) -> WindowMetrics:
+    """Return the ``window`` of all faults and clients with the values of version 6."""
+    requests, intervals = view.columns, _fault_intervals(view)
+    late, undecided = classify_fault_ends(view)
+    due, affected = _due_in(view, intervals), _failed_or_slow(view)
+    result = _with_outcomes(window, view, due, late, undecided)
+    result.reads.latency = _censor_late(view, due & ~undecided & ~requests.write, late)
+    result.writes.latency = _censor_late(view, due & ~undecided & requests.write, late)
+    result.failed_or_slow_share = float(affected[due].mean()) if due.any() else None
+    clients = np.ones_like(due)
+    bursts = [client_downtime(view, clients, affected, requests.intended, *i) for i in intervals]
+    downtime_ns = sum(burst.duration_ns for burst in bursts)
+    result.client_downtime_ns = downtime_ns if due.any() or downtime_ns else None
+    if any(burst.is_open for burst in bursts):
+        result.lower_bounds = ["client_downtime_ns"]
+    return result
+
+
+def _censor_late(view: View, chosen: Mask, late: Mask) -> Percentiles:
+    """Return the latencies of the ``chosen`` requests, among which late ones rank like timeouts."""
+    latency_ns = view.cached(classify_requests).latency_ns
+    result = censored_percentiles(
+        latency_ns[chosen & view.columns.ok & ~late],
+        latency_ns[chosen & (view.cached(timed_out_mask) | late)],
+        int(np.count_nonzero(chosen)),
+    )
+    if not result.count and (result.refused_share or 0) > 0.5:
+        return Percentiles(refused_share=result.refused_share)
     return result
 
 
@@ -114,7 +150,7 @@ def _next_request_times(view: View) -> Times:
 
 def _failed_or_slow(view: View) -> Mask:
     requests = view.columns
-    return (requests.complete - requests.intended > _SLOW_REQUEST_NS) | ~view.cached(served_mask)
+    return (requests.complete - requests.intended > SLOW_REQUEST_NS) | ~view.cached(served_mask)
 
 
 def _outlasting(view: View, interval: Interval) -> Mask:

@@ -8,7 +8,7 @@ from replication import api
 from replication.analysis.analyse import analyse, judge
 from replication.analysis.headline.compose import build_headline
 from replication.analysis.metrics.lookup import metric_value
-from replication.analysis.metrics.service import normal_latency_ns
+from replication.analysis.metrics.normal_latency import normal_latency_ns
 from replication.checker.findings import Verdict
 from replication.checker.view import View
 from replication.plan.model import Expectation

@@ -39,12 +39,12 @@ target = "Frankfurt"
 
 
 def partitioned_side():
-    """c1 fails from 300 ms on, and its last blocked write succeeds after healing at 600 ms."""
+    """c1 fails from 300 ms on, and a blocked write succeeds after healing at 600 ms."""
     script = Script(load_ms=1_000)
     script.fault("partition", ["n1", "n2"], 300, 600, sides=SIDES)
     for due in range(0, 1_000, 20):
-        failed = 300 <= due < 580
-        end = 650 if due == 580 else due + 1
+        failed = 300 <= due < 600 and due != 540
+        end = 650 if due == 540 else due + 1
         script.write("c1", "k", due, end, outcome=FAIL if failed else OK)
         script.write("c3", "k", due + 19.5, due + 20.5)  # one is in flight at the healing
     return analyse(script.history)
@@ -55,7 +55,7 @@ def test_a_fault_is_not_averaged_with_healthy_time():
     rates = [
         metric_value(side, f"windows.{p}.writes.ok_share") for p in ("before", "during", "after")
     ]
-    assert rates == [1, 14 / 29, 1]  # c3's last write was due too late to count
+    assert rates == [1, 0.5, 1]
     assert metric_value(side, "writes-acknowledged") == 0.86
 
 
@@ -71,7 +71,10 @@ def test_writes_that_waited_do_not_set_the_normal_latency_after_a_short_healthy_
     script.fault("partition", ["n1", "n2"], 100, 600, sides=SIDES)
     for number, due in enumerate(range(0, 1_000, 20)):
         script.write(f"c{number}", "k", due, 610 if 100 <= due < 600 else due + 1)
-    assert metric_value(analyse(script.history), "fault-late-writes") == 25
+    side = analyse(script.history)
+    # The last two writes were not yet overdue at the healing.
+    assert metric_value(side, "fault-late-writes") == 23
+    assert metric_value(side, "fault-writes-acknowledged") == 0
 
 
 def test_before_and_after_contain_no_other_fault():
@@ -138,8 +141,9 @@ def test_an_isolated_client_with_few_writes_has_none_acknowledged(due_ms, wait_m
     script.write("c3", "k", 500, 502)
     side = analyse(script.history)
     minority = "windows.during_minority_side.writes"
-    assert [metric_value(side, f"{minority}.{n}") for n in ("ok", "ok_share", "late")] == [0, 0, 1]
-    assert metric_value(side, f"{minority}.undecided") == (due_ms > 900)
+    assert [metric_value(side, f"{minority}.{n}") for n in ("ok", "ok_share")] == [0, 0]
+    assert metric_value(side, f"{minority}.late") == (due_ms == 900)
+    assert metric_value(side, "windows.after.writes.ok") == (due_ms > 900)
 
 
 def test_requests_in_flight_at_the_healing_do_not_bias_the_success_rate():
@@ -152,7 +156,7 @@ def test_requests_in_flight_at_the_healing_do_not_bias_the_success_rate():
         script.write("c1", "k", due, due + 1, outcome=FAIL if is_isolated else OK)
     side = analyse(script.history)
     assert metric_value(side, "fault-writes-acknowledged") == 0.5
-    assert describe_denominator("fault-writes-acknowledged", side) == " of 36 writes"
+    assert describe_denominator("fault-writes-acknowledged", side) == " of 50 writes"
 
 
 def test_failed_requests_are_shown_apart_from_slow_ones():
@@ -228,5 +232,5 @@ def test_a_write_that_is_as_slow_as_all_others_in_the_fault_was_not_blocked():
     for due in range(600, 1_400, 195):
         script.write("c1", f"k{due}", due, due + 150)
     side = analyse(script.history)
-    assert metric_value(side, "fault-late-writes") == 1
+    assert metric_value(side, "fault-late-writes") == 0
     assert metric_value(side, "fault-writes-acknowledged") == 1

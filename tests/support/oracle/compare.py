@@ -100,12 +100,3 @@ def compare_scenario(scenario: str) -> list[Comparison]:
 
 def disagreements(comparisons: list[Comparison]) -> list[str]:
     return [str(comparison) for comparison in comparisons if comparison.grade is Grade.WRONG]
-
-
-def known_disagreements(comparisons: list[Comparison]) -> list[str]:
-    """Return the figures that are wrong only about requests in flight at the end of a fault."""
-    return [str(comparison) for comparison in comparisons if comparison.grade is Grade.KNOWN]
-
-
-def all_disagreements(comparisons: list[Comparison]) -> list[str]:
-    return disagreements(comparisons) + known_disagreements(comparisons)

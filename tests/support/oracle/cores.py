@@ -39,6 +39,7 @@ class Role(NamedTuple):
     leader: str = ""  # as far as the node knows
     suspected: frozenset[str] = frozenset()
     members: frozenset[str] = frozenset()  # empty during a membership change
+    shard_members: tuple[tuple[str, frozenset[str]], ...] = ()  # the same for each shard
 
 
 def _write_id(message: Any) -> str:
@@ -123,8 +124,10 @@ class ShardedReader(CoreReader):
         return {group.name: group.core.replica.log._data for group in core.groups}
 
     def role(self, core):
-        memberships = {RaftReader().role(group.core).members for group in core.groups}
-        return Role("replica", members=memberships.pop() if len(memberships) == 1 else frozenset())
+        shards = {group.name: RaftReader().role(group.core).members for group in core.groups}
+        memberships = {*shards.values()}
+        members = memberships.pop() if len(memberships) == 1 else frozenset()
+        return Role("replica", members=members, shard_members=(*shards.items(),))
 
 
 class PrimaryBackupReader(CoreReader):

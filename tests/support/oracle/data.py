@@ -5,13 +5,13 @@ from math import inf
 
 from replication.history import Operation, OperationKind, Outcome
 from tests.support.oracle.conflicts import were_concurrent
+from tests.support.oracle.fates import fault_intervals, fraction_range, possible_fates, within
 from tests.support.oracle.replicas import (
     includes,
     is_outranked,
     versions_of,
     was_purged,
 )
-from tests.support.oracle.requests import due_in_faults
 from tests.support.oracle.run import Run, end_ns, is_ok
 from tests.support.oracle.survival import final_states, reachable
 from tests.support.oracle.truth import ABSENT, Truth, Truths, exactly
@@ -178,12 +178,24 @@ def _staleness_truths(run: Run) -> Truths:
     if possible:
         ages_ns = max(certain.values(), default=0), max(possible.values())
         truths["stale-age-max"] = Truth(*ages_ns, tolerance=1, may_be_absent=not certain)
-    during = {op.index for op in due_in_faults(run)}
-    counts = len(during & certain.keys()), len(during & possible.keys())
-    truths["fault-stale-reads"] = Truth(*counts, may_be_absent=not during) if run.faults else ABSENT
     truths["stale-share"] = _share(len(certain), len(possible), len(reads))
-    truths["fault-stale-share"] = _share(*counts, sum(read.index in during for read in reads))
-    return truths
+    return truths | _stale_in_faults(run, {*certain}, {*possible})
+
+
+def _stale_in_faults(run: Run, certain: set[int], possible: set[int]) -> Truths:
+    """Return the figures of the faults, given the indexes of the stale reads."""
+    if not run.faults:
+        return dict.fromkeys(("fault-stale-reads", "fault-stale-share"), ABSENT)
+    fates = [f for f in possible_fates(run) if is_ok(f[0].op) and not f[0].op.kind.is_write]
+    reads = within(fates, fault_intervals(run.faults))
+    low = sum(all(fate and fate.op.index in certain for fate in choices) for choices in reads)
+    high = sum(any(fate and fate.op.index in possible for fate in choices) for choices in reads)
+    lowest = fraction_range(reads, lambda fate: fate.op.index in certain)
+    highest = fraction_range(reads, lambda fate: fate.op.index in possible)
+    return {
+        "fault-stale-reads": Truth(low, high, may_be_absent=not reads),
+        "fault-stale-share": Truth(lowest.low, highest.high, may_be_absent=lowest.may_be_absent),
+    }
 
 
 def _share(low: int, high: int, total: int) -> Truth:

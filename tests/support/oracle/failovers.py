@@ -205,19 +205,24 @@ def _leader_steps(run: Run, failover: Failover) -> Truths:
     # A request may be sent just before the election, and the node may hold it until then.
     sent_ns = [op.turned_ns or op.invoke_ns for op in served]
     redirected_ns = min((at_ns for at_ns in sent_ns if at_ns >= new.start_ns), default=inf)
-    # It may follow a promoted node before that has the confirmation which it needs to serve.
-    back_ns = run.nodes[old.node].role.first(
-        fault.start_ns,
-        lambda role: (
+
+    def follows(role: Role) -> bool:
+        return (
             role.name == "follower" and role.term > old.term and role.leader not in ("", old.node)
-        ),
-    )
+        )
+
+    # It may follow a promoted node before that has the confirmation which it needs to serve.
+    back_ns = durable_ns = run.nodes[old.node].role.first(fault.start_ns, follows)
+    for stall in run.faults:
+        # The new term is not durable while its disk hangs, so a crash can undo the return.
+        if old.node in stall.stalled and stall.is_active(back_ns):
+            durable_ns = run.nodes[old.node].role.first(stall.end_ns, follows)
     steps = {
         "detected": detected,
         "elected": _step(run, fault, new.start_ns),
         "redirected": _step(run, fault, min([*sent_ns, redirected_ns]), redirected_ns),
         "first-write": _step(run, fault, written_ns),
-        "old-leader-back": _step(run, fault, back_ns),
+        "old-leader-back": _step(run, fault, back_ns, durable_ns),
     }
     if (
         fault.is_graceful and old.node in fault.down

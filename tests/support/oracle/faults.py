@@ -22,6 +22,7 @@ class Fault:
     stalled: frozenset[str]  # their disks hang
     dropped_links: frozenset[tuple[str, str]]  # source and destination
     is_graceful: bool
+    is_healed: bool  # false for a command that stops no node
 
     @property
     def blocks(self) -> bool:
@@ -68,4 +69,5 @@ def observe_fault(
         stalled=targets if stalls else frozenset(),
         dropped_links=frozenset((rule.source, rule.destination) for rule in dropping),
         is_graceful=spec.is_graceful,
+        is_healed=bool(restarts_ns) or not record.momentary,
     )

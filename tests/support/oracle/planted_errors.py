@@ -44,10 +44,10 @@ def find_disagreements(name: str, scenarios: Iterable[str]) -> tuple[str, list[s
 def main(name: str, *scenarios: str) -> None:
     plant(load_errors()[name].as_bug())
     # The analysis must be imported after the error is planted.
-    from tests.support.oracle.compare import all_disagreements, compare_scenario
+    from tests.support.oracle.compare import compare_scenario, disagreements
 
     for scenario in scenarios:
-        if wrong := all_disagreements(compare_scenario(scenario)):
+        if wrong := disagreements(compare_scenario(scenario)):
             print(json.dumps([scenario, wrong]))
             return
 

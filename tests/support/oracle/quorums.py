@@ -3,6 +3,7 @@
 from itertools import pairwise
 from math import inf
 
+from replication.history import Operation
 from tests.support.oracle.run import Run
 
 
@@ -39,6 +40,18 @@ def _quorum_size(run: Run, is_write: bool, time_ns: float) -> int:
     if run.member_change and time_ns >= run.member_change.start_ns:
         count = min(count, len(run.members))
     return count // 2 + 1
+
+
+def could_reach_quorum(run: Run, op: Operation, start_ns: float, until_ns: float) -> bool:
+    """Return whether a request's client had a node with a quorum at either end of an interval."""
+    for time_ns in start_ns, until_ns - 1:
+        needed = _quorum_size(run, op.kind.is_write, time_ns)
+        for node in run.history.nodes:
+            if any(f.is_active(time_ns) and f.disconnects(op.client, node) for f in run.faults):
+                continue
+            if len(reachable_nodes(run, node, time_ns, op.kind.is_write)) >= needed:
+                return True
+    return False
 
 
 def intervals_without_quorum(run: Run, is_write: bool) -> list[tuple[float, float]]:

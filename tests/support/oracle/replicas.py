@@ -135,6 +135,11 @@ def _replicated_ns(run: Run, write: Operation) -> tuple[float, float]:
             high_ns = old_ns
         elif write.invoke_ns <= change.end_ns + POLL_NS:
             high_ns = max(high_ns, change.end_ns + POLL_NS)
+    if write.repeats and run.protocol == "primary_backup":
+        # A retry is logged again. That entry arrives no later than the next write does.
+        later = [w for w in run.acknowledged if w.term == write.term and not w.repeats]
+        later_ns = [_replicated_ns(run, w)[1] for w in later if w.log_index > write.log_index]
+        high_ns = max(high_ns, min(later_ns, default=inf))
     # After a purge, a later version need not descend from the write.
     may_lack = is_rolled_back(run, write) or was_purged(run, write.key)
     return low_ns, inf if may_lack else high_ns
@@ -152,6 +157,18 @@ def _membership_truths(run: Run) -> Truths:
     last_ns = max((at_ns for at_ns in times_ns if at_ns < inf), default=inf)
     if any(change.is_active(leadership.start_ns) for leadership in leaderships(run)):
         last_ns += COMMAND_NS  # one more attempt finds the new leader
-    low_ns, high_ns = min(times_ns) - change.start_ns, last_ns + COMMAND_NS - change.start_ns
+    first_ns = min(*times_ns, _all_shards_changed_ns(run))
+    low_ns, high_ns = first_ns - change.start_ns, last_ns + COMMAND_NS - change.start_ns
     truth = duration(low_ns, high_ns, run.end_ns - change.start_ns)
     return {"member-change": replace(truth, may_be_absent=low_ns == inf)}
+
+
+def _all_shards_changed_ns(run: Run) -> float:
+    """Return when each shard had a node that knew its new members. Their leaders may differ."""
+    known_ns: dict[str, float] = {}
+    for record in run.nodes.values():
+        for time_ns, _, role in record.role.changes():
+            for shard, members in role.shard_members:
+                if members == run.members:
+                    known_ns[shard] = min(time_ns, known_ns.get(shard, inf))
+    return max(known_ns.values(), default=inf)

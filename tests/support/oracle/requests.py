@@ -2,16 +2,25 @@
 
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from itertools import pairwise, product
 from math import inf
 
-from replication.history import Operation
-from tests.support.oracle.faults import Fault
-from tests.support.oracle.run import Run, end_ns, is_ok, is_served, latency_ns
+from replication.history import Operation, Outcome
+from tests.support.oracle.fates import (
+    Choices,
+    Fate,
+    Intervals,
+    fault_intervals,
+    fraction_range,
+    is_slow,
+    possible_fates,
+    within,
+)
+from tests.support.oracle.run import Run, is_ok, is_served, latency_ns
 from tests.support.oracle.truth import (
     ABSENT,
     MS,
-    NOTICEABLE_NS,
     TIME_TOLERANCE_NS,
     Truth,
     Truths,
@@ -19,7 +28,6 @@ from tests.support.oracle.truth import (
     percentile,
 )
 
-SLOW_NS = 50 * MS  # as in the label of `fault-failed-or-slow`
 LATENCY_TOLERANCE_NS = 1_000
 # A burst of failed or slow requests ends with so long a time and so many requests without any.
 QUIET_NS, QUIET_REQUESTS = 500 * MS, 30
@@ -40,22 +48,6 @@ def healthy_latencies_ns(run: Run, is_write: bool) -> list[float]:
     return [latency_ns(op) for op in of_kind(run.healthy, is_write) or run.healthy] or [0]
 
 
-def fault_intervals(faults: Sequence[Fault]) -> list[tuple[float, float]]:
-    """Return the disjoint intervals in which any of these faults was active."""
-    intervals: list[tuple[float, float]] = []
-    for fault in faults:
-        if intervals and fault.start_ns <= intervals[-1][1]:
-            intervals[-1] = intervals[-1][0], max(intervals[-1][1], fault.end_ns)
-        else:
-            intervals.append((fault.start_ns, fault.end_ns))
-    return intervals
-
-
-def due_in_faults(run: Run) -> list[Operation]:
-    intervals = fault_intervals(run.faults)
-    return [op for op in run.measured if any(a <= op.intended_ns < b for a, b in intervals)]
-
-
 def request_truths(run: Run) -> Truths:
     truths: Truths = {}
     for kind, is_write in KINDS.items():
@@ -68,25 +60,43 @@ def request_truths(run: Run) -> Truths:
     truths |= _regional_latencies(run)
     if not run.faults:
         return truths | dict.fromkeys(OF_A_FAULT, ABSENT)
-    during = due_in_faults(run)
-    affected = [op for op in during if not is_served(op) or latency_ns(op) > SLOW_NS]
-    truths["fault-failed"] = fraction(sum(not is_served(op) for op in during), len(during))
-    truths["fault-failed-or-slow"] = fraction(len(affected), len(during))
-    truths["fault-lasting-failed-or-slow"] = fraction(
-        _count_lasting(run, affected), _count_lasting(run, during)
-    )
+    return truths | _fault_truths(run)
+
+
+def _fault_truths(run: Run) -> Truths:
+    fates = possible_fates(run)
+    intervals = [(a, min(b, run.end_ns)) for a, b in fault_intervals(run.faults)]
+    during = within(fates, intervals)
+    lasting = within(fates, [((a + b) // 2, b) for a, b in intervals])
+    truths = {
+        "fault-failed": fraction_range(during, lambda fate: not fate.is_served),
+        "fault-failed-or-slow": fraction_range(during, partial(_is_affected, run)),
+        "fault-lasting-failed-or-slow": fraction_range(lasting, partial(_is_affected, run)),
+    }
     if during and not run.history.closed_loop:
-        truths["fault-client-downtime"] = _disruption(run, during, affected)
-    first_ns = run.faults[0].start_ns
-    before = [op for op in run.measured if op.intended_ns >= run.start_ns and end_ns(op) < first_ns]
+        truths["fault-client-downtime"] = _disruption(run, fates, intervals)
+    partitions = fault_intervals([fault for fault in run.faults if fault.sides])
     for kind, is_write in KINDS.items():
-        truths[f"baseline-{kind}-p50"] = _latency(of_kind(before, is_write), 0.5)
-        truths |= _during_faults(run, kind, of_kind(during, is_write))
+        requests = [each for each in fates if each[0].op.kind.is_write == is_write]
+        before = within(requests, [(run.start_ns, run.faults[0].start_ns)])
+        during = within(requests, intervals)
+        truths[f"baseline-{kind}-p50"] = _phase_latency(before, 0.5)
+        truths[f"fault-{kind}-p50"] = _phase_latency(during, 0.5)
+        truths[f"fault-{kind}-p99"] = _phase_latency(during, 0.99)
+        truths[f"fault-{kind}s-acknowledged"] = fraction_range(during, _is_acknowledged)
         for side, clients in _partition_sides(run).items():
-            if requests := [op for op in of_kind(during, is_write) if op.client in clients]:
-                rate = _during_faults(run, kind, requests)[f"fault-{kind}s-acknowledged"]
+            if local := within((r for r in requests if r[0].op.client in clients), partitions):
+                rate = fraction_range(local, _is_acknowledged)
                 truths[f"windows.during_{side}_side.{kind}s.ok_share"] = rate
     return truths
+
+
+def _is_affected(run: Run, fate: Fate) -> bool:
+    return not fate.is_served or is_slow(run, fate.op)
+
+
+def _is_acknowledged(fate: Fate) -> bool:
+    return fate.is_served and is_ok(fate.op)
 
 
 def _regional_latencies(run: Run) -> Truths:
@@ -114,182 +124,51 @@ def _partition_sides(run: Run) -> dict[str, list[str]]:
     return {"minority": small, "majority": large} if has_majority else {}
 
 
-def _count_lasting(run: Run, requests: list[Operation]) -> int:
-    """Count the requests that were due in the second half of a fault's time under load."""
-    count = 0
-    for start_ns, healed_ns in fault_intervals(run.faults):
-        until_ns = min(healed_ns, run.end_ns)
-        count += sum((start_ns + until_ns) // 2 <= op.intended_ns < until_ns for op in requests)
-    return count
-
-
-def _disruption(run: Run, during: list[Operation], affected: list[Operation]) -> Truth:
+def _disruption(run: Run, fates: list[list[Fate]], intervals: Intervals) -> Truth:
     """Return the failed or slow requests as a time: at least their first burst, at most all."""
     low_ns = high_ns = 0.0
-    may_go_on = False
-    for start_ns, healed_ns in fault_intervals(run.faults):
-        until_ns = min(healed_ns, run.end_ns)
-        due, bad = (
-            sorted(op.intended_ns for op in ops if start_ns <= op.intended_ns < until_ns)
-            for ops in (during, affected)
-        )
-        if not bad:
+    may_go_on, may_be_absent = False, True
+    for start_ns, until_ns in intervals:
+        requests = within(fates, [(start_ns, until_ns)])
+        may_be_absent &= all(None in choices for choices in requests)
+        certain, possible, unaffected = [], [], []
+        for choices in requests:
+            affected_ns = [fate.at_ns for fate in choices if fate and _is_affected(run, fate)]
+            possible += affected_ns
+            if len(affected_ns) == len(choices):
+                certain.append(affected_ns[0])
+            elif all(choices):
+                unaffected.append(choices[0].at_ns)
+        if not possible:
             continue
-        burst = next((n for n, (a, b) in enumerate(pairwise(bad), 1) if b - a > QUIET_NS), len(bad))
-        low_ns += burst * (until_ns - start_ns) / len(due)
-        high_ns += len(bad) * (until_ns - start_ns) / len(due)
-        served_since = sum(at_ns > bad[-1] for at_ns in due)
-        may_go_on |= until_ns - bad[-1] <= QUIET_NS or served_since < QUIET_REQUESTS
-    return Truth(low_ns, high_ns, TIME_TOLERANCE_NS, bound_max=high_ns if may_go_on else None)
+        gaps = enumerate(pairwise(sorted(certain)), 1)
+        burst = next((n for n, (a, b) in gaps if b - a > QUIET_NS), len(certain))
+        low_ns += (until_ns - start_ns) * burst / len(requests)
+        high_ns += (until_ns - start_ns) * fraction_range(requests, partial(_is_affected, run)).high
+        last_ns = max(possible)
+        served_since = sum(at_ns > last_ns for at_ns in unaffected)
+        may_go_on |= until_ns - last_ns <= QUIET_NS or served_since < QUIET_REQUESTS
+    return Truth(low_ns, high_ns, TIME_TOLERANCE_NS, may_be_absent, high_ns if may_go_on else None)
 
 
-def _during_faults(run: Run, kind: str, requests: list[Operation]) -> Truths:
-    """Return the success rate and the latencies of the ``requests`` that were due in a fault.
-
-    A success after the healing is *blocked* if the request had waited noticeably by then. Those
-    that were due nearer to the end may be left out. If one of them succeeded after the end, it may
-    count as blocked too, unless it was fast, or no request waited for the end. The same goes for a
-    request whose quorum did not need the affected nodes.
-    """
-    healthy_ns = healthy_latencies_ns(run, KINDS[kind])
-    blocking = fault_intervals([fault for fault in run.faults if fault.blocks])
-    healing_ns = {fault.end_ns: fault.healing_ns for fault in run.faults} | {inf: inf}
-    # A fault may slow requests down without blocking them, as when a distant replica must answer.
-    usual_ns, slowest_ns = {}, max(map(latency_ns, run.healthy), default=0)
-    if run.history.read_modify_write:  # that can happen to both the read and the write
-        slowest_ns += NOTICEABLE_NS
-    for start_ns, healed_ns in blocking:
-        second_half = [op for op in run.measured if op.intended_ns >= (start_ns + healed_ns) / 2]
-        slowed_ns = [
-            latency_ns(op)
-            for op in second_half
-            if is_ok(op) and end_ns(op) <= healing_ns[healed_ns]
-        ]
-        usual_ns[healed_ns] = max([1.5 * slowest_ns + NOTICEABLE_NS, *slowed_ns])
-    served, failed, blocked = [], [], []
-    last_served, last_failed, in_flight = [], [], []
-    for op in requests:
-        healed_ns = next((b for a, b in blocking if a <= op.intended_ns < b), inf)
-        is_last = healed_ns < inf and healing_ns[healed_ns] - op.intended_ns <= usual_ns[healed_ns]
-        if not is_ok(op):
-            (last_failed if is_last else failed).append(op)
-        elif end_ns(op) <= healing_ns[healed_ns]:
-            (last_served if is_last else served).append(op)
+def _phase_latency(requests: list[Choices], share: float) -> Truth:
+    """Return a percentile of one phase, in which blocked requests rank like timeouts."""
+    certain, optional, cut_off = [], [], []
+    for choices in requests:
+        op = next(fate.op for fate in choices if fate)
+        outcomes = {fate and fate.is_served for fate in choices}
+        if not is_served(op):
+            certain.append(op)
+        elif outcomes == {True}:
+            certain.append(replace(op, outcome=Outcome.OK))
+        elif outcomes == {False}:
+            certain.append(replace(op, outcome=Outcome.UNKNOWN, error=None))
         else:
-            (in_flight if is_last or _bypassed_faults(run, op) else blocked).append(op)
-    is_harmless = (served or last_served) and not (failed or last_failed or blocked)
-    maybe_blocked = [
-        op
-        for op in in_flight
-        if latency_ns(op) > min(healthy_ns) and (not is_harmless or _awaited_healing(run, op))
-    ]
-    rate = ABSENT
-    if requests:
-        bad_min = len(failed) + len(blocked)
-        bad_max = bad_min + len(last_failed) + len(maybe_blocked)
-        good_max = len(served) + len(last_served) + len(in_flight)
-        low = len(served) / (len(served) + bad_max) if bad_max else 1
-        high = good_max / (good_max + bad_min) if good_max else 0
-        rate = Truth(low, high, may_be_absent=not (served or bad_min))
-    truths = {f"fault-{kind}s-acknowledged": rate}
-    # Without a success in the fault, those after it give no latency during it.
-    optional = last_served + in_flight if served or last_served else []
-    for name, share in ("p50", 0.5), ("p99", 0.99):
-        cut_off = blocked + last_failed + maybe_blocked
-        truths[f"fault-{kind}-{name}"] = _latency(served + failed, share, optional, cut_off)
-    for name, known_error in _with_any_rule_for_the_end(run, kind, requests).items():
-        truths[name] = replace(truths[name], known_error=known_error)
-    return truths
-
-
-def _with_any_rule_for_the_end(run: Run, kind: str, requests: list[Operation]) -> Truths:
-    """Return the figures if the requests that succeeded across a healing may have any fate.
-
-    Each may count as served, as blocked, or not at all. The requests that were due after it may
-    be left out with it.
-    """
-    crossing, following = set(), set()
-    for fault in run.faults:
-        due = [op for op in run.measured if op.intended_ns < fault.end_ns]
-        across = [op for op in due if is_ok(op) and end_ns(op) > fault.healing_ns]
-        first_ns = min((op.intended_ns for op in across), default=inf)
-        crossing.update(op.index for op in across)
-        following.update(op.index for op in due if op.intended_ns >= first_ns)
-    certain = [op for op in requests if op.index not in following]
-    if len(certain) == len(requests):
-        return {}
-    last = [op for op in requests if op.index in following]
-    good = [op for op in last if is_ok(op)]
-    bad = [op for op in last if not is_ok(op) or op.index in crossing]
-    served = sum(map(is_ok, certain))
-    low = served / (len(certain) + len(bad)) if certain or bad else 1
-    high = (served + len(good)) / (len(certain) + len(good)) if certain or good else 0
-    return {
-        f"fault-{kind}s-acknowledged": Truth(low, high, may_be_absent=not certain),
-        f"fault-{kind}-p50": _latency(certain, 0.5, good, bad),
-        f"fault-{kind}-p99": _latency(certain, 0.99, good, bad),
-    }
-
-
-def _bypassed_faults(run: Run, op: Operation) -> bool:
-    """Return whether the faults that ended during a request hit only nodes that it did not use."""
-    ended = [f for f in run.faults if op.invoke_ns < f.healing_ns < end_ns(op) and f.blocks]
-    for fault in ended:
-        used = {op.node, *op.replicas}
-        if not fault.down:
-            used.add(op.first_node)
-        is_client_isolated = any(
-            op.client in side and fault.nodes & {*side} for side in fault.sides
-        )
-        if used & fault.nodes or is_client_isolated:
-            return False
-    return bool(op.replicas and ended)
-
-
-def _awaited_healing(run: Run, op: Operation) -> bool:
-    """Return whether a request waited for a node that was isolated, or away noticeably longer.
-
-    It also did if it waited for an election, or for a write that such a node coordinated.
-    """
-    if latency_ns(op) > SLOW_NS and (_awaited_election(run, op) or _awaited_write(run, op)):
-        return True
-    # The response of a leader does not name the followers that it waited for.
-    nodes = {op.first_node, op.node, *op.replicas} if op.term is None else run.members
-    return any(
-        op.intended_ns + (0 if fault.sides else NOTICEABLE_NS) < fault.end_ns < end_ns(op)
-        and nodes & fault.nodes
-        for fault in run.faults
-    ) or (latency_ns(op) > SLOW_NS and _was_sent_to_silent_node(run, op))
-
-
-def _awaited_election(run: Run, op: Operation) -> bool:
-    """Return whether a request was due before its node had served anything in its term."""
-    in_term = (each for each in run.operations if (each.node, each.term) == (op.node, op.term))
-    first_ns = min(end_ns(each) for each in in_term if is_ok(each))
-    return op.term is not None and op.intended_ns < first_ns
-
-
-def _awaited_write(run: Run, op: Operation) -> bool:
-    """Return whether EPaxos ordered a request after a write whose node a fault held up."""
-    if run.protocol != "epaxos":
-        return False
-    writes = [write for write in run.writes.values() if write.key == op.key]
-    return any(
-        write.node in fault.nodes and write.invoke_ns < fault.end_ns < end_ns(write)
-        for fault in run.faults
-        if fault.blocks and op.invoke_ns < fault.end_ns < end_ns(op)
-        for write in writes
-    )
-
-
-def _was_sent_to_silent_node(run: Run, op: Operation) -> bool:
-    """Return whether a request's first node was paused, or partitioned from the client."""
-    node = op.first_node or op.node
-    return any(
-        node in fault.paused or fault.disconnects(op.client, node)
-        for fault in run.faults
-        if fault.start_ns <= op.invoke_ns < fault.end_ns < end_ns(op)
-    )
+            if True in outcomes:
+                optional.append(op)
+            if False in outcomes:
+                cut_off.append(op)
+    return _latency(certain, share, optional, cut_off)
 
 
 def _latency(

@@ -16,7 +16,6 @@ class Grade(StrEnum):
     RIGHT = "right"
     BOUND = "bound"
     ABSENT = "absent"
-    KNOWN = "known"  # wrong, but see ``Truth.known_error``
     WRONG = "wrong"
 
 
@@ -34,17 +33,8 @@ class Truth:
     may_be_absent: bool = False
     # The greatest true lower bound. None: nothing cut the figure off, so it must be exact.
     bound_max: float | None = None
-    # The values that result if only the requests in flight at the end of a fault are misclassified.
-    known_error: "Truth | None" = None
 
     def grade(self, value: float | None, is_lower_bound: bool) -> Grade:
-        grade = self._grade(value, is_lower_bound)
-        if grade is not Grade.WRONG or self.known_error is None:
-            return grade
-        is_explained = self.known_error.grade(value, is_lower_bound) is not Grade.WRONG
-        return Grade.KNOWN if is_explained else Grade.WRONG
-
-    def _grade(self, value: float | None, is_lower_bound: bool) -> Grade:
         if value is None:
             return Grade.ABSENT if self.may_be_absent else Grade.WRONG
         if is_lower_bound:

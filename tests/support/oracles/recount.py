@@ -5,9 +5,9 @@ node events, and the stored values instead of write lineage.
 """
 
 import json
-import math
 from collections import Counter
 from dataclasses import dataclass
+from itertools import product
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +21,7 @@ class Recorded:
     header: Record
     operations: list[Record]
     faults: list[Record]
+    events: list[Record]
 
     @property
     def acknowledged(self) -> list[Record]:
@@ -40,6 +41,7 @@ def read_records(path: Path) -> Recorded:
         header,
         [record for record in records if record["type"] == "operation"],
         [record for record in records if record["type"] == "fault"],
+        [record for record in records if record["type"] == "event"],
     )
 
 
@@ -113,53 +115,64 @@ def lww_discarded(run: Recorded) -> int:
 
 
 def fault_writes_acknowledged(run: Recorded) -> float:
-    """Return the fraction of the writes due during any fault that were acknowledged.
+    """Return the fraction of the faults' writes that were acknowledged, by the manual's rule."""
+    header, faults = run.header, sorted(run.faults, key=lambda fault: fault["injected_ns"])
+    slow_ns, load_end_ns = header["slow_request_ns"], header["load_end_ns"]
+    writes = []
+    for due_ns, op in _writes_with_due_time(run):
+        if op["phase"] == "load":
+            served = op["outcome"] == "ok" or op.get("error") == "Conflict"
+            times = {"due": due_ns, "at": due_ns, "latency": op["complete_ns"] - due_ns}
+            writes.append(op | times | {"served": served})
 
-    A write that completed after a crash, pause or partition had ended does not count. If it took at
-    most 50 ms, or was due at most 1.5 times the 90th percentile before the first fault ahead of the
-    healing, the writes due from then on are left out.
-    """
-    header, writes = run.header, _writes_with_due_time(run)
-    first_ns = min(fault["injected_ns"] for fault in run.faults)
-    acknowledged = [(due_ns, op["complete_ns"]) for due_ns, op in writes if op["outcome"] == "ok"]
-    healthy = sorted(done_ns - due_ns for due_ns, done_ns in acknowledged if done_ns < first_ns)
-    assert len(healthy) >= 10, "too few writes before the first fault"
-    normal_ns = 1.5 * healthy[math.ceil(0.9 * len(healthy)) - 1]
+    def in_fault(write: Record) -> bool:
+        return any(f["injected_ns"] <= write["at"] < f["healed_ns"] for f in faults)
 
-    def in_force(at_ns: int, faults: list[Record]) -> list[int]:
-        """Return the ends of the faults that are in force at a measured moment."""
-        ends = [min(fault["healed_ns"], header["load_end_ns"]) for fault in faults]
-        return [
-            end_ns
-            for fault, end_ns in zip(faults, ends, strict=True)
-            if max(fault["injected_ns"], header["measure_start_ns"]) <= at_ns < end_ns
-        ]
+    def slowest_ns(among: list[Record], start_ns: int, end_ns: int) -> int:
+        served = [w for w in among if w["served"] and start_ns <= w["complete_ns"] < end_ns]
+        return max((write["latency"] for write in served), default=0)
 
-    blocking = [fault for fault in run.faults if fault["kind"] in ("kill", "pause", "partition")]
+    limit_ns = max(slow_ns, slowest_ns(writes, 0, faults[0]["injected_ns"]))
+    for fault, write in product(faults, writes):
+        is_affected = not write["served"] or write["latency"] > limit_ns
+        stays = in_fault(write) and fault["injected_ns"] - write["due"] > slow_ns
+        if (
+            write["due"] < fault["injected_ns"] <= write["complete_ns"]
+            and is_affected
+            and not stays
+        ):
+            write["at"] = fault["injected_ns"]
+    for healing_ns, healed_ns in _healings(run):
+        assert healed_ns < load_end_ns, "the recount needs a phase after the faults"
+        begun = [fault for fault in faults if fault["injected_ns"] < healing_ns]
+        sides = [side for f in begun if f["healed_ns"] >= healing_ns for side in f["sides"]]
+        for write in writes:
+            if not write["served"] or write["at"] >= healed_ns or write["complete_ns"] < healing_ns:
+                continue
+            own = [side for side in sides if write["client"] in side]
+            similar = [w for w in writes if all(w["client"] in side for side in own)]
+            middle_ns = (begun[-1]["injected_ns"] + healing_ns) // 2
+            usual_ns = 2 * slowest_ns(similar, middle_ns, healing_ns)
+            if healing_ns - write["due"] > max(slow_ns, usual_ns):
+                write["served"] = False
+            elif write["latency"] > usual_ns:
+                write["at"] = healed_ns
+    during = [write for write in writes if in_fault(write)]
+    return sum(write["served"] and write["outcome"] == "ok" for write in during) / len(during)
 
-    def healed_ns(due_ns: int) -> float:
-        """Return the end of the blocking faults that a write was due in; infinite if none."""
-        until_ns = due_ns
-        while ends := in_force(until_ns, blocking):
-            until_ns = max(ends)
-        return until_ns if until_ns > due_ns else math.inf
 
-    too_close = [
-        due_ns
-        for due_ns, done_ns in acknowledged
-        if done_ns > healed_ns(due_ns)
-        if done_ns - due_ns <= 50e6 or healed_ns(due_ns) - due_ns <= normal_ns
-    ]
-
-    def counts(due_ns: int) -> bool:
-        is_undecided = any(at_ns <= due_ns < healed_ns(at_ns) for at_ns in too_close)
-        return bool(in_force(due_ns, run.faults)) and not is_undecided
-
-    due = sum(counts(due_ns) for due_ns, _ in writes)
-    served = sum(
-        counts(due_ns) and done_ns <= healed_ns(due_ns) for due_ns, done_ns in acknowledged
-    )
-    return served / due
+def _healings(run: Recorded) -> list[tuple[int, int]]:
+    """Return when each healing of crashes, pauses and partitions began and ended."""
+    planned_ns = {fault["number"]: fault["end_ns"] for fault in run.header["schedule"]}
+    times_ns: dict[int, list[int]] = {}
+    for fault in run.faults:
+        together = times_ns.setdefault(planned_ns[fault["number"]], [])
+        together.append(fault["healed_ns"])
+        for event in run.events if fault["kind"] == "kill" else ():
+            is_return = event["name"] == "node_started" and event["node"] in fault["nodes"]
+            if is_return and fault["injected_ns"] < event["time_ns"] < fault["healed_ns"]:
+                together.append(event["time_ns"])
+    return sorted((min(together), max(together)) for together in times_ns.values())
 
 
 def _writes_with_due_time(run: Recorded) -> list[tuple[int, Record]]:

@@ -1,0 +1,45 @@
+"""When the healing of each fault began, and when it was complete."""
+
+from dataclasses import dataclass
+
+from replication.checker.view import FaultWindow, View
+from replication.plan.fault_kinds import fault_spec
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class Healing:
+    """The end of one fault, or of several that were planned to end together."""
+
+    start_ns: int  # when the first node was back, if nodes were down
+    end_ns: int
+
+
+def find_healings(view: View) -> list[Healing]:
+    """Return the healings in time order. A command, such as a leader transfer, has none."""
+    planned_ends_ns = {}
+    for scheduled in view.history.schedule:
+        if not scheduled.is_triggered:
+            planned_ends_ns[scheduled.number] = view.history.load_start_ns + scheduled.end_ns
+    simultaneous: dict[int, list[FaultWindow]] = {}
+    for window in view.faults:
+        if _stops_nodes(window) or not window.fault.momentary:
+            planned_ns = planned_ends_ns.get(window.fault.number, window.end_ns)
+            simultaneous.setdefault(planned_ns, []).append(window)
+    healings = []
+    for windows in simultaneous.values():
+        start_ns = min(_first_return_ns(view, window) for window in windows)
+        healings.append(Healing(start_ns, max(window.end_ns for window in windows)))
+    return sorted(healings)
+
+
+def _stops_nodes(window: FaultWindow) -> bool:
+    return window.fault.takes_down or fault_spec(window.fault.kind).restarts
+
+
+def _first_return_ns(view: View, window: FaultWindow) -> int:
+    """Return when the first of a fault's nodes started again, or else when the fault ended."""
+    if _stops_nodes(window):
+        for event in view.events_named("node_started"):
+            if event.node in window.fault.nodes and event.time_ns > window.start_ns:
+                return min(event.time_ns, window.end_ns)
+    return window.end_ns

@@ -1,0 +1,125 @@
+"""How each request may count in the figures of a fault.
+
+Only a request that was answered across a healing leaves a choice, which the cluster's state limits.
+"""
+
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+
+from replication.history import Operation
+from tests.support.oracle.faults import Fault
+from tests.support.oracle.quorums import could_reach_quorum
+from tests.support.oracle.run import Run, end_ns, is_served, latency_ns
+from tests.support.oracle.truth import ABSENT, Truth
+
+Intervals = Sequence[tuple[float, float]]
+
+
+@dataclass(frozen=True)
+class Fate:
+    """One way to count a request."""
+
+    op: Operation
+    at_ns: float  # it belongs to the faults that were active then
+    is_served: bool
+
+
+Choices = list[Fate | None]  # of one request; None: it does not count
+
+
+def fault_intervals(faults: Sequence[Fault]) -> list[tuple[float, float]]:
+    """Return the disjoint intervals in which any of these faults was active."""
+    intervals: list[tuple[float, float]] = []
+    for fault in faults:
+        if intervals and fault.start_ns <= intervals[-1][1]:
+            intervals[-1] = intervals[-1][0], max(intervals[-1][1], fault.end_ns)
+        else:
+            intervals.append((fault.start_ns, fault.end_ns))
+    return intervals
+
+
+def is_slow(run: Run, op: Operation) -> bool:
+    return latency_ns(op) > run.history.slow_request_ns
+
+
+def possible_fates(run: Run) -> list[list[Fate]]:
+    """Return the fates that each measured request may have."""
+    healed = sorted((f for f in run.faults if f.is_healed), key=lambda fault: fault.healing_ns)
+    limits_ns = dict.fromkeys((True, False), run.history.slow_request_ns)
+    for op in run.measured:
+        if is_served(op) and end_ns(op) < run.faults[0].start_ns:
+            limits_ns[op.kind.is_write] = max(limits_ns[op.kind.is_write], latency_ns(op))
+    requests = []
+    for op in run.measured:
+        fates = [Fate(op, _affected_ns(run, op, limits_ns[op.kind.is_write]), is_served(op))]
+        for fault in healed:
+            fates = [after for fate in fates for after in _after_healing(run, fate, fault)]
+        requests.append(fates)
+    return requests
+
+
+def within(requests: Iterable[list[Fate]], intervals: Intervals) -> list[Choices]:
+    """Return the choices of the requests that may belong to ``intervals``."""
+    selected = []
+    for fates in requests:
+        choices = [f if any(a <= f.at_ns < b for a, b in intervals) else None for f in fates]
+        if any(choices):
+            selected.append(choices)
+    return selected
+
+
+def fraction_range(requests: list[Choices], counts: Callable[[Fate], bool]) -> Truth:
+    """Return the lowest and the highest fraction of the requests whose fate ``counts``."""
+    if not requests:
+        return ABSENT
+    outcomes = [{fate and counts(fate) for fate in choices} for choices in requests]
+
+    def highest(value: bool) -> float:
+        part = sum(value in each for each in outcomes)
+        return part and part / (part + outcomes.count({not value}))
+
+    return Truth(1 - highest(False), highest(True), may_be_absent=all(None in o for o in outcomes))
+
+
+def _affected_ns(run: Run, op: Operation, limit_ns: float) -> float:
+    """Return when a request was due, or when a fault made it fail or exceed ``limit_ns``."""
+    at_ns = op.intended_ns
+    if latency_ns(op) > limit_ns or not is_served(op):
+        for fault in run.faults:
+            was_slow = fault.start_ns - op.intended_ns > run.history.slow_request_ns
+            has_cause = was_slow and any(other.is_active(at_ns) for other in run.faults)
+            if op.intended_ns < fault.start_ns <= end_ns(op) and not has_cause:
+                at_ns = fault.start_ns
+    return min(max(at_ns, run.start_ns), run.end_ns - 1)
+
+
+def _after_healing(run: Run, fate: Fate, fault: Fault) -> list[Fate]:
+    """Return what a healing may make of a request.
+
+    It was not served in the fault if its client could reach no quorum, or if it had waited far
+    longer than any that was served. It failed only if it was slow by then, and a fault held it up.
+    """
+    op = fate.op
+    if not fate.is_served or fate.at_ns >= fault.end_ns or end_ns(op) < fault.healing_ns:
+        return [fate]
+    blocked = Fate(op, fate.at_ns, is_served=False)
+    waited_ns = fault.healing_ns - op.intended_ns
+    was_slow = waited_ns > run.history.slow_request_ns
+    injected_ns = max(f.start_ns for f in run.faults if f.start_ns < fault.healing_ns)
+    middle_ns = (injected_ns + min(fault.healing_ns, run.end_ns)) // 2
+    recent = []
+    for other in run.measured:
+        if other.kind.is_write == op.kind.is_write and middle_ns <= end_ns(other):
+            recent.append(other)
+    served = [each for each in recent if is_served(each) and end_ns(each) < fault.healing_ns]
+    if was_slow and waited_ns > 2 * max(map(latency_ns, served), default=0):
+        return [blocked]
+    fates = []
+    if could_reach_quorum(run, op, injected_ns, fault.healing_ns):
+        fates.append(fate)
+    if fault.end_ns < run.end_ns:
+        fates.append(Fate(op, fault.end_ns, is_served=True))
+    is_held_up = any(f.blocks and f.start_ns < fault.healing_ns for f in run.faults)
+    if (is_held_up or not served) and (was_slow or fault.end_ns >= run.end_ns):
+        fates.append(blocked)
+    return fates

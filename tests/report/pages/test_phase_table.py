@@ -1,0 +1,230 @@
+"""The printed table of phases equals a recount of the history, and has one form for both sides."""
+
+import re
+import tomllib
+from dataclasses import replace
+from functools import cache
+from pathlib import Path
+
+import pytest
+
+from replication.analysis.analyse import analyse_run
+from replication.plan.scenario import read_scenario
+from replication.report import outputs
+from replication.report.documents.html import to_html_fragment
+from replication.report.documents.markdown import blocks_to_markdown
+from replication.report.documents.terminal import blocks_to_text
+from replication.report.pages.phase_table import phase_table
+from replication.report.storage.run_file import make_header
+from replication.simulation import simulate
+from replication.wording.amounts import DASH, format_duration_ns
+from tests.support.levels import quick_and_long
+from tests.support.oracle.scenarios import draw_scenario
+from tests.support.recount import healed_ns, recount, sides_of
+
+TIME = r">?[\d.]+ (?:µs|ms|s)"
+CELLS = re.compile(
+    rf"([\d,]+) of ([\d,]+) +(?:none served|({TIME}) +({TIME}))|{DASH} +{DASH} +{DASH}"
+)
+
+
+def run_plan(plan):
+    histories = {family.value: simulate(plan, family).history for family in plan.families}
+    return analyse_run(make_header(plan, {}, None, "simulate"), histories), histories
+
+
+def make_plan(*faults, duration="3s", **tables):
+    tables = {
+        "run": {"duration": duration, "warmup": "200ms", "settle": "1s"},
+        "workload": {"arrival": {"kind": "open", "rate": "60/s"}},
+        "fault": [*faults],
+    } | tables
+    return read_scenario(tables, "phases", "phases.toml").plan
+
+
+def fault(kind, target, at_ms, for_ms=None, **keys):
+    length = {"for": f"{for_ms}ms"} if for_ms else {}
+    return {"kind": kind, "target": target, "at": f"{at_ms}ms", **length, **keys}
+
+
+def read_table(run):
+    """Return {kind: {phase: {clients: each side's (failed, count, median, slowest)}}}."""
+    text = blocks_to_text(outputs.summary_blocks([run], width=80), 80)
+    (lines,) = re.findall(r"^(?:Writes|Reads) +failed.*?(?=\n\n|\n>)", text, re.M | re.S)
+    table = {}
+    for line in lines.splitlines():
+        assert len(line) <= 80
+        if line.startswith(("Writes", "Reads")):
+            phases = table[line.split()[0]] = {}
+            continue
+        label = CELLS.split(line)[0].strip()
+        if not line.startswith(" "):
+            groups, clients = phases.setdefault(label, {}), ""
+        elif label:
+            clients = label
+        for failed, count, *times in CELLS.findall(line):
+            counts = (int(number.replace(",", "") or 0) for number in (failed, count))
+            groups.setdefault(clients, []).append((*counts, *times))
+    return table
+
+
+def recount_cells(requests):
+    """Return the counts, and the latencies if no failure has a part in them."""
+    failed = sum(not request.is_served for request in requests)
+    times_ns = sorted(request.latency_ns for request in requests)
+    shown_ns = () if failed else (times_ns[(len(times_ns) - 1) // 2], times_ns[-1])
+    return failed, len(requests), *map(format_duration_ns, shown_ns)
+
+
+def recount_table(history, is_write):
+    """Return the cells of each group of clients, by whether the faults are over and by faults."""
+    schedule = {each.number: each for each in history.schedule}
+    rows = {}
+    for request in recount(history):
+        if request.is_write != is_write:
+            continue
+        begun = [f for f in history.faults if (f.injected_ns or f.planned_ns) <= request.phase_ns]
+        latest_ns = max((schedule[f.number].start_ns for f in begun), default=0)
+        ends_ns = {}  # by planned end
+        for f in begun:
+            planned_ns = max(schedule[f.number].end_ns, schedule[f.number].start_ns + 1)
+            actual_ns = (
+                healed_ns(history, f) if f.injected_ns else history.load_start_ns + planned_ns
+            )
+            ends_ns[f.number] = planned_ns, actual_ns
+        # A fault lasts until it and those planned to end no later are healed, or the next begins.
+        active = []
+        for f in begun:
+            planned_ns = ends_ns[f.number][0]
+            actual_ns = max(actual for planned, actual in ends_ns.values() if planned <= planned_ns)
+            if planned_ns > latest_ns and actual_ns > request.phase_ns:
+                active.append(f)
+        last = [f for f in begun if ends_ns[f.number][0] == max(ends_ns.values())[0]]
+        numbers = tuple(sorted(schedule[f.number].first for f in active or last))
+        client = request.operation.client
+        sides = [sides_of(history, f, client) for f in active if f.sides]
+        group = tuple(own if len(own) < 2 else "several" for own in sides)
+        group = group if schedule else history.regions.get(client)
+        rows.setdefault((not active, numbers), {}).setdefault(group, []).append(request)
+    return {key: sorted(map(recount_cells, groups.values())) for key, groups in rows.items()}
+
+
+def check_seed(seed):
+    run, histories = run_plan(read_scenario(draw_scenario(seed), "drawn", "drawn.toml").plan)
+    (history,) = histories.values()
+    table = read_table(run)
+    for kind in "Writes", "Reads":
+        expected, printed = recount_table(history, kind == "Writes"), {}
+        for label, groups in table.get(kind, {}).items():
+            numbers = tuple(map(int, re.findall(r"(?:^|^after | \+ )(\d+)", label)))
+            key = not label[0].isdigit(), numbers
+            cells = [own[:2] if own[0] else own for (own,) in groups.values() if own[1]]
+            if cells and label == "afterwards":
+                (key,) = expected.keys() - printed.keys()
+            if cells:
+                printed[key] = sorted(cells)
+        assert printed == expected, f"{kind} of seed {seed}"
+
+
+@quick_and_long(2, 40)
+def test_the_printed_numbers_of_drawn_scenarios_equal_a_recount(size):
+    for seed in range(1, size + 1):
+        check_seed(seed)
+
+
+@cache
+def crash_then_partition():
+    faults = fault("kill", "n2", 600, 400), fault("partition", "Paris", 1900, 1500)
+    cluster = {"regions": ["London", "Dublin", "Paris"]}
+    return run_plan(make_plan(*faults, duration="4s", cluster=cluster))
+
+
+def test_each_fault_has_its_row_and_no_isolated_client_is_served():
+    for phases in read_table(crash_then_partition()[0]).values():
+        assert [*phases] == ["no fault", "1 n2 killed", "after 1", "2 Paris isolated", "afterwards"]
+        assert [*phases["2 Paris isolated"]] == ["clients elsewhere", "clients in Paris"]
+        for failed, count, *times in phases["2 Paris isolated"]["clients in Paris"]:
+            assert failed == count > 0
+            assert times == ["", ""]
+        assert [cells[0] for cells in phases["after 1"][""]] == [0, 0]
+
+
+def test_a_row_has_the_figures_of_its_faults_metrics():
+    for side in crash_then_partition()[0].sides.values():
+        windows = {window.name: window.writes for window in side.windows}
+        for phase in side.phases[1::2]:
+            window = windows[f"during fault {phase.faults[0]}"]
+            assert (phase.writes.count, phase.writes.latency) == (window.due, window.latency)
+            assert phase.writes.failed == window.due - window.ok
+
+
+def test_the_table_of_one_fault_has_its_neighbouring_phases():
+    table = phase_table(crash_then_partition()[0], fault=1)
+    assert [row[0] for row in table.rows[:3]] == ["no fault", "1 n2 killed", "after 1"]
+    assert len(table.rows) == 7
+
+
+@pytest.mark.parametrize("width", [44, 60, 100])
+def test_a_narrow_terminal_loses_no_number(width):
+    table = phase_table(crash_then_partition()[0])
+    text = blocks_to_text([table], width)
+    assert max(map(len, text.splitlines())) <= width
+    assert sorted(CELLS.findall(text)) == sorted(CELLS.findall(blocks_to_text([table], 80)))
+
+
+def test_the_name_of_a_system_stays_text():
+    table = replace(phase_table(crash_then_partition()[0]), groups=["<b>|", "B"])
+    assert "&lt;b&gt;|" in to_html_fragment([table])
+    assert r"\<b\>\|: failed" in blocks_to_markdown([table])
+
+
+def test_a_history_without_a_schedule_has_the_same_phases():
+    run, histories = crash_then_partition()
+    earlier = {side: replace(history, schedule=[]) for side, history in histories.items()}
+    again = analyse_run(make_header(make_plan(), {}, None, "simulate"), earlier)
+    assert [*read_table(again)["Writes"].values()] == [*read_table(run)["Writes"].values()]
+
+
+@pytest.mark.long
+def test_repeated_faults_share_a_row_and_both_sides_have_the_same_denominators():
+    faults = [fault("delay", "n1", at_ms, 300, delay="1ms") for at_ms in (500, 1100)]
+    faults.append(fault("delay", "n1", 1700, 300, delay="2ms"))
+    writes = read_table(run_plan(make_plan(*faults))[0])["Writes"]
+    assert [*writes][1:4] == ["1,2 n1 delayed 1ms", "after 1,2", "3 n1 delayed 2ms"]
+    for groups in writes.values():
+        leader, leaderless = groups[""]
+        assert leader[:2] == leaderless[:2]
+
+
+@pytest.mark.long
+def test_a_fault_of_one_side_divides_the_other_sides_run_too():
+    plan = make_plan(fault("pause", "all", 1000, 700, side="leader"))
+    leader, leaderless = read_table(run_plan(plan)[0])["Writes"]["1 all nodes paused (Raft only)"][
+        ""
+    ]
+    assert leader[0] == leader[1] > 0
+    assert leaderless[0] == 0 < leaderless[1]
+
+
+@pytest.mark.long
+def test_a_lasting_change_shows_afterwards():
+    cluster = {"regions": ["London", "London", "Virginia"]}
+    moves = fault("transfer", "n3", 1500, side="leader")
+    plan = make_plan(moves, cluster=cluster, leader={"raft": {"priority": "n1"}})
+    before, _, after = run_plan(plan)[0].sides["leader"].phases
+    assert after.writes.latency.max_ms > 1.5 * before.writes.latency.max_ms
+
+
+def test_a_run_without_a_fault_has_its_regions_as_rows():
+    plan = make_plan(duration="1s", cluster={"regions": ["London", "Dublin"]})
+    writes = read_table(run_plan(plan)[0])["Writes"]
+    assert [*writes["no fault"]] == ["clients in London", "clients in Dublin"]
+
+
+@pytest.mark.long
+def test_the_summary_of_the_readmes_scenario_has_at_most_30_lines():
+    readme = (Path(__file__).parents[3] / "README.md").read_text(encoding="utf-8")
+    (text,) = re.findall(r"```toml\n(.*?)```", readme, re.S)
+    run, _ = run_plan(read_scenario(tomllib.loads(text), "mine", "mine.toml").plan)
+    blocks = outputs.summary_blocks([replace(run, folder="runs/mine")], width=80)
+    assert len(blocks_to_text(blocks, 80).splitlines()) <= 30

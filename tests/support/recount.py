@@ -1,0 +1,132 @@
+"""Classifies the requests of a history one by one, by the manual's rule, without the analysis."""
+
+from dataclasses import dataclass
+from math import inf
+
+from replication.history import FaultRecord, History, Operation, Outcome, Phase
+
+
+@dataclass
+class Request:
+    operation: Operation
+    due_ns: int
+    end_ns: float
+    latency_ns: int
+    phase_ns: int  # the instant that decides its phase
+    is_served: bool
+
+    @property
+    def is_write(self) -> bool:
+        return self.operation.kind.is_write
+
+
+def recount(history: History) -> list[Request]:
+    """Return the measured requests."""
+    requests = _read_requests(history)
+    faults = [fault for fault in history.faults if fault.injected_ns is not None]
+    faults.sort(key=lambda fault: fault.injected_ns)
+    if faults:
+        _move_into_faults(history, faults, requests)
+    for start_ns, end_ns in _healings(history, faults):
+        _heal(history, faults, requests, start_ns, end_ns)
+    measured = [request for request in requests if request.operation.phase is Phase.LOAD]
+    for request in measured:
+        request.phase_ns = max(request.phase_ns, history.measure_start_ns)
+        request.phase_ns = min(request.phase_ns, history.load_end_ns - 1)
+    return measured
+
+
+def healed_ns(history: History, fault: FaultRecord) -> int:
+    return history.heal_ns if fault.healed_ns is None else fault.healed_ns
+
+
+def sides_of(history: History, fault: FaultRecord, client: str) -> tuple[int, ...]:
+    """Return the positions of a client's sides in a partition."""
+    lists_clients = any(name in history.clients for side in fault.sides for name in side)
+    name = client if lists_clients else history.clients[client]
+    return tuple(index for index, side in enumerate(fault.sides) if name in side)
+
+
+def _read_requests(history: History) -> list[Request]:
+    requests, previous = [], {}
+    for op in sorted(history.operations, key=lambda op: (op.invoke_ns, op.index)):
+        if op.phase is Phase.FINAL or op.is_preload:
+            continue
+        read, due_ns = previous.get(op.client), op.intended_ns
+        needs_read = history.read_modify_write and op.kind.is_write and op.update is None
+        follows_read = read and not read.is_write and read.operation.key == op.key
+        if follows_read and (needs_read or op.is_removal):
+            due_ns -= read.latency_ns
+        latency_ns = (op.complete_ns or max(history.load_end_ns, due_ns)) - due_ns
+        is_answered = op.outcome is Outcome.OK or op.error == "Conflict"
+        requests.append(Request(op, due_ns, op.complete_ns or inf, latency_ns, due_ns, is_answered))
+        previous[op.client] = requests[-1]
+    return requests
+
+
+def _move_into_faults(history: History, faults: list[FaultRecord], requests: list[Request]) -> None:
+    normal_ns = dict.fromkeys([True, False], history.slow_request_ns)
+    for request in requests:
+        is_healthy = request.is_served and request.end_ns < faults[0].injected_ns
+        if is_healthy and request.operation.phase is Phase.LOAD:
+            normal_ns[request.is_write] = max(normal_ns[request.is_write], request.latency_ns)
+    for request in requests:
+        if request.is_served and request.latency_ns <= normal_ns[request.is_write]:
+            continue
+        has_fault = False
+        for fault in faults:
+            stays = has_fault and fault.injected_ns - request.due_ns > history.slow_request_ns
+            if request.due_ns < fault.injected_ns <= request.end_ns and not stays:
+                request.phase_ns = fault.injected_ns
+            has_fault |= fault.injected_ns <= request.phase_ns < healed_ns(history, fault)
+
+
+def _healings(history: History, faults: list[FaultRecord]) -> list[tuple[int, int]]:
+    """Return the start and the end of each healing. Faults that end together have one."""
+    planned_ns = {each.number: each.end_ns for each in history.schedule if not each.is_triggered}
+    times_ns: dict[int, list[int]] = {}
+    for fault in faults:
+        restarts, end_ns = fault.takes_down or fault.kind == "restart", healed_ns(history, fault)
+        if fault.momentary and not restarts:
+            continue
+        own = times_ns.setdefault(planned_ns.get(fault.number, end_ns), [])
+        own.append(end_ns)
+        for event in history.events if restarts else ():
+            is_return = event.name == "node_started" and event.node in fault.nodes
+            if is_return and fault.injected_ns < event.time_ns < end_ns:
+                own.append(event.time_ns)
+    return sorted((min(own), max(own)) for own in times_ns.values())
+
+
+def _heal(
+    history: History, faults: list[FaultRecord], requests: list[Request], start_ns: int, end_ns: int
+) -> None:
+    injections_ns = [fault.injected_ns for fault in faults if fault.injected_ns < start_ns]
+    if not injections_ns:
+        return
+    middle_ns = (injections_ns[-1] + min(start_ns, history.load_end_ns)) // 2
+    active = [f for f in faults if f.injected_ns <= start_ns <= healed_ns(history, f)]
+    groups: dict[tuple, list[Request]] = {}
+    for request in requests:
+        sides = [sides_of(history, fault, request.operation.client) for fault in active]
+        groups.setdefault((request.is_write, *sides), []).append(request)
+    for similar in groups.values():
+        recent = [request for request in similar if request.end_ns >= middle_ns]
+        usual_ns = 2 * max(
+            [0, *(r.latency_ns for r in recent if r.is_served and r.end_ns < start_ns)]
+        )
+        too_recent = []
+        for request in similar:
+            is_pending = request.phase_ns < end_ns and request.end_ns >= start_ns
+            if not (request.is_served and is_pending and request.latency_ns > usual_ns):
+                continue
+            if start_ns - request.due_ns > max(usual_ns, history.slow_request_ns):
+                request.is_served = False
+            else:
+                too_recent.append(request)
+        all_failed = not usual_ns and not all(request.is_served for request in recent)
+        for request in too_recent:
+            if end_ns < history.load_end_ns:
+                request.phase_ns = end_ns
+            elif all_failed:
+                request.is_served = False

@@ -4,9 +4,10 @@ A character stands for the requests of its interval, as ``classify_requests`` as
 height is the latency of the slowest one, on a linear scale that all lines share.
 """
 
-from collections import defaultdict
+from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import pairwise
 from math import ceil
 
 from rich.cells import cell_len
@@ -135,13 +136,28 @@ def _draw_requests(lane: Lane, length: int, peak_ms: float) -> str:
     requests = sum(part.served + part.failed for part in parts)
     span = ceil(length * _REQUESTS_PER_INTERVAL_MIN / max(requests, 1))
     span = max(min(span, length // _INTERVALS_MIN), 1)
-    # An interval begins at the first fault, so that no effect is drawn before its cause.
-    origin = lane.position(lane.injected_ns(lane.faults[0]), length)
-    intervals: defaultdict[int, list[RequestInterval]] = defaultdict(list)
+    edges = _interval_edges(lane, length, span)
+    intervals: list[list[RequestInterval]] = [[] for _ in edges[1:]]
     for part in parts:
         column = lane.position(part.start_ns - lane.side.load_start_ns, length)
-        intervals[(column - origin) // span].append(part)
-    return "".join(_symbol(intervals[(at - origin) // span], peak_ms) for at in range(length))
+        intervals[bisect_right(edges, column) - 1].append(part)
+    line = ""
+    for interval, (start, end) in zip(intervals, pairwise(edges), strict=True):
+        line += _symbol(interval, peak_ms) * (end - start)
+    return line
+
+
+def _interval_edges(lane: Lane, length: int, span: int) -> list[int]:
+    """Return the first column of each interval of about ``span`` columns, and then ``length``.
+
+    An interval begins at each fault, so that no effect is drawn before its cause.
+    """
+    injections = (lane.position(lane.injected_ns(fault), length) for fault in lane.faults)
+    edges = []
+    for start, end in pairwise(sorted({0, *injections, length})):
+        count = max((end - start) // span, 1)
+        edges += [start + index * (end - start) // count for index in range(count)]
+    return [*edges, length]
 
 
 def _symbol(parts: Sequence[RequestInterval], peak_ms: float) -> str:

@@ -43,7 +43,7 @@ def crash(step_ms=10):
 
 
 def draw(*runs, width=WIDTH):
-    return blocks_to_text(timeline_blocks(runs, width), width).splitlines()
+    return blocks_to_text(timeline_blocks(runs, width), width).rstrip().splitlines()
 
 
 def test_requests_are_drawn_at_their_time_below_the_fault():

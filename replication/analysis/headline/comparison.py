@@ -29,7 +29,7 @@ _LISTED_MAX = 4  # of more systems or variants, a sentence has the lowest and th
 
 def compare_sides(metric: Metric, sides: Sequence[SideFindings]) -> str:
     """Return the sentence. At least one of the ``sides`` must have the metric."""
-    label = upper_first(metric.label)
+    label = upper_first(metric.with_thresholds(side.slow_request_ns for side in sides).label)
     listed, rest = [*sides], []
     if len(sides) > 2:
         texts = [_describe_value(metric, side) for side in sides]

@@ -121,7 +121,7 @@ METRICS: tuple[Metric, ...] = (
         Metric("fault-reads-acknowledged", "reads acknowledged {window}",
                "windows.during.reads.ok_share", better=_MORE, is_primary=True, operation=READ,
                denominator=_OF_DECIDED_READS),
-        Metric("fault-late-writes", "writes due {window} and acknowledged after it",
+        Metric("fault-late-writes", "writes blocked {window} until the healing",
                "windows.during.writes.late", operation=WRITE, denominator=_OF_FAULT_WRITES),
         Metric("fault-write-p50", "write latency {window}, median",
                "windows.during.writes.latency.p50_ms", is_primary=True, operation=WRITE),

@@ -14,10 +14,6 @@ DEFAULT_PLACEHOLDERS = {
     "slow": "were slow",
 }
 DURING_FAULTS = "windows.during"  # the window of all faults together, and of all clients
-# A slower request counts like a failed one. It is far above the latency within one data centre,
-# and below every timeout. Between regions it can be exceeded without a fault.
-SLOW_REQUEST_NS = 50_000_000
-SLOW_ANSWER = f"took over {SLOW_REQUEST_NS // 1_000_000} ms"
 
 READ, WRITE = "read", "write"
 

@@ -119,11 +119,12 @@ def _requests_in(view: View, interval: _Interval) -> Mask:
 
 def _count(view: View, selected: Mask) -> tuple[PhaseRequests, PhaseRequests]:
     """Return the figures of the selected writes, and of the selected reads."""
-    served = view.cached(classify_requests).served
+    classes = view.cached(classify_requests)
 
     def count(requests: Mask) -> PhaseRequests:
-        total, failed = int(requests.sum()), int((requests & ~served).sum())
-        return PhaseRequests(total, failed, fault_latency_percentiles(view, requests))
+        total, failed = int(requests.sum()), int((requests & ~classes.served).sum())
+        blocked = int((requests & classes.blocked).sum())
+        return PhaseRequests(total, failed, fault_latency_percentiles(view, requests), blocked)
 
     return count(selected & view.columns.write), count(selected & ~view.columns.write)
 

@@ -13,6 +13,7 @@ class PhaseRequests:
     count: int  # requests in the phase
     failed: int  # those that were refused, timed out, or waited for the healing
     latency: Percentiles
+    blocked: int = 0  # those of the failed ones that were answered, but only after the healing
 
 
 @dataclass(slots=True)

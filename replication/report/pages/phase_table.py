@@ -15,7 +15,6 @@ _KINDS: tuple[Kind, ...] = ("writes", "reads")
 _COLUMNS = ("failed", "median", "slowest")
 _NUMBERS_MAX = 3  # of the repetitions of a fault, in a label
 _CENSORED = ">"
-_CENSORED_NOTE = f"{_CENSORED}: a request timed out or waited for the healing; it counts as failed."
 
 
 def phase_table(run: RunFindings, fault: int = 0) -> Table | None:
@@ -37,14 +36,30 @@ def phase_table(run: RunFindings, fault: int = 0) -> Table | None:
             rows += _phase_rows(label, phase, kind, sides)
     if not rows or not shown:
         return None
-    is_censored = any(str(cell).startswith(_CENSORED) for row in rows for cell in row[1:])
     return Table(
         [rows[0][0], *_COLUMNS * len(sides)],
         rows[1:],
-        note=_CENSORED_NOTE if is_censored else "",
+        note=_note(rows, shown, sides),
         content="numbers",
         groups=[side.title for side in sides],
     )
+
+
+def _note(
+    rows: Sequence[Sequence[Cell]], shown: Sequence[RunPhase], sides: Sequence[SideFindings]
+) -> str:
+    """Explain the lower bounds, and the failures for which the clients saw no error."""
+    sentences = []
+    if any(str(cell).startswith(_CENSORED) for row in rows for cell in row[1:]):
+        sentences.append(f"{_CENSORED}: a request waited this long, and was not served.")
+    blocked = []
+    for side in sides:
+        phases = [phase for phase in side.phases if _find(shown, phase)]
+        blocked.append(sum(phase.writes.blocked + phase.reads.blocked for phase in phases))
+    if any(blocked):
+        counts = ", ".join(f"{s.title} {count:,}" for s, count in zip(sides, blocked, strict=True))
+        sentences.append(f"Answered only after the healing, and so counted as failed: {counts}.")
+    return " ".join(sentences)
 
 
 def _find(phases: Sequence[RunPhase], like: RunPhase) -> RunPhase | None:

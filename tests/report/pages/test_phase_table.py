@@ -50,7 +50,7 @@ def fault(kind, target, at_ms, for_ms=None, **keys):
 def read_table(run):
     """Return {kind: {phase: {clients: each side's (failed, count, median, slowest)}}}."""
     text = blocks_to_text(outputs.summary_blocks([run], width=80), 80)
-    (lines,) = re.findall(r"^(?:Writes|Reads) +failed.*?(?=\n\n|\n>)", text, re.M | re.S)
+    (lines,) = re.findall(r"^(?:Writes|Reads) +failed.*?(?=\n\n|\n>|\nAnswered)", text, re.M | re.S)
     table = {}
     for line in lines.splitlines():
         assert len(line) <= 80
@@ -156,6 +156,16 @@ def test_a_row_has_the_figures_of_its_faults_metrics():
             window = windows[f"during fault {phase.faults[0]}"]
             assert (phase.writes.count, phase.writes.latency) == (window.due, window.latency)
             assert phase.writes.failed == window.due - window.ok
+
+
+def test_the_note_counts_the_failed_requests_that_got_an_answer():
+    run, histories = crash_then_partition()
+    counts = []
+    for history in histories.values():
+        unserved = [each.operation for each in recount(history) if not each.is_served]
+        counts.append(sum(operation.error is None for operation in unserved))
+    assert any(counts)
+    assert [*map(int, re.findall(r"\d+", phase_table(run).note))] == counts
 
 
 def test_the_table_of_one_fault_has_its_neighbouring_phases():

@@ -35,9 +35,12 @@ from replication.analysis.metrics.background import (
 from replication.analysis.metrics.capacity import measure_capacity
 from replication.analysis.metrics.catch_up import catch_up_report
 from replication.analysis.metrics.clients import effective_policy, explain_unmasked_faults
+from replication.analysis.metrics.conflict_outcomes import conflict_outcomes
 from replication.analysis.metrics.conflicts import build_conflict_report
 from replication.analysis.metrics.consensus import measure_consensus
 from replication.analysis.metrics.failover import failovers
+from replication.analysis.metrics.fault_impacts import fault_impacts
+from replication.analysis.metrics.key_history import key_history
 from replication.analysis.metrics.latency import (
     availability,
     driver_lag_fraction,
@@ -125,6 +128,8 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
     cpu_s = history.node_cpu_seconds.values()
     has_write_ids = view.cached(versions_identify_writes)
     capacity = measure_capacity(view)
+    phases = [] if capacity or history.slices else run_phases(view)
+    failover_reports = failovers(view)
     return SideFindings(
         family=history.family,
         backend=history.backend,
@@ -144,14 +149,16 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         writes=percentiles(view, writes=True),
         windows=fault_windows(view),
         schedule=scheduled_faults(view),
-        phases=[] if capacity or history.slices else run_phases(view),
+        phases=phases,
+        fault_impacts=fault_impacts(view, failover_reports),
+        conflict_outcomes=conflict_outcomes(view, phases),
         slow_request_ns=history.slow_request_ns,
         closed_loop=history.closed_loop,
         control=history.control_windows is not None,
         regions=regional_latencies(view),
         leader_regions=leader_regions(view),
         availability=availability(view),
-        failovers=failovers(view),
+        failovers=failover_reports,
         split_brains=split_brains(view),
         leases=lease_periods(view),
         standbys=standby_events(view),
@@ -165,7 +172,7 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         gossip=gossip_report(view),
         conflicts=build_conflict_report(view, is_linearizable=is_linearizable)
         if has_write_ids
-        else ConflictReport(),
+        else ConflictReport(example=key_history(view)),
         convergence=view.cached(convergence.convergence_report),
         faults=list(history.faults),
         roles=view.cached(role_periods),

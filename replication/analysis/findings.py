@@ -17,6 +17,7 @@ from replication.analysis.records.data import (
     ReplicationLag,
     Staleness,
 )
+from replication.analysis.records.impacts import ConflictCount, FaultImpact
 from replication.analysis.records.phases import RunPhase
 from replication.analysis.records.requests import RequestCharts
 from replication.analysis.records.service import (
@@ -103,6 +104,10 @@ class SideFindings:
     schedule: list[ScheduledFault] = field(default_factory=list, kw_only=True)
     # The requests of each phase; empty if the load had steps or slices.
     phases: list[RunPhase] = field(default_factory=list, kw_only=True)
+    # The downtime, loss and recovery of each fault.
+    fault_impacts: list[FaultImpact] = field(default_factory=list, kw_only=True)
+    # What became of concurrent writes, by ``ConflictOutcome``; without what was not measured.
+    conflict_outcomes: dict[str, ConflictCount] = field(default_factory=dict, kw_only=True)
     # A request that takes longer is slow. Both sides of a run have the same threshold.
     slow_request_ns: int = field(default=LOCAL_SLOW_REQUEST_NS, kw_only=True)
     # None in the findings of earlier releases.

@@ -10,21 +10,25 @@ from dataclasses import dataclass
 from replication.analysis.checks import elements
 from replication.analysis.checks.last_write_wins import timestamps_by_write_id
 from replication.analysis.checks.lineage import ancestor_writes
+from replication.analysis.metrics.conflict_outcomes import pairs_settled_by_store
 from replication.analysis.metrics.example_conflict import (
     ExampleConflict,
     fault_during,
     select_conflict,
 )
+from replication.analysis.metrics.example_race import Race, select_race
 from replication.analysis.metrics.latency import partition_sides
 from replication.analysis.metrics.losses import classify_losses
 from replication.analysis.metrics.siblings import were_concurrent
 from replication.analysis.metrics.version_labels import version_labels
 from replication.analysis.records.data import KeyEvent, KeyHistory
+from replication.checker.verdicts import versions_identify_writes
 from replication.checker.view import View, by_invocation, end_ns
 from replication.history import Operation, OperationKind, Outcome
 from replication.wording.amounts import format_duration_ns
 from replication.wording.phrases import join_names, pluralize
 
+_WRITE_ID = "Write id"
 _VALUE_CHARS_MAX = 24  # longer values are shortened
 _ITEMS_MAX = 12  # items of a set or list that are shown in addition to the common ones
 
@@ -38,24 +42,88 @@ class _Step:
 
 def key_history(view: View) -> KeyHistory | None:
     """Return the history of one typical conflict, or None if the run shows no conflict."""
+    if not view.cached(versions_identify_writes):
+        return _merge_history(view)
     conflict = select_conflict(view)
-    if conflict is None:
-        return None
+    if conflict is not None:
+        return _conflict_history(view, conflict)
+    if race := select_race(view):
+        return _race_history(view, race)
+    return None
+
+
+def _conflict_history(view: View, conflict: ExampleConflict) -> KeyHistory:
     steps = [*_steps_to_conflict(view, conflict), *_steps_to_resolution(view, conflict)]
     steps += _fault_steps(view, conflict, until_ns=max(step.at_ns for step in steps))
-    shown = list({write.index: write for step in steps for write in step.writes}.values())
-    version_kind, versions = version_labels(view, shown)
-    values = _value_labels(view, shown)
-    events = [
+    version_kind, versions = version_labels(view, _shown_writes(steps))
+    events = _key_events(view, steps, versions)
+    return KeyHistory(conflict.read.key, _describe_outcome(view, conflict), version_kind, events)
+
+
+def _race_history(view: View, race: Race) -> KeyHistory:
+    winner, loser = race.winner, race.loser
+    steps = []
+    for read in race.reads:
+        what = "the key" if read.seen else "the key, which does not exist"
+        seen = view.source_writes(read.seen)
+        steps.append(_Step(end_ns(read), f"{read.client} reads {what}.", seen))
+    for write in (winner, loser):
+        steps += _write_steps(write)
+    outcome = f"{loser.client} and {winner.client} read the same version, and both updated it. "
+    if loser.is_refused_conflict:
+        outcome += (
+            f"The store accepted {winner.client}'s write and refused {loser.client}'s, "
+            f"so {loser.client} knows that it must try again."
+        )
+    else:
+        outcome += (
+            f"Both writes were acknowledged, but {loser.client}'s update was overwritten, "
+            "and lost without an error."
+        )
+    return KeyHistory(loser.key, outcome, _WRITE_ID, _key_events(view, steps, {}))
+
+
+def _merge_history(view: View) -> KeyHistory | None:
+    """Return two concurrent updates that the store applied itself, if there are any."""
+    for first, second in view.cached(pairs_settled_by_store):
+        if first.update and second.update:
+            outcome = (
+                f"{first.client} and {second.client} updated the key concurrently, and both were "
+                "acknowledged. They sent the change instead of a new value, for the store to apply."
+            )
+            steps = [*_write_steps(first), *_write_steps(second)]
+            return KeyHistory(first.key, outcome, _WRITE_ID, _key_events(view, steps, {}))
+    return None
+
+
+def _write_steps(write: Operation) -> Iterator[_Step]:
+    """Yield the invocation of a write, and its acknowledgement or refusal."""
+    action = "deletes the key" if _is_delete(write) else "writes"
+    if write.kind is OperationKind.COMPARE_AND_SET:
+        action = "sends a compare-and-set"
+    elif write.update:
+        action = f"asks {write.node or 'the store'} to {'remove' if write.is_removal else 'add'}"
+    yield _Step(write.invoke_ns, f"{write.client} {action}.", [write])
+    result = "refused because of the conflict" if write.is_refused_conflict else "acknowledged"
+    yield _Step(end_ns(write), f"{write.client}'s write is {result}.")
+
+
+def _shown_writes(steps: Sequence[_Step]) -> list[Operation]:
+    return list({write.index: write for step in steps for write in step.writes}.values())
+
+
+def _key_events(view: View, steps: Sequence[_Step], versions: dict[str, str]) -> list[KeyEvent]:
+    """Return the steps in time order. A write that is not in ``versions`` shows its id."""
+    values = _value_labels(view, _shown_writes(steps))
+    return [
         KeyEvent(
             step.at_ns,
             step.description,
             [values[write.index] for write in step.writes],
-            [versions[write.write_id or ""] for write in step.writes],
+            [versions.get(write.write_id or "", write.write_id or "") for write in step.writes],
         )
         for step in sorted(steps, key=lambda step: step.at_ns)
     ]
-    return KeyHistory(conflict.read.key, _describe_outcome(view, conflict), version_kind, events)
 
 
 def _steps_to_conflict(view: View, conflict: ExampleConflict) -> Iterator[_Step]:

@@ -76,7 +76,7 @@ def _group_updates(view: View) -> list[_Update]:
     retries_max = int(view.history.client_policy.get(CONFLICT_RETRIES, 0))
     updates = []
     retrying: dict[str, _Update] = {}  # by client
-    for first, write in _writes_with_reads(view):
+    for first, write in writes_with_reads(view):
         update = retrying.pop(write.client, None)
         if update is None:
             update = _Update(first, [])
@@ -87,7 +87,7 @@ def _group_updates(view: View) -> list[_Update]:
     return updates
 
 
-def _writes_with_reads(view: View) -> Iterator[tuple[Operation, Operation]]:
+def writes_with_reads(view: View) -> Iterator[tuple[Operation, Operation]]:
     """Yield (the read that a write is based on, the write); a write without a read is both."""
     last_reads: dict[str, Operation] = {}  # by client
     for operation in view.columns.operations:

@@ -58,6 +58,8 @@ _CHART_FIELDS = {
     "example",
     "phases",
     "schedule",
+    "fault_impacts",
+    "conflict_outcomes",
 }
 # As columns, these would make released joins ambiguous. The table "measures" has what they say.
 _OMITTED_FIELDS = {(SideFindings, "unmeasured"), (SnapshotInstall, "lower_bounds")}

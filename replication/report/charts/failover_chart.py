@@ -1,13 +1,12 @@
-"""Draws two charts of each failover: a waterfall of its steps and a detailed timeline.
+"""Draws a detailed timeline of each failover.
 
 The compared systems are aligned at the time of the fault. The timeline has a row per node and per
 client. A leader-based system also gets a magnified panel of its election, which is too short to see
 at the scale of the whole failover.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
-from itertools import pairwise
 
 from markupsafe import Markup
 
@@ -41,20 +40,6 @@ def _failovers_by_fault(run: RunFindings) -> dict[int, list[tuple[SideFindings, 
     return dict(sorted(failovers.items()))
 
 
-def step_charts(run: RunFindings) -> Iterable[Chart]:
-    """Yield a waterfall of the failover steps for each fault that has steps."""
-    for number, failovers in _failovers_by_fault(run).items():
-        bars = []
-        for side, failover in failovers:
-            for (_, before_ns), (name, after_ns) in pairwise([("", 0), *_observed_steps(failover)]):
-                label, text = f"{side.title}: {name}", format_duration_ns(after_ns)
-                bars.append(plot.Bar(label, side.family, after_ns, text, start=before_ns))
-        if bars:
-            caption = "Time after the fault. The solid part of a bar is the time of that step."
-            title = f"Fault {number}: {failovers[0][1].words}"
-            yield Chart(title, plot.draw_bars(bars), caption=caption)
-
-
 def _observed_steps(failover: Failover) -> list[tuple[str, int]]:
     """Return (label, ns after the fault) for each failover step that occurred, in time order."""
     steps = [(step.label, step.after_fault_ns) for step in failover.steps if not step.lower_bounds]
@@ -72,7 +57,8 @@ class _SideFailover:
     fault_ns: int
 
 
-def failover_diagrams(run: RunFindings) -> list[Chart]:
+def failover_diagrams(run: RunFindings, label_of: Callable[[int], str]) -> list[Chart]:
+    """Return a diagram for each fault. ``label_of`` names a fault, given its number."""
     faults = _failovers_by_fault(run)
     charts = []
     for number, failovers in faults.items():
@@ -85,7 +71,7 @@ def failover_diagrams(run: RunFindings) -> list[Chart]:
             and failover.picture is not None
         ]
         if subjects:
-            title = f"Fault {number}: {subjects[0].failover.words}"
+            title = f"Fault {number}: {label_of(number)}"
             marks = [mark for subject in subjects for mark in subject.picture.nodes]
             drawing, notes = _draw_fault(subjects)
             charts.append(lanes.diagram(title, drawing, marks, " ".join(notes)))

@@ -11,7 +11,7 @@ from replication.analysis.intervals import SAMPLES_MIN
 from replication.analysis.metrics.lookup import find_worst_run, format_metric, metric_value
 from replication.analysis.worst_run import WORST_RUN_NOTE, WorstRun
 from replication.checker.findings import Verdict, worst_verdict
-from replication.plan.metrics import PreferredDirection, Unit, find_metric, metric_unit
+from replication.plan.metrics import Unit, metric_unit
 from replication.plan.quantity import LowerBound
 from replication.report.charts import plot
 from replication.report.charts.requests import load_axis, request_legend, request_marks
@@ -28,12 +28,11 @@ from replication.report.documents.series import (
     comparable,
 )
 from replication.report.documents.tables import (
-    describe_zero_rows,
-    is_zero,
     notable_control,
     source_note,
     value_cell,
 )
+from replication.report.documents.thresholds import threshold_warning
 from replication.wording.phrases import pluralize
 
 Drawing = Literal["bar", "requests", "number", "guarantee", "total", "check"]
@@ -127,12 +126,10 @@ class Grid:
 
 
 def build_grid(title: str, columns: Sequence[Column], rows: Sequence[Row], caption: str) -> Grid:
-    """Return the cells of a grid. Its caption also gives the source, and any rows of zeros."""
+    """Return the cells of a grid. Its caption also gives the source."""
     rows = comparable_rows(rows)
     shown = [series for row in rows for series in row.series if series]
     ran = [row for row in rows if row.covers_column or any(s and s.runs for s in row.series)]
-    zeros = [row for row in ran if _has_only_zeros(columns, row)]
-    ran = [row for row in ran if not any(row is zero for zero in zeros)]
     cells = [(row, [*_drawn_cells(columns, row, rows)]) for row in ran]
     source, has_requests = source_note(shown), _draws_requests(columns, rows)
     # A picture of requests looks like a measurement, so its title names the source.
@@ -143,7 +140,7 @@ def build_grid(title: str, columns: Sequence[Column], rows: Sequence[Row], capti
         notes.append(WORST_RUN_NOTE)
     if any(len(series.runs) >= SAMPLES_MIN for series in shown):
         notes.append("Ranges are confidence intervals.")
-    notes += [describe_zero_rows(row.label for row in zeros)] if zeros else []
+    notes.append(threshold_warning(_shown_metrics(columns, ran)))
     return Grid(title, columns, cells, " ".join(filter(None, notes)))
 
 
@@ -166,18 +163,11 @@ def _draws_requests(columns: Sequence[Column], rows: Sequence[Row]) -> bool:
     return any(column.draw == "requests" for row in rows for column in row.apply_to(columns))
 
 
-def _has_only_zeros(columns: Sequence[Column], row: Row) -> bool:
-    """Return whether a row is left out, because nothing happened in its runs.
-
-    One with its own metric or drawing never is. Nor is one in which no request succeeded.
-    """
-    metrics = filter(None, (find_metric(column.metric) for column in columns))
-    if row.metric or row.draw or any(m.better is PreferredDirection.MORE for m in metrics):
-        return False
-    return all(
-        series is None or (column.draw != "guarantee" and is_zero(series, column.metric))
-        for column, series in zip(row.apply_to(columns), row.series, strict=True)
-    )
+def _shown_metrics(columns: Sequence[Column], rows: Sequence[Row]) -> Iterator[tuple[Series, str]]:
+    for row in rows:
+        for column, series in zip(row.apply_to(columns), row.series, strict=True):
+            if series is not None:
+                yield series, column.metric
 
 
 def value_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Iterator[GridCell]:

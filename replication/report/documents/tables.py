@@ -13,10 +13,9 @@ from replication.report.documents.series import (
     RATIO,
     Figure,
     Series,
-    base_metric,
     comparable,
 )
-from replication.report.documents.thresholds import thresholds_ns
+from replication.report.documents.thresholds import threshold_warning, thresholds_ns
 from replication.wording.phrases import lower_first, upper_first
 
 LabelledMetric = tuple[str, str]  # the label to print, and the name or path of the metric
@@ -101,11 +100,6 @@ def is_zero(series: Series, metric: str) -> bool:
     return figure is not None and not any(upper_limit(sample.value) for sample in figure.samples)
 
 
-def describe_zero_rows(labels: Iterable[str]) -> str:
-    """Return the sentence that names the rows which a table omits because they are all zero."""
-    return f"These rows are omitted because they were zero in every run: {'; '.join(labels)}."
-
-
 def series_by_row(all_series: Sequence[Series], metrics: Sequence[LabelledMetric]) -> Table:
     """Return a table with a row for each series and a column for each metric."""
     shown = comparable(all_series)
@@ -128,24 +122,15 @@ def _table_of_values(
     rows: Sequence[tuple[str, Sequence[tuple[Series, str]]]],
     all_series: Sequence[Series],
 ) -> Table:
-    """Return a table without its empty rows. Rows of zeros are named in its note instead."""
+    """Return a table without the rows that no series has a value for."""
     present = [row for row in rows if any(series.figure(metric) for series, metric in row[1])]
-    zeros = [label for label, cells in present if all(_is_zero_or_absent(*c) for c in cells)]
     shown: list[list[Cell]] = [
-        [label, *(_cell_with_frequency(*cell) for cell in cells)]
-        for label, cells in present
-        if label not in zeros
+        [label, *(_cell_with_frequency(*cell) for cell in cells)] for label, cells in present
     ]
     figures = (series.figure(metric) for _, cells in present for series, metric in cells)
     notes = [source_note(all_series), worst_run_note(figures)]
-    if zeros:
-        notes.append(describe_zero_rows(zeros))
+    notes.append(threshold_warning(cell for _, cells in present for cell in cells))
     return Table(columns, shown, note=" ".join(filter(None, notes)), content="numbers")
-
-
-def _is_zero_or_absent(series: Series, metric: str) -> bool:
-    """Return whether a metric is 0 or does not apply. An undefined ratio is neither."""
-    return is_zero(series, metric) or series.figure(base_metric(metric)) is None
 
 
 def ranges_table(results: Iterable[tuple[Series, str]]) -> Table:
@@ -154,23 +139,15 @@ def ranges_table(results: Iterable[tuple[Series, str]]) -> Table:
     A series that was both measured and simulated has a row for each.
     """
     rows: list[list[Cell]] = []
-    zeros: dict[str, dict[str, None]] = {}  # the series, by the label of the metric
     for series, metric in {(id(s), metric): (s, metric) for s, metric in results}.values():
         label = f"{series.name}: {lower_first(metric_label(metric, [series]))}"
         for part in series.by_provenance():
             if (figure := part.figure(metric)) is None:
                 continue
             control = part.control_figure(metric)
-            if is_zero(part, metric) and not (control and control.shown.value):
-                entry = f"{series.name} ({figure.text}{figure.denominator()})"
-                zeros.setdefault(metric_label(metric, [series]), {})[entry] = None
-                continue
             rows.append(_range_row(label, figure, control))
     columns = ["", "Source", "Value", "Out of", "Runs", "Lowest", "Highest", "Without the fault"]
-    note = " ".join(
-        f'"{m}" was zero in every run of: {"; ".join(names)}.' for m, names in zeros.items()
-    )
-    return Table(columns, rows, "Ranges and control runs", note, "numbers")
+    return Table(columns, rows, "Ranges and control runs", content="numbers")
 
 
 def _range_row(label: str, figure: Figure, control: Figure | None) -> list[Cell]:

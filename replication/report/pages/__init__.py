@@ -4,7 +4,7 @@ Whole reports:
 
     run_report        the report of one run
     sweep_report      the report that compares several runs
-    topic_reports     a run's failover report and conflict report
+    topic_reports     a run's failover report and conflict report: run_failovers and run_conflicts
     junit, spreadsheet   junit.xml and CSV
 
 Their sections:
@@ -12,7 +12,8 @@ Their sections:
     summary           what every report begins with: headlines, main metrics and notes
     terminal_summary  the summary in a terminal or a notebook cell, with terminal_timeline and
                       terminal_table
-    failover_report, conflict_report   the blocks of these two reports, which suites use too
+    failover_report, conflict_report   these reports in suites, and the parts that runs share
+    page_header       the answer, the setup and the links at the top of each page of a run
     checks            each check's verdict, coverage and evidence
     details           conflicts, convergence and failovers in the report of one run
     differences       by how much the two sides differ
@@ -24,6 +25,8 @@ Their sections:
 Single sentences and commands:
 
     verdicts          whether the guarantees and expectations held
+    side_figures      one figure for each side
+    failover_steps    what became of the leader in a fault
     quoted            the metrics that a summary quotes, which decide the priority of some notes
     notes             the list of all notes, which these modules find:
     caveats, scope    how far the results can be trusted, and which question they answer

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from itertools import zip_longest
 
 from replication.analysis.findings import SideFindings
-from replication.analysis.records.data import KeyEvent
+from replication.analysis.records.data import KeyEvent, KeyHistory
 from replication.report.charts import series_timelines
 from replication.report.charts.metric_charts import LOSS_METRICS, bar_chart
 from replication.report.documents.formats import format_time
@@ -22,12 +22,15 @@ from replication.report.documents.model import (
 from replication.report.documents.series import Series, comparable
 from replication.report.documents.tables import metric_label, series_by_column
 
-CONFLICT_METRICS = (
+UPDATE_METRICS = (
     ("Updates completed, after any retries", "updates-completed"),
     ("Successful updates per second", "update-throughput"),
     ("Update latency with retries, median", "update-p50"),
     ("Update latency with retries, 99th percentile", "update-p99"),
     ("Writes sent per completed update", "update-attempts"),
+)
+CONFLICT_METRICS = (
+    *UPDATE_METRICS,
     ("Writes acknowledged (a retry counts as a write)", "writes-acknowledged"),
     ("Writes acknowledged during the fault", "fault-writes-acknowledged"),
     ("Writes that failed or timed out, not because of a conflict", "other-write-failures"),
@@ -72,6 +75,11 @@ def conflict_blocks(all_series: Sequence[Series]) -> Iterator[Block]:
         [line for s in comparable(all_series) if s.runs and (line := _losses_by_period(s))]
     )
     yield series_by_column(all_series, CONFLICT_METRICS)
+    yield from conflict_notes(all_series)
+
+
+def conflict_notes(all_series: Sequence[Series]) -> Iterator[Block]:
+    """Yield the definitions of blind writes and of lost updates, if the series have them."""
     blind = (series.figure("blind-siblings") for series in all_series)
     if any(figure and figure.shown.value for figure in blind):
         yield Paragraph([Span(_BLIND_NOTE)], "small")
@@ -118,9 +126,13 @@ def key_history_blocks(series: Series) -> Iterator[Block]:
         yield Heading(f"{series.name}: the key {history.key}", 3)
         source = Span(f"{run.provenance}, seed {run.side.seed}", "note", run.href, run.command)
         yield Paragraph([Span(f"{history.outcome} "), Span("(", "note"), source, Span(")", "note")])
-        rows = [row for event in history.events for row in _event_rows(event, run.side)]
-        yield Table(["Time", "Event", "Value", history.version_kind], rows)
+        yield key_history_table(history, run.side)
         return
+
+
+def key_history_table(history: KeyHistory, side: SideFindings) -> Table:
+    rows = [row for event in history.events for row in _event_rows(event, side)]
+    return Table(["Time", "Event", "Value", history.version_kind], rows)
 
 
 def _event_rows(event: KeyEvent, side: SideFindings) -> Iterator[list[Cell]]:

@@ -9,7 +9,7 @@ from itertools import compress
 from operator import attrgetter
 from typing import Any
 
-from replication.analysis.findings import SideFindings
+from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.headline.losses import describe_losses
 from replication.analysis.metrics.lookup import AT_LEAST, NO_OUTAGE, describe_refused
 from replication.analysis.records.data import ConcurrentPair, Conflict, ConvergenceReport
@@ -19,6 +19,8 @@ from replication.plan.quantity import with_refused_share
 from replication.report.charts import space_time
 from replication.report.documents import formats
 from replication.report.documents.model import Block, Paragraph, Table
+from replication.report.pages.failover_steps import describe_failover
+from replication.report.pages.fault_labels import fault_label
 from replication.wording.amounts import (
     DASH,
     format_bytes,
@@ -135,7 +137,6 @@ def _conflict_sentences(side: SideFindings) -> Iterable[str]:
         ("Writes overwritten unread, by cause", report.vanished_by_cause),
         ("Siblings by cause", siblings),
         ("Sibling sets by outcome", report.ended),
-        ("Sibling sets resolved, by client", report.resolvers),
         ("Repair and coordination counters", report.repairs),
     ):
         parts = [_format_counter(name, count) for name, count in counts.items() if count]
@@ -300,22 +301,17 @@ def _convergence_sentences(side: SideFindings) -> Iterable[str]:
         yield f"Keys that differ: {join_names(report.differing_at_end, DIFFERING_KEYS_MAX)}."
 
 
-def failover_blocks(side: SideFindings) -> Iterable[Block]:
+def failover_blocks(run: RunFindings, side: SideFindings) -> Iterable[Block]:
     """Yield the steps and the impact of each of a system's failovers."""
     if not side.failovers:
         yield Paragraph("This run had no fault that could cause a failover.")
     table = partial(_record_table, side.load_start_ns)
     for failover in side.failovers:
         yield from table(
-            f"Fault {failover.fault}: {failover.words}",
+            f"Fault {failover.fault}: {fault_label(run, failover.fault)}",
             failover.steps,
             "step = label; at = at_ns; after the fault = after_fault_ns; evidence = detail",
-            " ".join(_failover_sentences(failover)),
-        )
-        yield from table(
-            f"Fault {failover.fault}: client operations on each side of the partition",
-            failover.by_side,
-            "side = name; ok; failed; unknown; redirected",
+            " ".join(_failover_sentences(side, failover)),
         )
     yield from table(
         "Impact of each fault",
@@ -355,11 +351,8 @@ def failover_blocks(side: SideFindings) -> Iterable[Block]:
     )
 
 
-def _failover_sentences(failover: Failover) -> Iterable[str]:
-    if failover.left_the_leader_alone:
-        yield "The fault did not affect the leader, so no failover was needed."
-    if failover.took_the_majority:
-        yield "The fault left no majority, so no leader could be elected until nodes recovered."
+def _failover_sentences(side: SideFindings, failover: Failover) -> Iterable[str]:
+    yield describe_failover(side, failover)
     if failover.handed_over:
         yield "The leader transferred leadership first, so no election timeout had to expire."
     if (expected := failover.prediction) is not None:

@@ -5,13 +5,15 @@ from itertools import accumulate
 
 from markupsafe import Markup
 
-from replication.analysis.records.service import FailoverStep, StepName
+from replication.analysis.findings import SideFindings
+from replication.analysis.records.service import Failover, StepName
 from replication.report.charts import metric_charts, plot, series_timelines
 from replication.report.charts.requests import request_legend, request_marks
 from replication.report.charts.svg import LinearScale
-from replication.report.documents.model import Block, Cell, Chart, Paragraph, Span, Table
-from replication.report.documents.series import Run, Series
+from replication.report.documents.model import Block, Cell, Chart, Table
+from replication.report.documents.series import Series
 from replication.report.documents.tables import metric_label, series_by_column, source_note
+from replication.report.pages.failover_steps import observed_steps, successor
 from replication.wording.amounts import SECOND_NS, format_duration_ns
 
 # The step that ends each phase of a failover, and the name of the phase.
@@ -26,15 +28,17 @@ _FIRST_PHASES = _PHASES | {StepName.ELECTED: "Failure detection and leader elect
 _MARGIN = 1.15  # the timeline goes on after the last phase
 MAIN_METRIC = "fault-failed-or-slow"
 LOSS_METRIC = "lost-writes"
+# A row without a label has that of the catalogue, which may depend on the runs.
 CLIENT_METRICS = (
-    *((metric_label(name), name) for name in ("baseline-failed-or-slow", MAIN_METRIC)),
+    ("", "baseline-failed-or-slow"),
+    ("", MAIN_METRIC),
     ("… that failed or timed out", "fault-failed"),
     ("… that were only slow", "fault-slow"),
-    (metric_label("after-failed-or-slow"), "after-failed-or-slow"),
+    ("", "after-failed-or-slow"),
     ("Write downtime (RTO)", "write-outage"),
     ("Read downtime", "read-outage"),
     ("Acknowledged writes lost (RPO)", LOSS_METRIC),
-    (metric_label("lost-updates"), "lost-updates"),
+    ("", "lost-updates"),
     ("Writes acknowledged during the fault", "fault-writes-acknowledged"),
     ("Reads acknowledged during the fault", "fault-reads-acknowledged"),
     ("Requests that failed", "failed-operations"),
@@ -54,7 +58,7 @@ def failover_blocks(all_series: Sequence[Series]) -> Iterator[Block]:
         availability = metric_charts.availability_results(all_series)
     drawn = [
         metric_charts.bar_chart(
-            metric_label(MAIN_METRIC), [(s.name, s, MAIN_METRIC) for s in all_series]
+            metric_label(MAIN_METRIC, all_series), [(s.name, s, MAIN_METRIC) for s in all_series]
         ),
         phases_chart("", all_series),
         metric_charts.bar_chart(
@@ -63,7 +67,8 @@ def failover_blocks(all_series: Sequence[Series]) -> Iterator[Block]:
         series_timelines.writes_chart("Writes over time", all_series, MAIN_METRIC),
     ]
     yield from filter(None, drawn)
-    yield series_by_column(all_series, CLIENT_METRICS)
+    rows = [(label or metric_label(name, all_series), name) for label, name in CLIENT_METRICS]
+    yield series_by_column(all_series, rows)
 
 
 def phases_chart(title: str, all_series: Sequence[Series]) -> Chart | None:
@@ -74,20 +79,24 @@ def phases_chart(title: str, all_series: Sequence[Series]) -> Chart | None:
     for series in all_series:
         run = series.typical_run("write-outage") if series.runs else None
         for failover in run.side.failovers[:1] if run else ():
-            steps = {s.name: s for s in failover.steps if s.at_ns is not None}
-            if run and StepName.ELECTED in steps:
-                return _draw_phases(title, series, run, [steps[n] for n in _PHASES if n in steps])
+            if run and successor(run.side, failover):
+                title = title or f"{series.system}: the phases of one failover"
+                caption = f"One run, from the moment of the fault. {source_note([series])}"
+                return steps_chart(title, run.side, failover, caption)
     return None
 
 
-def _draw_phases(title: str, series: Series, run: Run, steps: Sequence[FailoverStep]) -> Chart:
+def steps_chart(title: str, side: SideFindings, failover: Failover, caption: str) -> Chart:
+    """Return the steps of a failover that elected a leader, above the requests of that time."""
+    observed = observed_steps(failover)
+    steps = [observed[name] for name in _PHASES if name in observed]
     ends_ns = [*accumulate((step.after_fault_ns or 0 for step in steps), max)]
     # A database does not report when it detected the failure.
     names = _PHASES | {steps[0].name: _FIRST_PHASES[steps[0].name]}
     bars = [
         plot.Bar(
             names[step.name],
-            series.family,
+            side.family,
             end_ns,
             format_duration_ns(end_ns - start_ns),
             start=start_ns,
@@ -96,29 +105,14 @@ def _draw_phases(title: str, series: Series, run: Run, steps: Sequence[FailoverS
         if end_ns > start_ns
     ]
     length_ns = max(ends_ns[-1], 1) * _MARGIN
-    fault_s = series_timelines.seconds(run.side, (steps[0].at_ns or 0) - ends_ns[0])
+    fault_s = series_timelines.seconds(side, (steps[0].at_ns or 0) - ends_ns[0])
     x = plot.Axis(LinearScale(fault_s, fault_s + length_ns / SECOND_NS, 0, 100))
-    requests = plot.frame(x, None, request_marks(run.side, x), 80)
+    requests = plot.frame(x, None, request_marks(side, x), 80)
     html = plot.draw_bars(bars, length_ns) + plot.bar_row("Requests in this time", requests, "")
     rows: list[list[Cell]] = [[bar.label, bar.text] for bar in bars]
     return Chart(
-        title or f"{series.system}: the phases of one failover",
-        Markup('<div class="phases">{}</div>').format(html) + request_legend([run.side]),
+        title,
+        Markup('<div class="phases">{}</div>').format(html) + request_legend([side]),
         Table(["Phase", "Duration"], rows, content="numbers"),
-        f"One run, from the moment of the fault. {source_note([series])}",
+        caption,
     )
-
-
-def timeout_note(series: Series) -> Iterator[Block]:
-    """Yield a paragraph on the setting that determined the downtime, if the run identifies it."""
-    for failover in series.typical_run("write-outage").side.failovers[:1]:
-        if (predicted := failover.prediction) is not None:
-            low, high = map(
-                format_duration_ns, (predicted.timeout_min_ns, predicted.timeout_max_ns)
-            )
-            text = (
-                f"{series.name} waits for its election timeout of {low} to {high} before it "
-                "replaces a leader. A shorter timeout shortens the downtime, and makes unnecessary "
-                "elections more likely on a slow network."
-            )
-            yield Paragraph([Span(text)])

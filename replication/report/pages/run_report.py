@@ -3,6 +3,7 @@
 import tomllib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from importlib.resources import files
 from typing import Any
 
@@ -14,6 +15,7 @@ from replication.history.steps import Trace
 from replication.plan.metrics import WRITE
 from replication.report.charts import failover_chart, run_timelines, space_time
 from replication.report.charts.metric_charts import latency_chart
+from replication.report.charts.run_requests import requests_chart
 from replication.report.charts.trace import trace_chart
 from replication.report.documents.formats import (
     EXPECTATION_LABELS,
@@ -30,23 +32,21 @@ from replication.report.documents.model import (
     Paragraph,
     Span,
     Table,
-    join_lines,
 )
 from replication.report.pages import checks, details, rows, summary, visibility
 from replication.report.pages.capacity import capacity_chart, steps_table
+from replication.report.pages.fault_labels import fault_label
 from replication.report.pages.hosts import hosts_table
 from replication.report.pages.notes import collapsed_notes, collect_notes, note_paragraphs
+from replication.report.pages.page_header import header_blocks
+from replication.report.pages.phase_table import phase_table
 from replication.report.pages.throughput import node_shares_chart, slices_table, throughput_chart
-from replication.report.pages.topic_reports import had_conflict, had_failover
+from replication.report.pages.topic_reports import topic_links
 from replication.report.pages.variants import series_of
 from replication.report.pages.verdicts import describe_verdict
 from replication.report.pages.windows import fault_window_tables
 from replication.wording.amounts import DASH, format_exact_duration
 from replication.wording.notes import Note, Priority
-
-_THINNED = (
-    " The curves come from a sample that keeps the slowest operations, so they overstate the tail."
-)
 
 
 def for_display(run: RunFindings) -> RunFindings:
@@ -68,7 +68,7 @@ def run_report(run: RunFindings, trace: Trace | None = None) -> Document:
     link = checks.first_violation_link(run)
     notes = collect_notes([run])
     blocks: list[Block | None] = [
-        _source(run),
+        *header_blocks(run, [summary.headline(run)], topic_links(run)),
         *summary.advice_blocks([run]),
         *note_paragraphs(notes, Priority.WARNING),
         *(traced if is_answer else []),
@@ -76,14 +76,14 @@ def run_report(run: RunFindings, trace: Trace | None = None) -> Document:
         if traced and not is_answer
         else None,
         *_main_charts(run),
-        summary.main_table([run]),
+        *summary.result_tables(run),
         *summary.note_blocks([run], notes),
         *summary.command_blocks([run]),
         Paragraph(link, "small") if link else None,
         *([] if is_answer else traced),
         *_details(run, notes),
     ]
-    return Document(summary.headline(run), [*filter(None, blocks)], run.question)
+    return Document(run.title, [*filter(None, blocks)], run.question)
 
 
 def all_results(run: RunFindings) -> Iterator[Block]:
@@ -93,21 +93,13 @@ def all_results(run: RunFindings) -> Iterator[Block]:
     yield from note_paragraphs(notes, Priority.WARNING)
     yield from _guarantees(run)
     yield from filter(None, map(steps_table, run.sides.values()))
+    yield from filter(None, [phase_table(run)])
     yield from _metric_tables(run)
     yield from fault_window_tables(run)
     yield from checks.violation_blocks(run)
     yield collapsed_notes(note for note in notes if note.is_detail)
     yield Heading("Result")
     yield from summary.note_blocks([run], notes)
-
-
-def _source(run: RunFindings) -> Paragraph:
-    parts = [Span(summary.describe_source([run]))]
-    if any(map(had_failover, run.sides.values())):
-        parts.append(Span("Failover report", href="failover.html"))
-    if any(map(had_conflict, run.sides.values())):
-        parts.append(Span("Conflict report", href="conflicts.html"))
-    return Paragraph(join_lines(parts, " \N{MIDDLE DOT} "))
 
 
 def _main_charts(run: RunFindings) -> Iterator[Block | None]:
@@ -119,7 +111,13 @@ def _main_charts(run: RunFindings) -> Iterator[Block | None]:
         yield node_shares_chart("", all_series)
     else:
         yield from _latency_charts(run)
-        yield run_timelines.outcomes_chart(run)
+        sides = run.sides.values()
+        has_requests = all(side.latency_points for side in sides)
+        if has_requests:
+            yield requests_chart(run)
+        # A lost write looks like any other in the chart of the requests.
+        if not has_requests or any(side.conflicts.lost_count for side in sides):
+            yield run_timelines.outcomes_chart(run)
 
 
 def _latency_charts(run: RunFindings) -> Iterator[Block]:
@@ -128,10 +126,9 @@ def _latency_charts(run: RunFindings) -> Iterator[Block]:
     if not all(metric.is_latency for metric in metrics):
         return
     all_series = [series_of([run], family, href="#measures") for family in run.sides]
-    note = _THINNED if any(side.thinned for side in run.sides.values()) else ""
     for kind in dict.fromkeys(metric.operation or WRITE for metric in metrics):
         if chart := latency_chart(f"{kind.capitalize()} latency", all_series, kind):
-            yield replace(chart, caption=chart.caption + note, data=None)
+            yield replace(chart, data=None)
 
 
 def _details(run: RunFindings, notes: Sequence[Note]) -> Iterator[Details]:
@@ -145,15 +142,15 @@ def _details(run: RunFindings, notes: Sequence[Note]) -> Iterator[Details]:
 
     yield section("steps", "Steps of the load", *map(steps_table, run.sides.values()))
     yield section("slices", "Slices of the load", *map(slices_table, run.sides.values()))
-    yield section("windows", "Before, during and after each fault", *fault_window_tables(run))
+    if phase_table(run) is None:
+        yield section("windows", "Before, during and after each fault", *fault_window_tables(run))
     timeline = run_timelines.timeline_chart(run)
     yield section("timeline", "Latency and the role of each node over time", timeline)
     yield section(
         "failover",
         "Failover timeline",
-        *failover_chart.step_charts(run),
-        *each_side(details.failover_blocks),
-        *failover_chart.failover_diagrams(run),
+        *each_side(partial(details.failover_blocks, run)),
+        *failover_chart.failover_diagrams(run, partial(fault_label, run)),
     )
     yield section(
         "conflicts",

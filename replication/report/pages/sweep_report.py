@@ -23,7 +23,11 @@ from replication.report.pages import summary
 from replication.report.pages.capacity import capacity_chart
 from replication.report.pages.changes import DEFAULT, changed_settings
 from replication.report.pages.notes import collapsed_notes, collect_notes, note_paragraphs
-from replication.report.pages.variants import columns_of, group_by_variant, report_link
+from replication.report.pages.variants import (
+    columns_of,
+    group_by_variant,
+    report_link,
+)
 from replication.wording.notes import Priority
 from replication.wording.phrases import pluralize
 
@@ -39,6 +43,8 @@ def sweep_report(runs: Sequence[RunFindings]) -> Document:
     columns = columns_of(runs)
     variants = [sweep.Variant(c.series, changes[c.variant], c.is_control) for c in columns]
     blocks: list[Block] = [*summary.headline_blocks(runs)]
+    if len(setups := {run.setup for run in runs}) == 1 and all(setups):
+        blocks.append(Paragraph(sanitize_prose(f"{runs[0].setup}.")))
     notes = collect_notes(runs)
     blocks += note_paragraphs(notes, Priority.WARNING)
     blocks += summary.advice_blocks(runs)
@@ -54,7 +60,18 @@ def sweep_report(runs: Sequence[RunFindings]) -> Document:
     if chart := series_timelines.writes_chart("", with_writes, typical_by):
         blocks += [Heading("Writes over time"), chart]
     blocks.append(collapsed_notes(note for note in notes if note.is_detail))
-    return Document(sanitize_prose(runs[0].question or runs[0].title), blocks)
+    question = sanitize_prose(runs[0].question)
+    if title := _scenario_title(runs):
+        return Document(sanitize_prose(title), blocks, question)
+    return Document(question or sanitize_prose(runs[0].title), blocks)
+
+
+def _scenario_title(runs: Sequence[RunFindings]) -> str:
+    """Return the title without the names of the variants; "" if the runs share none."""
+    titles = {run.title for run in runs}
+    if len(titles) > 1:
+        titles = {title.rpartition(":")[0] for title in titles}
+    return titles.pop() if len(titles) == 1 else ""
 
 
 def _metric_charts(metrics: Sequence[Metric], variants: Sequence[sweep.Variant]) -> Iterator[Chart]:

@@ -1,69 +1,89 @@
-"""The failover report and the conflict report of one run."""
+"""The failover report and the conflict report of one run: which it has, and their common frame."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
 
-from replication.analysis.findings import RunFindings, SideFindings
+from replication.analysis.findings import RunFindings
 from replication.plan.stretch import stretch_notice
+from replication.portability import shell_join
 from replication.report.documents.model import Block, Command, Document, Paragraph, Span
-from replication.report.pages.conflict_report import conflict_blocks, key_history_blocks
-from replication.report.pages.failover_report import failover_blocks, timeout_note
+from replication.report.pages import run_conflicts, run_failovers, summary
 from replication.report.pages.notes import collect_notes, note_paragraphs
-from replication.report.pages.variants import series_of, split_controls
+from replication.report.pages.page_header import header_blocks
+from replication.report.pages.variants import split_controls
+from replication.report.pages.verdicts import describe_verdict, variant_name
 from replication.wording.notes import Priority
 
 
-def reports_of_run(run: RunFindings, run_page: str) -> Iterator[tuple[str, Document]]:
-    """Yield the file stem and content of each report that the run has material for.
+@dataclass(frozen=True, slots=True)
+class _Topic:
+    stem: str  # of its files
+    label: str
+    question: str
+    # What happened in a run, the most serious first. A run with only zeros has no such report.
+    severity: Callable[[RunFindings], tuple[float, ...]]
+    answer: Callable[[RunFindings], Iterable[str]]
+    blocks: Callable[[RunFindings], Iterable[Block]]
 
-    Every number in them links to ``run_page``.
-    """
-    all_series = [series_of([run], family, href=run_page) for family in run.sides]
+
+_TOPICS = (
+    _Topic(
+        "failover",
+        "Failover report",
+        "What did each fault cost?",
+        run_failovers.severity,
+        run_failovers.answer,
+        run_failovers.blocks,
+    ),
+    _Topic(
+        "conflicts",
+        "Conflict report",
+        "What became of concurrent updates?",
+        run_conflicts.severity,
+        run_conflicts.answer,
+        run_conflicts.blocks,
+    ),
+)
+
+
+def reports_of_run(run: RunFindings, run_page: str) -> Iterator[tuple[str, Document]]:
+    """Yield the file stem and content of each report that the run has material for."""
+    for topic in _TOPICS:
+        if not any(topic.severity(run)):
+            continue
+        answer = [stretch_notice([run.stretch]), *topic.answer(run)]
+        blocks = [
+            *header_blocks(run, answer, [Span("Full report", href=run_page)]),
+            *note_paragraphs(collect_notes([run]), Priority.WARNING),
+            *_limits(run),
+            *topic.blocks(run),
+            *summary.command_blocks([run]),
+        ]
+        yield topic.stem, Document(f"{topic.label}: {run.title}", blocks, topic.question)
+
+
+def _limits(run: RunFindings) -> Iterator[Block]:
+    """Yield why figures may be missing: the run failed, or an earlier release analysed it."""
     sides = run.sides.values()
-    if any(map(had_failover, sides)):
-        notes = (block for series in all_series for block in timeout_note(series))
-        blocks = [*_introduction(run), *failover_blocks(all_series), *notes]
-        yield "failover", Document(f"Failover report: {run.title}", blocks)
-    if any(map(had_conflict, sides)):
-        keys = (block for series in all_series for block in key_history_blocks(series))
-        blocks = [*_introduction(run), *conflict_blocks(all_series), *keys]
-        yield "conflicts", Document(f"Conflict report: {run.title}", blocks)
+    if any(side.problems or side.interrupted for side in sides):
+        yield Paragraph(describe_verdict(run), "warning")
+    if run.folder and not any(side.conflict_outcomes for side in sides):
+        command = shell_join(["replication", "report", run.folder, "--fresh"])
+        yield Command(command, "An earlier release analysed this run. For all figures, run")
+
+
+def topic_links(run: RunFindings) -> list[Span]:
+    """Return a link to each of these reports that the run has."""
+    topics = [topic for topic in _TOPICS if any(topic.severity(run))]
+    return [Span(topic.label, href=f"{topic.stem}.html") for topic in topics]
 
 
 def topic_report_paths(runs: Sequence[RunFindings]) -> Iterator[Command]:
-    """Yield the paths of the failover and conflict reports, each of the first run that has one."""
+    """Yield the path of each report, of the run in which the most serious thing happened."""
     stored = [run for run in split_controls(runs)[0] if run.folder]
-    for label, stem, has_material in (
-        ("Failover report", "failover", had_failover),
-        ("Conflict report", "conflicts", had_conflict),
-    ):
-        for run in stored:
-            if any(map(has_material, run.sides.values())):
-                yield Command(f"{run.folder}/{stem}.html", label)
-                break
-
-
-def had_failover(side: SideFindings) -> bool:
-    """Return whether a fault affected the leader of this side."""
-    return any(failover.old_leader for failover in side.failovers)
-
-
-def had_conflict(side: SideFindings) -> bool:
-    """Return whether concurrent writes became siblings or replaced each other."""
-    conflicts = side.conflicts
-    return bool(
-        conflicts.sibling_sets or conflicts.lww_discarded_count or conflicts.lost_update_count
-    )
-
-
-def _introduction(run: RunFindings) -> Iterator[Block]:
-    if notice := stretch_notice([run.stretch]):
-        yield Paragraph(notice)
-    first = next(iter(run.sides.values()))
-    source = "Simulated" if first.simulated else "Measured on real processes"
-    yield Command(run.again, f"{source}, one run. Reproduce")
-    yield Paragraph([Span(run.answer)])
-    yield from note_paragraphs(collect_notes([run]), Priority.WARNING)
-    if first.faults:
-        yield Paragraph(
-            [Span(f"Faults: {'; '.join(fault.words for fault in first.faults)}.")], "small"
-        )
+    has_variants = len({run.name for run in stored}) > 1
+    for topic in _TOPICS:
+        worst = max(stored, key=topic.severity, default=None)
+        if worst is not None and any(topic.severity(worst)):
+            label = f"{topic.label} ({variant_name(worst)})" if has_variants else topic.label
+            yield Command(f"{worst.folder}/{topic.stem}.html", label)

@@ -12,6 +12,7 @@ from replication.analysis.metrics.lookup import (
 from replication.analysis.records.windows import ALL_CLIENTS, PERIODS, window_name
 from replication.report.documents import formats
 from replication.report.documents.model import Table
+from replication.report.pages.fault_labels import fault_label
 from replication.report.pages.rows import SIMULATED_DISK
 from replication.wording.amounts import DASH
 
@@ -37,10 +38,11 @@ _NOTE = (
 )
 
 
-def fault_window_tables(run: RunFindings) -> list[Table]:
-    """Return a table per fault with each system's metrics before, during and after that fault."""
+def fault_window_tables(run: RunFindings, only: Sequence[int] = ()) -> list[Table]:
+    """Return the metrics before, during and after each fault, or each of those in ``only``."""
     sides = [side for side in run.sides.values() if side.windows]
     numbers = sorted({window.fault for side in sides for window in side.windows} - {0})
+    numbers = [number for number in numbers if number in only or not only]
     columns = ["", *(f"{side.title} {period}" for side in sides for period in PERIODS)]
     shown = numbers[:FAULTS_MAX]
     note = " ".join(filter(None, [_NOTE, formats.truncation_note(len(shown), len(numbers))]))
@@ -48,7 +50,7 @@ def fault_window_tables(run: RunFindings) -> list[Table]:
         Table(
             columns,
             list(_fault_table_rows(sides, n)),
-            _fault_table_title(sides, n),
+            _fault_table_title(run, n),
             note if n == shown[-1] else "",
             "numbers",
         )
@@ -56,9 +58,10 @@ def fault_window_tables(run: RunFindings) -> list[Table]:
     ]
 
 
-def _fault_table_title(sides: Sequence[SideFindings], number: int) -> str:
-    injected = (fault.words for side in sides for fault in side.faults if fault.number == number)
-    return f"Fault {number}: {next(injected, 'not injected in this control run')}"
+def _fault_table_title(run: RunFindings, number: int) -> str:
+    is_injected = any(f.number == number for side in run.sides.values() for f in side.faults)
+    label = fault_label(run, number) if is_injected else "not injected in this control run"
+    return f"Fault {number}: {label}"
 
 
 def _fault_table_rows(sides: Sequence[SideFindings], number: int) -> Iterator[list[str]]:

@@ -52,6 +52,7 @@ def test_only_the_first_faults_are_drawn_and_the_others_are_counted() -> None:
     run = sample.leader_crash()
     failovers = run.sides["leader"].failovers
     failovers.append(replace(failovers[0], fault=2, picture=None))
+    run.sides["leader"].faults.append(replace(run.sides["leader"].faults[0], number=2))
     assert "1 more fault not drawn." in render_html(run)
 
 

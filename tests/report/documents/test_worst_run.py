@@ -85,7 +85,8 @@ def test_every_summary_has_the_worst_run_and_the_number_of_runs_with_any(seed: i
         chart = bar_chart("", [("", series, metric)])
         grid = build_grid("", [Column("", metric)], [Row("", [series])], "")
         if not any(counts):
-            assert not any([table.rows, chart.html, grid.rows])
+            assert plain_text(table.rows[0][1]) == grid.rows[0][1][0].value.text == "0"
+            assert not chart.html
             continue
         [(_, [cell])] = grid.rows
         assert numbers(f"{cell.value.text} {cell.interval}") == expected

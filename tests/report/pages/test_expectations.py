@@ -65,9 +65,10 @@ def test_a_busy_machine_gets_a_warning_the_table_and_the_simulate_command() -> N
     lines = printed(run)
     assert lines[0] == warning
     assert any(line.startswith("Longest write outage") and "347 ms" in line for line in lines)
-    assert lines[-4:] == [
+    assert lines[-5:] == [
         f"Try: {command}",
         f"Report: {run.folder}/report.html",
+        f"Failover report: {run.folder}/failover.html",
         f"Conflict report: {run.folder}/conflicts.html",
         f"Reproduce: {run.again}",
     ]
@@ -81,4 +82,4 @@ def test_a_busy_machine_gets_a_warning_the_table_and_the_simulate_command() -> N
 def test_the_headline_is_not_wrapped_between_a_number_and_its_unit() -> None:
     run = replace(run_with(Verdict.VALID), answer=f"{'x' * 75} 82.3 % of writes.")
     assert printed(run)[1] == "82.3 % of writes."
-    assert "82.3\N{NO-BREAK SPACE}% of writes.</h1>" in reports.html(run)
+    assert "82.3\N{NO-BREAK SPACE}% of writes.<" in reports.html(run)

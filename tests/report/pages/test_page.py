@@ -261,7 +261,7 @@ def test_lost_writes_are_marked_where_they_were_acknowledged() -> None:
 def test_a_page_about_latencies_begins_with_their_distribution() -> None:
     run = replace(sample.leader_crash(), measures=["write-p50", "cpu"], answer_form="{write-p50}")
     text = render_html(run)
-    assert text.index("write latency (logarithmic)") < text.index("Operations per second")
+    assert text.index("write latency (logarithmic)") < text.index("a request over time")
     assert "write latency (logarithmic)" not in render_html(
         replace(run, answer_form="{write-outage}")
     )
@@ -269,10 +269,10 @@ def test_a_page_about_latencies_begins_with_their_distribution() -> None:
 
 def test_the_page_links_only_to_the_reports_that_the_run_has() -> None:
     run = sample.leader_crash()
-    run.sides["leader"].failovers[0].old_leader = "n3"
     assert 'href="failover.html"' in render_html(run)
     run = sample.split_writers("lww")
-    run.sides["leader"].failovers = run.sides["leaderless"].failovers = []
+    for side in run.sides.values():
+        side.faults, side.failovers = [], []
     text = render_html(run)
     assert ('href="failover.html"' in text, 'href="conflicts.html"' in text) == (False, True)
 

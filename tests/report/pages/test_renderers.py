@@ -189,6 +189,7 @@ def test_the_longest_outage_of_several_faults_is_shown() -> None:
     second = sample.crash_failover(leader=True)
     second.fault, second.write_outage_ns = 2, 7_000_000_000
     run.sides["leader"].failovers.append(second)
+    run.sides["leader"].faults.append(replace(run.sides["leader"].faults[0], number=2))
     assert reports.all_metrics(run)["Write outage after the fault"][0] == "7.00 s"
 
 

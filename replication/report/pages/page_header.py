@@ -1,0 +1,20 @@
+"""The beginning of every page of one run: its answer, its setup and links to the other pages."""
+
+from collections.abc import Iterator, Sequence
+
+from replication.analysis.findings import RunFindings
+from replication.report.documents.formats import join_units
+from replication.report.documents.model import Block, Paragraph, Span, join_lines
+from replication.report.pages.run_setup import describe_setup
+from replication.report.pages.summary import describe_source
+
+
+def header_blocks(
+    run: RunFindings, answer: Sequence[str], links: Sequence[Span]
+) -> Iterator[Block]:
+    """Yield a paragraph for each part of the ``answer``, and then what it is true of."""
+    for text in filter(None, answer):
+        yield Paragraph(Span(join_units(text), "strong"), "conclusion")
+    yield Paragraph(join_units(describe_setup(run)))
+    source = f"{describe_source([run])} One run, with seed {run.seed}."
+    yield Paragraph(join_lines([source, *links], " \N{MIDDLE DOT} "), "small")

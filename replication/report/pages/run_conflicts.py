@@ -1,0 +1,205 @@
+"""The conflict report of one run: what became of concurrent updates on each side."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+
+from replication.analysis.findings import RunFindings, SideFindings
+from replication.analysis.metrics.lookup import metric_value
+from replication.analysis.records.impacts import ConflictOutcome
+from replication.analysis.records.phases import RunPhase
+from replication.plan.quantity import LowerBound
+from replication.report.charts.series_timelines import conflicts_chart
+from replication.report.documents.model import Block, Cell, Heading, Paragraph, Table
+from replication.report.pages.conflict_report import (
+    UPDATE_METRICS,
+    conflict_notes,
+    key_history_table,
+)
+from replication.report.pages.phase_table import _common_phases, _label
+from replication.report.pages.side_figures import (
+    MISSING_DATA,
+    format_figure,
+    has_metric,
+    largest_value,
+    state_for_sides,
+    state_metric,
+)
+from replication.report.pages.variants import series_of
+from replication.wording.amounts import DASH
+
+
+@dataclass(frozen=True, slots=True)
+class _Row:
+    outcome: ConflictOutcome
+    name: str
+    meaning: str
+    metric: str = ""  # that counts the same, and that the findings of earlier releases have
+
+
+_REFUSED = _Row(
+    ConflictOutcome.REFUSED, "Refused", "the client was told of the conflict", "refused-conflicts"
+)
+_SIBLINGS = _Row(ConflictOutcome.SIBLING, "Kept as siblings", "the store has both values")
+_RESOLVED = _Row(ConflictOutcome.RESOLVED, "Merged by a client", "siblings read and replaced")
+_MERGED = _Row(ConflictOutcome.MERGED, "Merged by the store", "it applied both updates")
+_OVERWRITTEN = _Row(
+    ConflictOutcome.OVERWRITTEN, "Overwritten", "blind writes, of which a single node keeps one too"
+)
+_LOST_UPDATES = _Row(
+    ConflictOutcome.LOST_UPDATE,
+    "Lost updates",
+    "overwritten by a client that had not read them",
+    "lost-updates",
+)
+_LOST_WRITES = _Row(
+    ConflictOutcome.LOST_WRITE, "Lost writes", "dropped by the store", "lost-writes"
+)
+_ROWS = (_REFUSED, _SIBLINGS, _RESOLVED, _MERGED, _OVERWRITTEN, _LOST_UPDATES, _LOST_WRITES)
+_OTHER_METRICS = (
+    ("Siblings from concurrent writes", "concurrent-siblings"),
+    ("Siblings from blind writes", "blind-siblings"),
+    ("Keys with siblings at the end", "siblings-left"),
+    ("Removed items that came back", "resurrected-elements"),
+)
+_CHART_NOTE = "Siblings and losses, by when the write ended. A side without any has no panel."
+_PHASES_NOTE = (
+    "A write counts in the phase of its request, even if it was overwritten later. "
+    "Refusals count only after the warm-up."
+)
+
+
+def severity(run: RunFindings) -> tuple[float, ...]:
+    """Return the counts of conflicts, beginning with those that lost data."""
+    sides = run.sides.values()
+    return (
+        largest_value(run, "lost-updates"),
+        sum(side.conflicts.lww_discarded_count or 0 for side in sides),
+        largest_value(run, "sibling-sets"),
+        largest_value(run, "refused-conflicts"),
+        sum(_total(side, _MERGED) or 0 for side in sides),
+    )
+
+
+def answer(run: RunFindings) -> Iterator[str]:
+    """Yield the losses, also if they are zero, and each other outcome that a side had."""
+    sides = run.sides.values()
+    loss = _LOST_UPDATES if any(side.updates for side in sides) else _LOST_WRITES
+    if has_metric(run, loss.metric) or not any(has_metric(run, name) for name in MISSING_DATA):
+        yield _state_row(run, loss)
+    # The findings of earlier releases may have no other count of these conflicts.
+    if any(side.conflicts.lww_discarded_count and not side.conflict_outcomes for side in sides):
+        yield state_metric(run, "Discarded by last-write-wins", "conflicts.lww_discarded_count")
+    for metric, label in MISSING_DATA.items():
+        if has_metric(run, metric):
+            yield state_metric(run, label, metric)
+    for row in _rows_that_occurred(run):
+        if row not in (loss, _RESOLVED):
+            yield _state_row(run, row)
+
+
+def blocks(run: RunFindings) -> Iterator[Block]:
+    """Yield the outcomes, when they occurred, an example for each side, and the cost."""
+    all_series = [series_of([run], family, href="report.html") for family in run.sides]
+    yield _outcomes_table(run)
+    yield from conflict_notes(all_series)
+    if chart := conflicts_chart("", all_series):
+        chart = replace(chart, data=None, caption=_CHART_NOTE)
+    if timing := [*filter(None, [chart, _phases_table(run)])]:
+        yield from (Heading("Conflicts over time"), *timing)
+    for side in run.sides.values():
+        if example := side.conflicts.example:
+            yield Heading(f"Example: {side.title}, key {example.key}")
+            yield from (Paragraph(example.outcome), key_history_table(example, side))
+    costs = [_metric_row(run, *named) for named in UPDATE_METRICS if has_metric(run, named[1])]
+    if costs:
+        yield from (Heading("The cost of an update"), _sides_table(run, costs))
+
+
+def _total(side: SideFindings, row: _Row) -> float | None:
+    if row.metric:
+        return metric_value(side, row.metric)
+    if count := side.conflict_outcomes.get(row.outcome):
+        return count.total
+    if row is _SIBLINGS and side.conflicts.concurrent_siblings is not None:
+        return side.conflicts.concurrent_siblings + (side.conflicts.blind_siblings or 0)
+    return None
+
+
+def _format_count(count: float | None) -> str:
+    return format_figure("lost-writes", count)
+
+
+def _state_row(run: RunFindings, row: _Row) -> str:
+    return state_for_sides(run, row.name, lambda side: _format_count(_total(side, row)))
+
+
+def _rows_that_occurred(run: RunFindings) -> list[_Row]:
+    return [row for row in _ROWS if any(_total(side, row) for side in run.sides.values())]
+
+
+def _outcomes_table(run: RunFindings) -> Table:
+    rows: list[list[Cell]] = []
+    for row in _ROWS:
+        totals = [_total(side, row) for side in run.sides.values()]
+        if any(total is not None for total in totals):
+            rows.append([f"{row.name}: {row.meaning}", *map(_format_count, totals)])
+    for metric, label in MISSING_DATA.items():
+        if has_metric(run, metric):
+            rows.append(_metric_row(run, label, metric))
+    rows += [_metric_row(run, *named) for named in _OTHER_METRICS if largest_value(run, named[1])]
+    total = "acknowledged-updates"
+    if not has_metric(run, total):
+        total = "acknowledged-writes"
+    rows.append(_metric_row(run, "All acknowledged writes, with or without a conflict", total))
+    return _sides_table(run, rows)
+
+
+def _metric_row(run: RunFindings, label: str, metric: str) -> list[Cell]:
+    values = [metric_value(side, metric) for side in run.sides.values()]
+    return [label, *(format_figure(metric, value) for value in values)]
+
+
+def _sides_table(run: RunFindings, rows: list[list[Cell]]) -> Table:
+    return Table(["", *(side.title for side in run.sides.values())], rows, content="numbers")
+
+
+def labelled_phases(run: RunFindings) -> list[tuple[str, RunPhase]]:
+    phases = _common_phases([side for side in run.sides.values() if not side.problems])
+    labelled = []
+    for index, phase in enumerate(phases):
+        is_last = phase.is_after and phase is phases[-1]
+        labelled.append(("afterwards" if is_last else _label(run, phase, phases[:index]), phase))
+    return labelled
+
+
+def _phases_table(run: RunFindings) -> Table | None:
+    """Return the outcomes during each fault, and in the times before, between and after them."""
+    phases = labelled_phases(run)
+    shown = [row for row in _rows_that_occurred(run) if row is not _RESOLVED]
+    if not shown or not any(phase.faults for _, phase in phases):
+        return None
+    columns = [(side, row) for side in run.sides.values() for row in shown]
+    rows: list[list[Cell]] = []
+    for label, phase in [("warm-up", None), *phases]:
+        counts = [_count_in_phase(side, row, phase) for side, row in columns]
+        if phase is not None or any(counts):
+            rows.append([label, *(DASH if n is None else _format_count(n) for n in counts)])
+    headings = ["", *(row.name.lower() for _, row in columns)]
+    titles = [side.title for side in run.sides.values()]
+    return Table(headings, rows, note=_PHASES_NOTE, content="numbers", groups=titles)
+
+
+def _count_in_phase(side: SideFindings, row: _Row, phase: RunPhase | None) -> float | None:
+    """Return the count in a phase of either side, or without a phase in the warm-up."""
+    counts = side.conflict_outcomes.get(row.outcome)
+    if counts is None or not side.phases:
+        return None
+    count = None
+    if phase is not None:
+        for own, number in zip(side.phases, counts.by_phase, strict=True):
+            if (own.faults, own.is_after) == (phase.faults, phase.is_after):
+                count = number
+    elif row is not _REFUSED:
+        count = counts.total - sum(counts.by_phase)
+    is_bound = isinstance(_total(side, row), LowerBound)
+    return LowerBound(count) if is_bound and count is not None else count

@@ -1,0 +1,214 @@
+"""Each page of a run answers its own question, for both sides and for each fault."""
+
+import re
+from copy import deepcopy
+
+import pytest
+
+from replication.analysis.metrics.lookup import metric_value
+from replication.report.documents.html import to_html
+from replication.report.documents.markdown import to_markdown
+from replication.report.documents.model import Chart, Heading, Paragraph, Table, plain_text
+from replication.report.pages.failover_steps import successor
+from replication.report.pages.phase_table import phase_table
+from replication.report.pages.run_report import run_report
+from replication.report.pages.run_setup import describe_setup
+from replication.report.pages.side_figures import NOT_MEASURED
+from replication.report.pages.sweep_report import sweep_report
+from replication.report.pages.topic_reports import reports_of_run, topic_report_paths
+from replication.report.storage.run_directory import read_findings
+from replication.suite.compose import without_details
+from tests.support.harness.small_suite import invoke
+from tests.support.paths import TESTS
+from tests.support.reports import rows_of
+
+STOCK = """
+run = { duration = "6s", warmup = "500ms" }
+cluster = { nodes = 3, regions = ["London", "Paris", "Oregon"] }
+leaderless.dynamo.versions = "lww"
+workload = { arrival = { kind = "open", rate = "25/s" }, keys.count = 2, read_before_write = true }
+fault = [
+  { kind = "pause", target = "leader", at = "1.2s", for = "1.5s" },
+  { kind = "partition", target = "Oregon", at = "4s", for = "1s" },
+]
+"""
+LIKES = """
+run = { duration = "3s", warmup = "0s" }
+cluster.nodes = 3
+fault = [
+  { kind = "delay", target = "n1", delay = "5ms", at = "1s", for = "400ms" },
+  { kind = "delay", target = "n1", delay = "5ms", at = "2s", for = "400ms" },
+]
+[workload]
+kind = "counter"
+keys.count = 1
+clients = 4
+arrival = { kind = "closed", think = "50ms" }
+update.leaderless = "type"
+"""
+STANDBY = """
+run = { duration = "4s", warmup = "0s", side = "leader" }
+cluster = { nodes = 2, leader = "primary_backup" }
+leader.primary_backup = { mode = "sync", failover = "manual" }
+workload.arrival = { kind = "open", rate = "20/s" }
+fault = [{ kind = "kill", target = "follower", at = "1s", for = "1.5s" }]
+"""
+FENCING = """
+run = { duration = "4s", warmup = "0s", side = "leader" }
+cluster = { nodes = 3, leader = "primary_backup" }
+leader.primary_backup = { mode = "semi_sync", async_after = "400ms" }
+workload = { arrival = { kind = "open", rate = "40/s" }, mix.put = 1 }
+fault = [
+  { kind = "pause", target = "follower", at = "600ms", for = "100ms" },
+  { kind = "partition", shape = "minority-with-leader", at = "1s", for = "2s" },
+]
+variant = [
+  { name = "fenced", set = ["leader.primary_backup.fencing=true"] },
+  { name = "unfenced", set = ["leader.primary_backup.fencing=false"] },
+]
+"""
+WIPE = """
+run = { duration = "3s", warmup = "0s", side = "leaderless" }
+cluster.nodes = 3
+workload.arrival = { kind = "open", rate = "20/s" }
+fault = [
+  { kind = "pause", target = "n1", at = "500ms", for = "1s" },
+  { kind = "wipe", target = "all", at = "2s", for = "200ms" },
+]
+"""
+
+
+def simulate(folder, scenario, *options):
+    (folder / "mine.toml").write_text(f'title = "Mine: a test"\n{scenario}')
+    result = invoke("simulate", folder / "mine.toml", "--out", folder, "--workers", 1, *options)
+    runs = [read_findings(path.parent) for path in sorted(folder.glob("2*/run.json"))]
+    assert runs, result.output
+    return runs
+
+
+@pytest.fixture(scope="module")
+def stock(tmp_path_factory):
+    return simulate(tmp_path_factory.mktemp("stock"), STOCK)[0]
+
+
+@pytest.fixture(scope="module")
+def likes(tmp_path_factory):
+    return simulate(tmp_path_factory.mktemp("likes"), LIKES)[0]
+
+
+def pages(run):
+    return dict(reports_of_run(run, "report.html"), report=run_report(run))
+
+
+def blocks(run, page, kind):
+    return [block for block in pages(run)[page].blocks if isinstance(block, kind)]
+
+
+def outcomes(run):
+    rows = rows_of(blocks(run, "conflicts", Table)[0])
+    return {label.partition(":")[0]: cells for label, cells in rows.items()}
+
+
+@pytest.mark.long
+def test_every_page_has_the_title_the_setup_and_its_own_answer_for_both_sides(stock):
+    answers = set()
+    for name, page in pages(stock).items():
+        text = to_markdown(without_details(page))
+        assert page.title.endswith(stock.title)
+        assert describe_setup(stock) in text
+        assert not re.search(r"\bc\d+, c\d+\b", text)
+        answer = [b for b in blocks(stock, name, Paragraph) if b.role == "conclusion"]
+        assert all(re.search("Raft.*Dynamo", plain_text(part.line)) for part in answer)
+        answers.add(tuple(answer))
+    assert len(answers) == 3
+
+
+@pytest.mark.long
+def test_each_fault_has_its_own_phases_and_figures(stock):
+    _, paused, first, isolated, second = blocks(stock, "failover", Table)
+    assert [first, second] == [phase_table(stock, 1), phase_table(stock, 2)]
+    assert rows_of(paused)["Raft"][0] != rows_of(isolated)["Raft"][0]
+    assert [cells[2] for cells in rows_of(paused).values()] == ["0", "0"]
+    for side in stock.sides.values():
+        for impact, failover in zip(side.fault_impacts, side.failovers, strict=True):
+            assert (impact.write_outage_ns or 0) == failover.write_outage_ns
+
+
+@pytest.mark.long
+def test_both_sides_lose_updates_also_between_the_faults(stock):
+    _, by_phase, *examples, _ = blocks(stock, "conflicts", Table)
+    assert len(examples) == 2
+    rows = rows_of(by_phase)
+    for column, side in enumerate(stock.sides.values()):
+        assert int(rows["after 1"][column]) > 0
+        total = sum(int(cells[column]) for cells in rows.values())
+        assert total == int(outcomes(stock)["Lost updates"][column])
+        assert total == side.conflicts.lost_update_count
+
+
+@pytest.mark.long
+def test_a_loss_that_only_reads_could_prove_is_not_shown_as_zero(stock):
+    run = deepcopy(stock)
+    run.sides["leader"].conflicts.lower_bounds.append("lost_count")
+    run.sides["leader"].fault_impacts[0].lower_bounds.append("lost_writes")
+    assert outcomes(run)["Lost writes"] == ["none seen", "0"]
+    assert rows_of(blocks(run, "failover", Table)[1])["Raft"][2] == "none seen"
+
+
+@pytest.mark.long
+def test_one_side_refuses_what_the_other_merges(likes):
+    raft, dynamo = likes.sides.values()
+    rows = outcomes(likes)
+    refused = sum(raft.conflict_outcomes["refused"].by_phase)
+    assert refused == metric_value(raft, "refused-conflicts") > 0
+    assert rows["Refused"] == [str(refused), "0"]
+    assert rows["Merged by the store"][0] == "0" != rows["Merged by the store"][1]
+    assert rows["Lost writes"] == ["0", NOT_MEASURED]
+    assert rows["Increments missing at the end"] == ["0", "0"]
+    assert None not in (raft.conflicts.example, dynamo.conflicts.example)
+
+
+@pytest.mark.long
+def test_repetitions_share_a_block_and_keep_their_own_figures(likes):
+    assert not any(side.failovers for side in likes.sides.values())
+    assert len(blocks(likes, "failover", Heading)) == 1
+    assert len(blocks(likes, "failover", Table)[0].rows) == 4
+
+
+@pytest.mark.long
+def test_a_primary_that_regains_its_role_has_no_failover_steps(tmp_path):
+    [run] = simulate(tmp_path, STANDBY)
+    side = run.sides["leader"]
+    assert side.fault_impacts[0].write_outage_ns > 1e9
+    assert successor(side, side.failovers[0]) is None
+    assert not any(chart.data for chart in blocks(run, "failover", Chart))
+
+
+@pytest.mark.long
+def test_the_variant_with_the_split_brain_is_linked_and_shows_it(tmp_path):
+    _, unfenced = runs = simulate(tmp_path, FENCING)
+    [link] = topic_report_paths(runs)
+    assert (link.text, "unfenced" in link.label) == (f"{unfenced.folder}/failover.html", True)
+    side = unfenced.sides["leader"]
+    assert [impact.lost_writes for impact in side.fault_impacts] == [0, side.conflicts.lost_count]
+    split = side.split_brains[0]
+    assert f"both {split.old} and {split.new}" in to_markdown(pages(unfenced)["failover"])
+    assert sweep_report(runs).title == "Mine: a test"
+
+
+@pytest.mark.long
+def test_a_loss_counts_for_the_fault_that_erased_the_write(tmp_path):
+    runs = simulate(tmp_path, WIPE, "--set", "w=1,2")
+    for run in runs:
+        side = run.sides["leaderless"]
+        assert side.conflicts.lost_count > 0
+        assert [each.lost_writes for each in side.fault_impacts] == [0, side.conflicts.lost_count]
+    assert sweep_report(runs).title == "Mine: a test"
+
+
+@pytest.mark.parametrize("release", ["4dae28d", "3f521462"])
+def test_the_findings_of_an_earlier_release_have_a_block_for_each_fault(release):
+    run = read_findings(TESTS / "earlier" / release / "run")
+    html = to_html(pages(run)["failover"])
+    for fault in run.sides["leader"].faults:
+        assert f'id="fault-{fault.number}"' in html

@@ -92,13 +92,13 @@ def test_a_grid_does_not_name_settings_that_a_system_lacked(finished):
     assert (first.group, second.label, second.note) == ("", "Dynamo", settings)
 
 
-def test_no_chart_and_no_row_consists_of_zeros(finished):
+def test_a_row_of_zeros_is_shown_but_no_chart_of_empty_bars(finished):
     results = read_results(finished[1])
     both = results.select(["crash"])
-    assert with_figure(results, column=[{"metric": "lost-writes"}]).rows == []
+    assert len(with_figure(results, column=[{"metric": "lost-writes"}]).rows) == 2
     assert not bar_chart("", [(series.name, series, "lost-writes") for series in both]).html
     table = series_by_column(both, [("Lost", "lost-writes"), ("Outage", "write-outage")])
-    assert ([row[0] for row in table.rows], "Lost" in table.note) == (["Outage"], True)
+    assert ([row[0] for row in table.rows], "Lost" in table.note) == (["Lost", "Outage"], False)
 
 
 def test_a_chart_does_not_mix_measured_and_simulated_runs(finished):

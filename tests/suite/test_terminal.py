@@ -105,14 +105,14 @@ def test_the_text_follows_the_table_if_the_screen_has_room_for_both(results):
 
 
 def test_a_row_with_a_missing_ratio_is_not_reported_as_zero(results):
-    def labels(metric):
+    def are_zero(metric):
         chart = ChartTable(kind="grid", column=[{"metric": metric}], of=["crash.leader"])
-        return [row.label for row, _ in plan_grid(chart, results).rows]
+        return [cell.is_zero for _, [cell] in plan_grid(chart, results).rows]
 
     results.series["crash.leader"].relative_to = results.series["crash.w2"]
     assert results.series["crash.leader"].figure("ratio.lost-writes") is None
-    assert labels("lost-writes") == []
-    assert labels("ratio.lost-writes") == [results.series["crash.leader"].name]
+    assert are_zero("lost-writes") == [True]
+    assert are_zero("ratio.lost-writes") == [False]
 
 
 def test_the_label_of_a_path_names_its_region_or_failover():

@@ -154,6 +154,8 @@ def test_all_outputs_are_written_and_the_findings_read_back(tmp_path: Path) -> N
     assert sorted(path.name for path in folder.iterdir()) == [
         "conflicts.html",
         "conflicts.md",
+        "failover.html",
+        "failover.md",
         "findings.json",
         "junit.xml",
         "report.html",

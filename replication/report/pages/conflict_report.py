@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from itertools import zip_longest
 
 from replication.analysis.findings import SideFindings
+from replication.analysis.metrics.latency import BUCKET_NS
 from replication.analysis.records.data import KeyEvent, KeyHistory
 from replication.report.charts import series_timelines
 from replication.report.charts.metric_charts import LOSS_METRICS, bar_chart
@@ -98,7 +99,7 @@ def _losses_by_period(series: Series) -> Line:
     spans = [(fault.injected_ns or 0, fault.healed_ns or run.side.load_end_ns) for fault in faults]
     counts: Counter[str] = Counter()
     for bucket_ns, count in run.side.conflicts.losses_over_time:
-        middle_ns = bucket_ns + series_timelines.BUCKET_NS // 2
+        middle_ns = bucket_ns + BUCKET_NS // 2
         if any(start_ns <= middle_ns < end_ns for start_ns, end_ns in spans):
             counts["during"] += count
         else:

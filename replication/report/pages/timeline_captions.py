@@ -4,8 +4,9 @@ import re
 from collections.abc import Iterator, Sequence
 
 from replication.analysis.findings import SideFindings
-from replication.analysis.records.service import Failover, FailoverStep, StepName
+from replication.analysis.records.service import Failover, StepName
 from replication.report.documents.formats import sanitize_prose
+from replication.report.pages.failover_steps import observed_steps, successor
 from replication.report.pages.fault_labels import fault_label, repetitions
 from replication.report.pages.timeline_lanes import Lane
 from replication.wording.amounts import SECOND_NS, format_duration_ns
@@ -115,7 +116,7 @@ def failover_captions(lanes: Sequence[Lane]) -> list[str]:
     for lane in lanes:
         alike: dict[int, list[Failover]] = {}
         for failover in lane.side.failovers:
-            if _elected_node(lane.side, failover):
+            if StepName.ELECTED in observed_steps(failover):
                 alike.setdefault(repetitions(lane.run, failover.fault)[0], []).append(failover)
         lines = [line for each in alike.values() for line in _describe_elections(lane, each)]
         if len(lines) > _FAILOVERS_MAX:
@@ -128,7 +129,7 @@ def _describe_elections(lane: Lane, failovers: Sequence[Failover]) -> Iterator[s
     """Describe the elections after a fault and its repetitions."""
     replaced, regained = [], []
     for failover in failovers:
-        if _elected_node(lane.side, failover) != failover.old_leader:
+        if successor(lane.side, failover):
             replaced.append(failover)
         # A leader that only lost its majority has not failed.
         elif not failover.took_the_majority:
@@ -151,30 +152,17 @@ def _subject(lane: Lane, failovers: Sequence[Failover]) -> str:
     return f"{lane.name}, {_name_faults([each.fault for each in failovers]).lower()}"
 
 
-def _observed_steps(failover: Failover) -> dict[str, FailoverStep]:
-    return {step.name: step for step in failover.steps if step.at_ns is not None}
-
-
-def _elected_node(side: SideFindings, failover: Failover) -> str:
-    """Return the elected node, "leader" if its name is unknown, or "" if none was elected."""
-    step = _observed_steps(failover).get(StepName.ELECTED)
-    if step is None:
-        return ""
-    leaders = (p.node for p in side.roles if p.role == "leader" and p.start_ns == step.at_ns)
-    return next(leaders, "leader")
-
-
 def _election_times(failovers: Sequence[Failover]) -> str:
-    times_ns = [_observed_steps(each)[StepName.ELECTED].after_fault_ns or 0 for each in failovers]
+    times_ns = [observed_steps(each)[StepName.ELECTED].after_fault_ns or 0 for each in failovers]
     return " to ".join(dict.fromkeys(map(format_duration_ns, (min(times_ns), max(times_ns)))))
 
 
 def _describe_steps(side: SideFindings, failover: Failover) -> str:
     """Return the time from the fault to each observed step."""
-    steps = _observed_steps(failover)
+    steps = observed_steps(failover)
     labels = {
         StepName.DETECTED: "detected",
-        StepName.ELECTED: f"{sanitize_prose(_elected_node(side, failover))} elected",
+        StepName.ELECTED: f"{sanitize_prose(successor(side, failover) or 'leader')} elected",
         StepName.FIRST_WRITE: "first write",
     }
     clauses: list[str] = []

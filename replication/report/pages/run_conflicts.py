@@ -84,7 +84,8 @@ def answer(run: RunFindings) -> Iterator[str]:
     """Yield the losses, also if they are zero, and each other outcome that a side had."""
     sides = run.sides.values()
     loss = _LOST_UPDATES if any(side.updates for side in sides) else _LOST_WRITES
-    if has_metric(run, loss.metric) or not any(has_metric(run, name) for name in MISSING_DATA):
+    is_measured = all(_total(side, loss) is not None for side in sides)
+    if is_measured or not any(has_metric(run, name) for name in MISSING_DATA):
         yield _state_row(run, loss)
     # The findings of earlier releases may have no other count of these conflicts.
     if any(side.conflicts.lww_discarded_count and not side.conflict_outcomes for side in sides):

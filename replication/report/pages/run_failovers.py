@@ -7,6 +7,7 @@ from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.metrics.lookup import metric_value
 from replication.analysis.records.impacts import FaultImpact
 from replication.analysis.records.service import StepName
+from replication.analysis.records.windows import DURING, window_name
 from replication.history import FaultRecord
 from replication.plan.quantity import LowerBound, bounded_max
 from replication.report.charts.run_requests import requests_chart
@@ -158,12 +159,18 @@ def _figure(side: SideFindings, numbers: Sequence[int], name: str) -> str:
 
 
 def _requests(side: SideFindings, numbers: Sequence[int]) -> tuple[int, int]:
-    """Return the failed requests and all requests of the phases in which a fault was active."""
+    """Return the failed requests and all requests while a fault was active."""
     failed = count = 0
     for phase in side.phases:
         if numbers[0] in phase.faults and not phase.is_after:
             failed += phase.writes.failed + phase.reads.failed
             count += phase.writes.count + phase.reads.count
+    if not side.phases:
+        names = {window_name(DURING, fault=number) for number in numbers}
+        for window in side.windows:
+            for kind in (window.writes, window.reads) if window.name in names else ():
+                failed += kind.fail + kind.unknown + kind.late
+                count += kind.due
     return failed, count
 
 
@@ -174,20 +181,16 @@ def _failed_requests(side: SideFindings, numbers: Sequence[int]) -> str:
 
 def _overview(run: RunFindings, groups: Sequence[Sequence[int]]) -> Table:
     sides = run.sides.values()
-    has_phases = any(side.phases for side in sides)
     rows = []
     for numbers in groups:
         label = f"{', '.join(map(str, numbers))} {fault_label(run, numbers[0])}"
         row: list[Cell] = [Span(label, href=f"#fault-{numbers[0]}")]
         for side in sides:
             row.append(_figure(side, numbers, "write_outage_ns"))
-            if has_phases:
-                row.append(_failed_requests(side, numbers))
+            row.append(_failed_requests(side, numbers))
             row.append(_figure(side, numbers, "lost_writes"))
         rows.append(row)
-    headings = ["write downtime", "lost writes"]
-    if has_phases:
-        headings.insert(1, "failed requests")
+    headings = ["write downtime", "failed requests", "lost writes"]
     note = "An outage or a request counts for every fault that was active at the time."
     if any(len(numbers) > 1 for numbers in groups):
         note += " A fault that repeats has its longest downtime, and its total counts."

@@ -85,5 +85,7 @@ def topic_report_paths(runs: Sequence[RunFindings]) -> Iterator[Command]:
     for topic in _TOPICS:
         worst = max(stored, key=topic.severity, default=None)
         if worst is not None and any(topic.severity(worst)):
-            label = f"{topic.label} ({variant_name(worst)})" if has_variants else topic.label
+            label = topic.label
+            if has_variants:
+                label += f" of variant {variant_name(worst)}"
             yield Command(f"{worst.folder}/{topic.stem}.html", label)

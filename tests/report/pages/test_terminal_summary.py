@@ -141,12 +141,12 @@ def test_the_paths_include_the_reports_that_were_written(tmp_path, count: int) -
     runs = [replace(run, folder=str(tmp_path / str(n))) for n, run in enumerate(variants(count))]
     runs[0].sides["leader"].failovers[0].old_leader = "n3"
     blocks = outputs.summary_blocks(runs, tmp_path / "report.html")
-    paths = {b.text for b in blocks if isinstance(b, Command) and b.label.endswith(" report")}
+    paths = {b.text for b in blocks if isinstance(b, Command) and " report" in b.label}
     stems = [stem for stem, _ in reports_of_run(runs[0], "report.html")]
     assert stems == ["failover", "conflicts"]
     assert paths == {f"{runs[0].folder}/{stem}.html" for stem in stems}
     for side in runs[0].sides.values():
-        side.failovers = []
+        side.faults, side.failovers = [], []
     assert "failover.html" not in reports.terminal(runs[0])
 
 

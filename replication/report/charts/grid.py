@@ -297,11 +297,14 @@ def _largest(metric: str, columns: Sequence[Column], rows: Sequence[Row]) -> flo
 
 def grid_chart(grid: Grid) -> Chart:
     """Return a grid as a chart, which has only its caption if it has no rows."""
-    has_requests = _draws_requests(grid.columns, [row for row, _ in grid.rows])
     html = Markup(template_environment().get_template("grid.html").render(grid=grid))
-    if has_requests and grid.rows:
-        all_series = [series for row, _ in grid.rows for series in row.series if series]
-        html += request_legend(run.side for series in all_series for run in series.runs)
+    drawn = []
+    for row, _ in grid.rows:
+        for column, series in zip(row.apply_to(grid.columns), row.series, strict=True):
+            if column.draw == "requests" and series is not None:
+                drawn += [run.side for run in series.runs]
+    if drawn:
+        html += request_legend(drawn)
     heads = []
     for column in grid.columns:
         head = f"{column.group}: {column.title}" if column.group else column.title

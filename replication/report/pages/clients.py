@@ -72,7 +72,6 @@ def _latency_causes(runs: Sequence[RunFindings]) -> Iterator[Note]:
     If there are several seeds, only the first seed that has such explanations is used. Only a
     system's first variant has them in the summary, and only if that is about such requests.
     """
-    several_variants = len({run.name for run in runs if not run.control}) > 1
     several_seeds = len({run.seed for run in runs}) > 1
     reported: set[tuple[str, str]] = set()
     explained: set[str] = set()
@@ -82,7 +81,7 @@ def _latency_causes(runs: Sequence[RunFindings]) -> Iterator[Note]:
                 continue
             reported.add((run.name, family))
             name = side.title
-            if several_variants:
+            if len({each.name for each in runs if not each.control and family in each.sides}) > 1:
                 name += f", {run.name.partition(':')[2] or run.name}"
             if several_seeds:
                 name += f", seed {run.seed}"
@@ -94,5 +93,5 @@ def _latency_causes(runs: Sequence[RunFindings]) -> Iterator[Note]:
 
 def _is_about_service(run: RunFindings) -> bool:
     """Return whether a run's headline is about slow or failed requests, as a derived one is."""
-    metrics = headline_metrics(run.answer_form)
+    metrics = headline_metrics(run.answer_form, run.measures)
     return not metrics or metrics[0].is_outage or metrics[0].subject in _SERVICE_GROUPS

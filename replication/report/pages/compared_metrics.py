@@ -4,9 +4,10 @@ from collections.abc import Sequence
 
 from replication.analysis.findings import SideFindings
 from replication.analysis.metrics.anomalies import WORKLOAD_ANOMALIES, catalogued, has_occurred
-from replication.analysis.metrics.lookup import is_lower_bound, metric_value
+from replication.analysis.metrics.lookup import metric_value
 
 SLOWDOWN_MIN = 2  # of a median latency during the faults
+_SERVED_SHARE_MIN = 2 / 3  # below it, a median reflects the failures, which have their own row
 _KINDS = "write", "read"
 _HARMS = (
     *map(catalogued, ("lost-writes", "split-brains", "lost-updates")),
@@ -51,8 +52,7 @@ def _is_frequent(name: str, side: SideFindings) -> bool:
 
 
 def _was_slowed(kind: str, side: SideFindings) -> bool:
-    # If the median request was not served, the success rate shows that.
-    if is_lower_bound(side, f"fault-{kind}-p50"):
+    if (metric_value(side, f"fault-{kind}s-acknowledged") or 0) < _SERVED_SHARE_MIN:
         return False
     during, before = (metric_value(side, f"{w}-{kind}-p50") for w in ("fault", "baseline"))
     return bool(during and before and during >= SLOWDOWN_MIN * before)

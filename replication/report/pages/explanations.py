@@ -13,7 +13,7 @@ from replication.wording.amounts import format_duration_ns
 from replication.wording.notes import Note, Priority, distinct_notes
 from replication.wording.phrases import pluralize
 
-_EVENTS = "lease-expired", "no-standby", "leader-region"  # these notes are about one variant
+_EVENTS = "lease-expired", "no-standby", "leader-region"  # these notes are about one run
 _NUMBERED_FAULT = re.compile(r"\bfault(\d+)-")
 _COUNTS_CONFLICTS = re.compile("discarded|lost-updates")
 _COUNTS_DIVERGENCE = re.compile("converged|differing")
@@ -31,6 +31,7 @@ def explain_figures(runs: Sequence[RunFindings]) -> list[Note]:
     """Return the notes on all runs. Of several seeds, the first that has a note gives it."""
     notes: dict[tuple[str, str], Note] = {}
     has_variants = len({run.name for run in runs if not run.control}) > 1
+    has_seeds = len({run.seed for run in runs}) > 1
     for run in runs:
         for side in (side for side in run.sides.values() if not side.problems):
             for kind, text in chain(
@@ -39,9 +40,10 @@ def explain_figures(runs: Sequence[RunFindings]) -> list[Note]:
                 _explain_durations(run, side),
                 _explain_repair(run, side),
             ):
-                prefix = f"{variant_name(run)}: " if has_variants and kind in _EVENTS else ""
-                note = Note(kind, prefix + text, Priority.EXPLANATION)
-                notes.setdefault((kind, prefix + side.title), note)
+                variant = f"{variant_name(run)}: " if has_variants and kind in _EVENTS else ""
+                seed = f"Seed {run.seed}: " if has_seeds and kind in _EVENTS else ""
+                note = Note(kind, variant + seed + text, Priority.EXPLANATION)
+                notes.setdefault((kind, variant + side.title), note)
     return distinct_notes(notes.values())
 
 
@@ -86,7 +88,7 @@ def _explain_losses(run: RunFindings, side: SideFindings) -> Iterator[tuple[str,
 
 def _explain_durations(run: RunFindings, side: SideFindings) -> Iterator[tuple[str, str]]:
     # With regions, the latency depends on where the leader happens to be.
-    if side.leader_regions and not run.answer_form:
+    if side.leader_regions and not (run.answer_form or run.control):
         regions = ", then ".join(side.leader_regions)
         yield "leader-region", f"The leader of {side.title} was in {regions}."
     if any("longest_outage_ns" in group.lower_bounds for group in side.availability.values()):

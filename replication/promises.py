@@ -35,6 +35,8 @@ class Election:
     # it, except that of ``first_leader``.
     priority: tuple[str, ...] = ()
     first_leader: str = ""  # the node that the settings choose for a new cluster
+    # If the leader serves only while it holds a lease: the boolean setting that requires this.
+    lease_setting: str = ""
 
     @property
     def failover_ns(self) -> int:

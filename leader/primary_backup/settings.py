@@ -299,6 +299,7 @@ def promises(settings: PrimaryBackupSettings, members: int) -> Promises:
             manual=settings.failover is FailoverMode.MANUAL,
             resigns_after_ns=settings.lease_ns if settings.fencing else None,
             first_leader=next(iter(settings.preferred), ""),
+            lease_setting="fencing" if settings.fencing else "",
         ),
     )
 

@@ -212,6 +212,7 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         updates=measure_updates(view, findings),
         beyond_tolerance=fault_beyond_tolerance(view, findings.values()),
         lease_reads=_has_lease_reads(history),
+        lease_setting=history.promises.election.lease_setting if history.promises.election else "",
         first_leader=history.promises.election.first_leader if history.promises.election else "",
     )
 

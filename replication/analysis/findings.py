@@ -165,6 +165,7 @@ class SideFindings:
     lease_reads: bool = False  # whether the workload's reads rely on a leader lease
     closed_loop: bool = False  # whether each client waits for its answer before its next request
     first_leader: str = ""  # the node that the settings choose as first leader; empty: any
+    lease_setting: str = field(default="", kw_only=True)  # makes its leader need a lease to serve
 
     def __repr__(self) -> str:
         return f"<SideFindings of {self.title}, seed {self.seed}: {self.verdict}>"

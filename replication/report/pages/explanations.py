@@ -49,7 +49,7 @@ def explain_figures(runs: Sequence[RunFindings]) -> list[Note]:
 
 def _explain_lease(side: SideFindings) -> Iterator[tuple[str, str]]:
     """Say why a running primary stopped serving although no other node took over."""
-    if not side.settings.get("fencing"):
+    if not side.lease_setting:
         return
     periods = sorted(side.roles, key=lambda period: (period.node, period.start_ns))
     for led, after in pairwise(periods):
@@ -62,7 +62,7 @@ def _explain_lease(side: SideFindings) -> Iterator[tuple[str, str]]:
             note = (
                 f"At {at}, the lease of {side.title}'s primary {led.node} expired, because no "
                 "majority of the nodes answered it. Without a lease it serves no request, not even "
-                "a read. `--set fencing=false` turns the lease off."
+                f"a read. `--set {side.lease_setting}=false` turns the lease off."
             )
             yield "lease-expired", note
 

@@ -58,6 +58,7 @@ _CHART_FIELDS = {
     "example",
     "phases",
     "schedule",
+    "lease_setting",
     "fault_impacts",
     "conflict_outcomes",
 }

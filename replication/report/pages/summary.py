@@ -49,7 +49,10 @@ from replication.wording.notes import Note, Priority
 COLUMNS_MAX = 5  # of variants on a page
 # The rows below the table of phases. Those of the second list appear if a system has more than 0.
 _TOTALS = ("lost-writes", "lost-updates", "stale-reads")
-_OTHER_TOTALS = (*map(catalogued, ("split-brains", "siblings-left")), *WORKLOAD_ANOMALIES)
+_OTHER_TOTALS = (
+    *map(catalogued, ("split-brains", "siblings-left", "refused-conflicts")),
+    *WORKLOAD_ANOMALIES,
+)
 
 
 def shared_summary(runs: Sequence[RunFindings]) -> Iterator[Block]:

@@ -76,8 +76,9 @@ def _strict_quorum_cause(view: View) -> str | None:
     failed = sum(operation.error in _QUORUM_ERRORS for operation in during)
     if failed <= QUORUM_FAILURES_MIN * len(during):
         return None
+    when = "over all faults" if len(view.faults) > 1 else "during the fault"
     return (
-        f"{failed:,} of {pluralize(len(during), 'request')} during the fault found no quorum "
+        f"{failed:,} of {pluralize(len(during), 'request')} {when} found no quorum "
         f"among their key's {pluralize(promises.n, 'replica')}: a strict quorum, unlike a sloppy "
         "one, uses no fallback nodes."
     )

@@ -6,7 +6,7 @@ from replication.analysis.findings import SideFindings
 from replication.analysis.metrics.anomalies import WORKLOAD_ANOMALIES, catalogued, has_occurred
 from replication.analysis.metrics.lookup import metric_value
 
-SLOWDOWN_MIN = 2  # of a median latency during the faults
+SLOWDOWN_MIN = 2  # of a median latency during the faults, or against another run
 _SERVED_SHARE_MIN = 2 / 3  # below it, a median reflects the failures, which have their own row
 _KINDS = "write", "read"
 _HARMS = (
@@ -33,6 +33,9 @@ def harm_metrics(sides: Sequence[SideFindings]) -> list[str]:
         if any(_is_frequent(metric.name, side) for side in sides):
             names.append(metric.name)
     for kind in _KINDS:
+        medians = [value for side in sides if (value := metric_value(side, f"baseline-{kind}-p50"))]
+        if medians and max(medians) >= SLOWDOWN_MIN * min(medians):
+            names.append(f"baseline-{kind}-p50")
         if any(_was_slowed(kind, side) for side in sides):
             names.append(f"fault-{kind}-p50")
     return names

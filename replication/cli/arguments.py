@@ -208,6 +208,8 @@ def refuse_databases(options: RunOptions, families: Sequence[str]) -> None:
     is_fuzzing = options.command == "fuzz"
     if len(models) == len(databases):
         command = corrected_command(models, "fuzz" if is_fuzzing else "simulate")
+        # A setup file may have chosen the database.
+        command += "".join(f" {model}" for model in models.values() if model not in command)
         lines.append(f"Simulate a model: {command}")
     if is_linux() and not is_fuzzing:
         command = corrected_command({"--medians": ""}, "compare")

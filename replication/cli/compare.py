@@ -51,7 +51,7 @@ from replication.portability import require_linux, require_open_files, sigterm_i
 from replication.protocol import Family
 
 run_options = combine_options(  # of ``compare``, ``run`` and ``simulate``
-    click.argument("scenarios", nargs=-1, metavar="[SYSTEM...] [SUITE | SCENARIO...]"),
+    click.argument("scenarios", nargs=-1, metavar="[SYSTEM...] [SUITE] [SCENARIO...]"),
     click.option(
         "--leader", metavar="NAME", help="The leader-based system; separate several with commas."
     ),
@@ -120,6 +120,9 @@ def compare_command(**parameters: Any) -> None:
     scenarios`) or a file; several scenarios also give one report. Both sides get the same
     operations and the same faults. The reports and histories are written to runs/.
 
+    A suite with one scenario runs on that scenario's setup: its cluster, systems, settings and
+    workload act like --set, and the suite supplies the faults.
+
     SYSTEM is a protocol, database or model (see `replication systems`). It replaces Raft or Dynamo,
     according to its family. Several systems of one family are compared with each other in one
     scenario, by default a crash of the leader. Arguments may come in any order, and a file takes
@@ -129,6 +132,7 @@ def compare_command(**parameters: Any) -> None:
     $ replication compare quick
     $ replication compare
     $ replication compare failover --open
+    $ replication compare failover mine.toml
     $ replication compare etcd cassandra
     $ replication compare raft etcd real-crash
     $ replication compare --resume
@@ -169,7 +173,12 @@ def run_command(**parameters: Any) -> None:
 
 def _only_side_of_scenario(options: RunOptions) -> tuple[Family, ...]:
     """Return the side of a one-sided scenario; raise ConfigError if the user has to choose."""
-    if not options.is_suite:
+    if options.is_suite:
+        from replication.suite.pipeline import make_request
+
+        if len(chosen := make_request(options).sides) == 1:
+            return tuple(map(Family, chosen))
+    else:
         planned = plan_requested_runs(replace(options, control=False))
         if len(sides := {side for run in planned for side in run.families}) == 1:
             return tuple(map(Family, sides))

@@ -46,6 +46,7 @@ def simulate_command(medians: bool, jobs: int | str | None, **parameters: Any) -
     \b
     $ replication simulate
     $ replication simulate raft epaxos failover
+    $ replication simulate conflicts mine.toml
     $ replication simulate like:rds leader-crash
     $ replication simulate comparison --section "Read performance"
     $ replication simulate leader-crash --seed 7

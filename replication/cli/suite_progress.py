@@ -36,6 +36,8 @@ class SuiteDisplay:
         self._logged = 0
 
     def __enter__(self) -> Callable[[SuiteProgress], None]:
+        if self._prints_rows:
+            self.printer.print_setup()
         return self._update
 
     def __exit__(self, *error: object) -> None:

@@ -23,6 +23,7 @@ from replication.cli.suite_progress import SuiteDisplay
 from replication.errors import ConfigError
 from replication.plan.validation.unused_settings import UNUSED_SETTING
 from replication.report.documents.formats import sanitize_prose
+from replication.report.documents.model import plain_text
 from replication.report.pages.spreadsheet import rows_as_csv
 from replication.report.storage import run_directory
 from replication.suite.cases import NODES, Case, Request, plan_cases
@@ -31,7 +32,8 @@ from replication.suite.inputs import changed_inputs, digest_inputs
 from replication.suite.notes import suite_notes
 from replication.suite.pipeline import execute_suite, make_request, metric_rows, start_suite
 from replication.suite.results import Results, read_results, start_results
-from replication.suite.schema import SEEDS_MAX, Suite
+from replication.suite.schema import SEEDS_MAX, SIDES, Suite
+from replication.suite.setup_text import setup_paragraphs
 from replication.suite.terminal import AnswerPrinter
 from replication.wording.phrases import join_names
 
@@ -58,7 +60,9 @@ def _start(request: Request, options: CommandOptions) -> tuple[Path, Results, li
     if request.hosts:
         load_addon("hosts.discovery:require_built_in")(request.systems.values())
     request = _with_workers(request)
-    (require_installed if request.real else refuse_databases)(options, request.sides)
+    leader, leaderless = (request.systems.get(side) for side in SIDES)
+    chosen = replace(options, leader=leader, leaderless=leaderless)
+    (require_installed if request.real else refuse_databases)(chosen, request.sides)
 
     def check(suite: Suite, request: Request, cases: Sequence[Case]) -> None:
         if options.nodes:
@@ -67,9 +71,9 @@ def _start(request: Request, options: CommandOptions) -> tuple[Path, Results, li
 
     folder, results, cases = start_suite(options, request, check)
     warn_of_unused_systems(options.systems, {case.family for case in cases if case.scenario})
-    if options.control and len(options.scenarios) < 2:
+    if options.control and len(request.sources) < 2:
         click.echo("warning: --control has no effect: a suite defines its control runs", err=True)
-    if request.overrides:
+    if request.changes_settings:
         skipped: dict[str, list[str]] = {}
         for case in cases:
             if case.scenario is None and case.family in request.sides:
@@ -112,7 +116,7 @@ def _require_resizable(suite: Suite, request: Request, cases: Sequence[Case]) ->
     try:
         written = sizes(plan_cases(suite, replace(request, overrides=overrides)))
     except ConfigError:  # an override needs the new size, as n=5 does
-        written = sizes(plan_cases(suite, replace(request, overrides=())))
+        written = sizes(plan_cases(suite, replace(request, overrides=(), setup=None)))
     first_sizes: dict[str, int] = {}
     fixed = [experiment.name for experiment in suite.experiment if experiment.fixed_settings]
     for case in (case for case in cases if case.id in written and case.experiment not in fixed):
@@ -211,6 +215,8 @@ def print_results(
         printer = printer or AnswerPrinter(results, Console())
         printer.print_answer(folder / run_directory.PAGE, full=full)
     if output in (JSON, CSV):
+        for paragraph in setup_paragraphs(results):
+            click.echo(sanitize_prose(plain_text(paragraph.line)), err=True)
         announced = printer.announced if printer else ()
         for note in suite_notes(results):
             if note.is_warning and note.kind not in announced:

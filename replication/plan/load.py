@@ -276,12 +276,12 @@ def load_scenario(
     if "suite" in tables:
         raise ConfigError([f"{path.name} is a suite, expected a scenario; {_SUITE_COMMANDS}"])
     check_list_lengths(tables, path.name)
-    is_built_in = is_shipped(path) and not _overrides_any(overrides, ["expect"])
+    is_built_in = is_shipped(path) and not overrides_any(overrides, ["expect"])
 
     def read(variant: str) -> Scenario:
         suffix = f":{variant}" if variant else ""
         raw = tables if not variant else _apply_variant(tables, variant, path.name)
-        changed, problems = _apply_abbreviated_overrides(raw, overrides)
+        changed, problems = apply_abbreviated_overrides(raw, overrides)
         for (family, backend), model in selected_models(changed).items():
             if backend not in _systems_in_file(tables, family):
                 changed = move_settings_to_model(changed, family, backend, model)
@@ -330,6 +330,17 @@ def load_scenario(
     return replace(scenario, source=str(name_or_path), overrides=tuple(overrides), unused=unused)
 
 
+def scenario_tables(source: str, overrides: Sequence[str] = ()) -> dict[str, Any]:
+    """Return the tables of "NAME" or "NAME:VARIANT" with the valid ``overrides``, unvalidated."""
+    name, variant = (source, "") if Path(source).is_file() else split_variant(source)
+    path = find_scenario(name)
+    tables = read_toml(path)
+    check_list_lengths(tables, path.name)
+    if variant:
+        tables = _apply_variant(tables, variant, path.name)
+    return apply_abbreviated_overrides(tables, overrides)[0]
+
+
 def _variant_names(tables: Mapping[str, Any]) -> list[str]:
     """Return the names of a scenario's variants, plus "" if it also runs without a variant."""
     listed = tables.get("variant")
@@ -366,7 +377,7 @@ def _reportable_unused_settings(
     overridden: set[SettingPath] = set()
     for plan in runs:
         only_cluster = {"cluster": subtable(plan.scenario, "cluster")}
-        changed, _ = _apply_abbreviated_overrides(only_cluster, overrides)
+        changed, _ = apply_abbreviated_overrides(only_cluster, overrides)
         overridden.update(configured_setting_paths(changed))
     optional = {
         (path.family, path.system)
@@ -386,11 +397,11 @@ def _reportable_unused_settings(
 
 def keeps_times(overrides: Sequence[str]) -> bool:
     """Return whether ``overrides`` turn ``run.stretch`` off, by setting a time or rate."""
-    asks = _overrides_any(overrides, ["run.stretch"])
-    return not asks and _overrides_any(overrides, STRETCHED_KEYS)
+    asks = overrides_any(overrides, ["run.stretch"])
+    return not asks and overrides_any(overrides, STRETCHED_KEYS)
 
 
-def _overrides_any(overrides: Sequence[str], keys: Sequence[str]) -> bool:
+def overrides_any(overrides: Sequence[str], keys: Sequence[str]) -> bool:
     """Return whether an override sets one of ``keys``, a table around it or a value within it."""
     for override in overrides:
         with suppress(ValueError):  # a backend's setting, or an error that is reported elsewhere
@@ -401,7 +412,7 @@ def _overrides_any(overrides: Sequence[str], keys: Sequence[str]) -> bool:
     return False
 
 
-def _apply_abbreviated_overrides(
+def apply_abbreviated_overrides(
     tables: Mapping[str, Any], overrides: Sequence[str]
 ) -> tuple[dict[str, Any], list[str]]:
     """Return ``apply_overrides``, accepting short names such as "w" for backend settings."""
@@ -439,7 +450,7 @@ def _apply_variant(tables: dict[str, Any], name: str, source: str) -> dict[str, 
     overrides = variants[name]
     if not isinstance(overrides, list) or not all(isinstance(text, str) for text in overrides):
         raise ConfigError([f'{source}: variant "{name}": expected set = ["PATH=VALUE", ...]'])
-    varied, problems = _apply_abbreviated_overrides(tables, overrides)
+    varied, problems = apply_abbreviated_overrides(tables, overrides)
     if problems:
         raise ConfigError([f"{source}: {problem}" for problem in problems])
     varied.pop("variant", None)

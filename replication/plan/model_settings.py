@@ -44,6 +44,12 @@ def selected_models(tables: Tables) -> dict[tuple[str, str], str]:
     return chosen
 
 
+def setting_tables(system: str) -> list[str]:
+    """Return the tables that configure a system: its own, and for a model that of its backend."""
+    model = load_models().get(system.removeprefix(LIKE)) if system.startswith(LIKE) else None
+    return [system, load_backend(model.backend).name] if model else [system]
+
+
 def move_settings_to_model(tables: Tables, family: str, backend: str, model: str) -> dict[str, Any]:
     """Return a copy of ``tables`` with the settings of ``backend`` moved to those of ``model``.
 

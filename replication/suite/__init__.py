@@ -7,6 +7,10 @@
     load        finds, reads and validates suite files; builds a suite from a list of scenarios
     include     combines a suite with the suite that it includes
     cases       what to run for each variant of each experiment, or why it cannot run
+    setup_file  reads a user's scenario as the setup of a suite
+    setup_overrides  applies that setup to one variant
+    setup_text  states that setup, and what the experiments replaced
+    adapt       fits an experiment's times and limits to the user's settings
     sections    reduces a suite to one section
     execute     runs the cases, in the simulator and on real processes
     results     the runs of a suite, and their file

@@ -11,14 +11,17 @@ from replication.batch.runs import CONTROL_OVERRIDE, load_scenario
 from replication.compat import engine_interface
 from replication.errors import ConfigError
 from replication.plan.load import keeps_times
+from replication.plan.model_settings import setting_tables
 from replication.plan.plan import Plan
 from replication.plan.redundancy import redundancy
 from replication.plan.scenario import Scenario
 from replication.protocol import Backend, Family
 from replication.simulation.execute import require_simulatable
+from replication.suite.adapt import adapt_experiment
 from replication.suite.needs import designs_of, overrides_for, skip_reason, unmet_reason
 from replication.suite.references import parse_condition
 from replication.suite.schema import (
+    EACH_NODE,
     ChartTable,
     Design,
     ExperimentTable,
@@ -27,6 +30,8 @@ from replication.suite.schema import (
     VariantTable,
 )
 from replication.suite.setup import describe_setup, fill_label
+from replication.suite.setup_file import SetupFile
+from replication.suite.setup_overrides import setup_overrides
 
 RUNS_MAX = 1_500  # not counting repeats on real processes
 NEEDS_SEEDS = "it runs only with --seeds"
@@ -55,6 +60,21 @@ class Request:
     workers: Sequence[str] = ()  # the addresses of its workers, one on each machine
     sources: Sequence[str] = ()  # the suite or the scenarios, as the command line names them
     serial: bool = False  # real clusters run one at a time, and none is reused
+    setup: SetupFile | None = None  # its systems and its side are in ``systems`` and ``sides``
+
+    @property
+    def changes_settings(self) -> bool:
+        """Whether the user gives any setting, on the command line or in a setup file."""
+        return bool(self.overrides or (self.setup and self.setup.settings))
+
+    def overrides_of(self, experiment: ExperimentTable, variant: VariantTable) -> list[str]:
+        """Return the user's overrides for a variant: the setup file's, then the command line's."""
+        from_file = setup_overrides(self.setup, experiment, variant) if self.setup else []
+        return [*from_file, *self.overrides]
+
+    def for_experiment(self, experiment: ExperimentTable) -> "Request":
+        """Return the request without its settings, if the experiment accepts none."""
+        return replace(self, overrides=(), setup=None) if experiment.fixed_settings else self
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,13 +119,13 @@ def plan_cases(suite: Suite, request: Request, place: str = "") -> list[Case]:
     variant that the user's systems or overrides don't fit is skipped, unless that affects a whole
     side.
     """
-    _check_run_count(suite, request, place)
+    fitted = [_fit_experiment(each, request.for_experiment(each)) for each in suite.experiment]
+    _check_run_count(suite.model_copy(update={"experiment": fitted}), request, place)
     cases: list[Case] = []
     problems: list[str] = []
     errors: dict[str, ConfigError] = {}
-    for written in suite.experiment:
-        own_request = replace(request, overrides=()) if written.fixed_settings else request
-        experiment = _with_fallback(written, own_request)
+    for written, experiment in zip(suite.experiment, fitted, strict=True):
+        own_request = request.for_experiment(experiment)
         for variant in experiment.variants:
             fixed = any(entry.startswith(f"cluster.{variant.side}=") for entry in variant.set)
             case_id = f"{experiment.name}.{variant.name}"
@@ -118,9 +138,9 @@ def plan_cases(suite: Suite, request: Request, place: str = "") -> list[Case]:
             except ConfigError as error:
                 errors[case_id] = error
                 case = replace(case, unavailable=_reason(error))
-                found = () if request.overrides or request.systems else error.problems
+                found = () if request.changes_settings or request.systems else error.problems
             if not found and (case.scenario is None or case.generic):
-                found = _problems_as_written(experiment, variant)
+                found = _problems_as_written(written, variant)
             problems += (f"{place}{case_id}: {problem}" for problem in found)
             cases.append(case)
         own = slice(len(cases) - len(experiment.variants), None)
@@ -130,7 +150,10 @@ def plan_cases(suite: Suite, request: Request, place: str = "") -> list[Case]:
     for family in request.sides:
         of_side = [case for case in cases if case.family == family and not case.fixed_system]
         if not problems and of_side and all(case.id in errors for case in of_side):
-            raise errors[of_side[0].id]
+            error_of_side = errors[of_side[0].id]
+            if request.setup:
+                raise ConfigError([f"{place}with {request.setup.source}: {_reason(error_of_side)}"])
+            raise error_of_side
     if problems:
         raise ConfigError([*dict.fromkeys(problems)])
     if not any(case.scenario for case in cases):
@@ -150,17 +173,55 @@ def plan_cases(suite: Suite, request: Request, place: str = "") -> list[Case]:
     ]
 
 
-def _with_fallback(experiment: ExperimentTable, request: Request) -> ExperimentTable:
-    """Return the experiment with ``set_as_fallback``, if that makes the user's overrides valid."""
-    if not experiment.set_as_fallback or not request.overrides:
-        return experiment
-    chosen = [f"cluster.{family}={system}" for family, system in request.systems.items()]
-    for settings in experiment.set, [*experiment.set, *experiment.set_as_fallback]:
-        for side in request.sides:
-            with suppress(ConfigError):
-                load_scenario(experiment.scenario, [*settings, *chosen, *request.overrides], [side])
-                return experiment.model_copy(update={"set": settings})
+def _fit_experiment(experiment: ExperimentTable, request: Request) -> ExperimentTable:
+    """Return the experiment with a choice for each node, and with ``set_as_fallback`` if needed.
+
+    The fallback is needed if it makes the user's settings valid on more sides.
+    """
+
+    def valid_plans(candidate: ExperimentTable) -> list[Plan]:
+        first_variants = {variant.side: variant for variant in reversed(candidate.variants)}
+        plans = []
+        for side, variant in first_variants.items():
+            if side in request.sides and (plan := _base_plan(candidate, variant, request, side)):
+                plans.append(plan)
+        return plans
+
+    if experiment.set_as_fallback and request.changes_settings:
+        settings = [*experiment.set, *experiment.set_as_fallback]
+        fallback = experiment.model_copy(update={"set": settings})
+        if len(valid_plans(fallback)) > len(valid_plans(experiment)):
+            experiment = fallback
+    if any(EACH_NODE in choice for choice in experiment.choices):
+        nodes = next((plan.nodes for plan in valid_plans(experiment)), ("n1",))
+        experiment = experiment.model_copy(update={"choices": experiment.choices_for(nodes)})
     return experiment
+
+
+def _base_plan(
+    experiment: ExperimentTable, variant: VariantTable, request: Request, side: str
+) -> Plan | None:
+    """Return a side's plan without the variant's own settings; None if it is invalid."""
+    overrides = [*experiment.set, *experiment.choices_for(["n1"])[:1]]
+    overrides += (f"cluster.{family}={system}" for family, system in request.systems.items())
+    overrides += _third_party_overrides(experiment, request, Family(side))
+    overrides += request.overrides_of(experiment, variant)
+    with suppress(ConfigError):
+        return load_scenario(variant.scenario or experiment.scenario, overrides, [side]).plan
+    return None
+
+
+def _adapted_settings(
+    experiment: ExperimentTable, variant: VariantTable, request: Request, plan: Plan
+) -> tuple[list[str], list[str]]:
+    """Return the result of ``adapt_experiment`` for a variant with this plan."""
+    rules = [*experiment.adapt, *variant.adapt]
+    if rules and request.changes_settings:
+        # Both sides get the times that the leader-based one needs.
+        for side in dict.fromkeys(["leader", variant.side]):
+            if base := _base_plan(experiment, variant, request, side):
+                return adapt_experiment(rules, base, plan, request.overrides)
+    return [], []
 
 
 def _shown_cases(suite: Suite, chart: ChartTable | None, cases: Sequence[Case]) -> set[str]:
@@ -185,6 +246,7 @@ def _needs_no_cpu_shares(cases: Sequence[Case], request: Request) -> bool:
     """
     plans = [case.scenario.plan for case in cases if case.scenario and case.runs]
     is_chosen = any("cpu_share" in override.partition("=")[0] for override in request.overrides)
+    is_chosen |= request.setup is not None and "cluster.cpu_share" in request.setup.settings
     return (
         bool(plans)
         and not is_chosen
@@ -248,10 +310,14 @@ def _keep_stretch(
     """Return ``request``, changed so that the suite's own times can be stretched for its leader."""
     leader = request.systems.get("leader") if variant.side == "leader" else None
     own = [*experiment.set, *experiment.choices, *variant.set]
-    if not (suite.stretch and leader and keeps_times(own)):
+    # The rate of a setup file says nothing about the times of the suite's faults.
+    is_stretchable = suite.stretch if keeps_times(own) else request.setup is not None
+    if not (leader and is_stretchable):
         return request
     source = variant.scenario or experiment.scenario
-    chosen = [f"cluster.leader={leader}", *request.overrides]
+    from_file = setup_overrides(request.setup, experiment, variant) if request.setup else []
+    of_system = [entry for entry in from_file if entry.startswith(("cluster.", "leader."))]
+    chosen = [f"cluster.leader={leader}", *of_system, *request.overrides]
     with suppress(ConfigError):  # the scenario may be valid only with the suite's settings
         if load_scenario(source, chosen, [variant.side]).plan.stretch > 1:
             return replace(request, overrides=["run.stretch=true", *request.overrides])
@@ -265,12 +331,14 @@ def choose_seeds(
     request: Request,
     *,
     real: bool,
+    choice_count: int = 0,
 ) -> list[tuple[int, int]]:
     """Return the seed and the position of the choice for each run of a variant.
 
     Repetitions take the choices in turn. A single seed of the user's is the first of them.
+    ``choice_count`` is that of the planned case, which may have a choice for each node.
     """
-    seeds, choice_count = request.seeds, len(experiment.choices) or 1
+    seeds, choice_count = request.seeds, choice_count or len(experiment.choices) or 1
     if repetitions is None:
         seeds = seeds or range(1, 1 + (1 if real else suite.seed_count(experiment)))
         return [*product(seeds, range(1 if real else choice_count))]
@@ -310,7 +378,7 @@ def _problems_as_written(experiment: ExperimentTable, variant: VariantTable) -> 
     source = variant.scenario or experiment.scenario
     system = [f"cluster.{variant.side}={variant.requires}"] if variant.requires else []
     try:
-        for choice in [[choice] for choice in experiment.choices] or [[]]:
+        for choice in [[choice] for choice in experiment.choices_for(["n1"])] or [[]]:
             load_scenario(source, [*experiment.set, *choice, *system, *variant.set], [variant.side])
     except ConfigError as error:
         return error.problems
@@ -327,13 +395,14 @@ def _plan_case(
     source = variant.scenario or experiment.scenario
     if not case.fixed_system:
         chosen += _third_party_overrides(experiment, request, family)
-    common = [*experiment.set, *experiment.choices[:1], *chosen, *request.overrides]
+    common = [*experiment.set, *experiment.choices[:1], *chosen]
+    users = request.overrides_of(experiment, variant)
     specific = f"{family}.{variant.requires}."
     portable = [entry for entry in variant.set if not entry.startswith(specific)]
-    scenario = load_scenario(source, [*common, *portable], [family])
+    scenario = load_scenario(source, [*common, *users, *portable], [family])
     backend = load_backend(scenario.plan.backends[family].path)
     case = replace(case, system=backend.title)
-    needs = _needs_with_chosen_copies(experiment, variant, backend, request)
+    needs = _needs_with_chosen_copies(experiment, variant, backend, users)
     promises = backend.promises(scenario.plan.backends[family].settings, len(scenario.plan.nodes))
     if reason := skip_reason(needs, backend, promises):
         return replace(case, unavailable=reason)
@@ -345,8 +414,11 @@ def _plan_case(
         if variant is not next(v for v in experiment.variants if v.side == variant.side):
             return replace(case, unavailable=reason)
         case = replace(case, generic=True, unavailable=reason)
-    elif (own := [*overrides_for(needs, backend), *variant.set]) != portable:
-        scenario = load_scenario(source, [*common, *own], [family])
+    own = portable if reason else [*overrides_for(needs, backend, promises), *variant.set]
+    adapted, last = _adapted_settings(experiment, variant, request, scenario.plan)
+    overrides = (*common, *adapted, *users, *own, *last)
+    if overrides != scenario.overrides:
+        scenario = load_scenario(source, overrides, [family])
     if family not in scenario.plan.families:
         return replace(case, unavailable=f"the scenario {source} has no {family} side")
     control = None
@@ -380,12 +452,12 @@ def _sets_search(request: Request) -> bool:
 
 
 def _needs_with_chosen_copies(
-    experiment: ExperimentTable, variant: VariantTable, backend: Backend, request: Request
+    experiment: ExperimentTable, variant: VariantTable, backend: Backend, overrides: Sequence[str]
 ) -> NeedsTable:
     """Return a variant's needs, without N if the user sets it and the experiment compares none."""
-    path = f".{variant.side}.{backend.name}.n"
-    keys = (override.partition("=")[0].strip() for override in request.overrides)
-    is_chosen = any(path.endswith(f".{key}") for key in keys)
+    keys = [override.partition("=")[0].strip() for override in overrides]
+    paths = [f".{variant.side}.{name}.n" for name in setting_tables(backend.name)]
+    is_chosen = any(path.endswith(f".{key}") for path, key in product(paths, keys))
     is_compared = len({other.needs.n for other in experiment.variants} - {None}) > 1
     return variant.needs.model_copy(update={"n": None} if is_chosen and not is_compared else {})
 

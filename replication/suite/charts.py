@@ -15,7 +15,7 @@ from replication.report.pages.capacity import CAPACITY, capacity_chart
 from replication.report.pages.failover_report import phases_chart
 from replication.report.pages.throughput import node_shares_chart, throughput_chart
 from replication.suite.results import Results
-from replication.suite.schema import ChartTable, RowTable
+from replication.suite.schema import OWN_SETUP, ChartTable, RowTable
 from replication.suite.text import fill_text
 
 _SETUP_REFERENCE = re.compile(r"\{[^{}]*\.setup\.[^{}]*\}")
@@ -63,8 +63,28 @@ def _draw(chart: ChartTable, title: str, all_series: list[Series]) -> Chart | No
 def plan_grid(chart: ChartTable, results: Results) -> Grid:
     """Return the cells of a chart of the kind "grid"."""
     rows = [row for _, row in grid_rows(chart, results)]
-    title, caption = plain_label(chart.title, results), plain_label(chart.caption, results)
+    title, caption = grid_title(chart, results), plain_label(chart.caption, results)
     return build_grid(title, grid_columns(chart, results), rows, caption)
+
+
+def grid_title(chart: ChartTable, results: Results) -> str:
+    """Return a grid's title, in which ``{setup.NAME}`` quotes all its variants.
+
+    A value other than the first names its experiments: "500 ms (partition: 1 s)".
+    """
+
+    def quote(match: re.Match[str]) -> str:
+        experiments: dict[str, dict[str, None]] = {}
+        for case_id in results.suite.case_ids(chart.selectors):
+            if fact := results.cases[case_id].setup.get(match[1]):
+                experiments.setdefault(fact, {})[case_id.partition(".")[0]] = None
+        first, *others = experiments or ["n/a"]
+        exceptions = [f"{', '.join(experiments[fact])}: {fact}" for fact in others]
+        text = f"{first} ({'; '.join(exceptions)})" if others else first
+        # Braces in a region's name would be read as a reference.
+        return text.replace("{", "(").replace("}", ")")
+
+    return plain_label(OWN_SETUP.sub(quote, chart.title), results)
 
 
 def grid_columns(chart: ChartTable, results: Results) -> list[Column]:
@@ -168,8 +188,8 @@ def _needs_groups(chart: ChartTable) -> bool:
 
 def _groups_apply(results: Results) -> bool:
     """Return whether the chosen systems are like those that a grid's row groups describe."""
-    if results.request.overrides or not results.request.systems:
-        return not results.request.overrides
+    if results.request.changes_settings or not results.request.systems:
+        return not results.request.changes_settings
     leader, leaderless = results.main_case("leader"), results.main_case("leaderless")
     is_model = any(name.startswith(LIKE) for name in results.request.systems.values())
     if is_model or any(case.generic for case in results.cases.values()):

@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
+from replication.plan.load import find_suite
 from replication.portability import shell_join
 from replication.report.charts.missing_copies import missing_copies_chart
 from replication.report.charts.products import products_table
@@ -47,6 +48,7 @@ from replication.suite.notes import suite_notes
 from replication.suite.results import Results
 from replication.suite.schema import ResultTable, SectionTable, StatementTable
 from replication.suite.sections import cases_named_by
+from replication.suite.setup_text import setup_details, setup_paragraphs
 from replication.suite.text import conclusion_lines, true_statement
 from replication.suite.verdicts import (
     claims_table,
@@ -77,7 +79,8 @@ def compose(results: Results) -> Document:
     """Return the whole report."""
     suite = results.suite
     notes = suite_notes(results)
-    blocks: list[Block] = [*warning_blocks(results, notes), *_setup(results)]
+    blocks: list[Block] = [*setup_paragraphs(results), *warning_blocks(results, notes)]
+    blocks += _setup(results)
     blocks += (Paragraph(line, "conclusion") for line in conclusion_lines(results))
     blocks += filter(None, [main_figure(results)])
     blocks += _paragraphs([StatementTable(text=suite.introduction)], results)
@@ -88,6 +91,7 @@ def compose(results: Results) -> Document:
         blocks += _paragraphs(suite.note, results)
     if suite.summary and (summary := draw_chart(suite.summary, results)):
         blocks.append(Details("Summary table", [summary]))
+    blocks += setup_details(results)
     blocks += host_blocks(results.measured_sides())
     if sharing := describe_sharing(results.measured_sides()):
         blocks.append(Paragraph([Span(sharing)], "small"))
@@ -128,7 +132,7 @@ def repeat_blocks(results: Results, section: SectionTable | None = None) -> Iter
 
 
 def see_also_commands(results: Results) -> Iterator[Block]:
-    """Yield the commands that run the suites of ``see_also`` with the same systems.
+    """Yield the commands that run the suites of ``see_also`` with the same systems and setup.
 
     There are none after a run with another cluster size, which the systems may depend on.
     """
@@ -138,6 +142,8 @@ def see_also_commands(results: Results) -> Iterator[Block]:
     verb = "compare" if request.real else "simulate"
     for name in results.suite.see_also:
         names = [] if name == DEFAULT_SUITE else [name]
+        if request.setup and find_suite(name):
+            names = [name, request.setup.source]
         words = ["replication", verb, *names, *request.systems.values()]
         yield Command(shell_join(words), SEE_ALSO)
 

@@ -232,7 +232,14 @@ class Execution:
             others = [case for case in unpaired if case not in limited]
             turns = [*pairs, *([case] for case in limited), others]
             seeds = {
-                case.id: choose_seeds(suite, experiment, case.repetitions, request, real=real)
+                case.id: choose_seeds(
+                    suite,
+                    experiment,
+                    case.repetitions,
+                    request,
+                    real=real,
+                    choice_count=len(case.choices),
+                )
                 for case in chosen
             }
             for (seed, choice), turn in product(sorted({*chain(*seeds.values())}), turns):

@@ -31,6 +31,9 @@ def _merge_by_name(included: list[_Table], own: list[_Table]) -> list[_Table]:
 
 def _merge(included: _Table, own: _Table) -> _Table:
     given = {key: getattr(own, key) for key in own.model_fields_set}
+    # The rules are for the constants of the included suite.
+    if given.keys() & {"set", "scenario"}:
+        given.setdefault("adapt", [])
     if isinstance(included, ExperimentTable):
         given["variant"] = _merge_by_name(included.variants, own.variant)
     return included.model_copy(update=given)

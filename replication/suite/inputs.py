@@ -10,7 +10,7 @@ from replication.batch.runs import load_scenario
 from replication.batch.source_files import PROJECT_PACKAGES
 from replication.errors import ConfigError
 from replication.plan.files import read_toml
-from replication.plan.load import find_suite, split_variant
+from replication.plan.load import find_suite, scenario_tables, split_variant
 from replication.suite.cases import Case, Request
 from replication.suite.load import find_included
 from replication.version import VERSION, installed_commit
@@ -34,6 +34,9 @@ def digest_inputs(request: Request, cases: Sequence[Case]) -> dict[str, str]:
             else:
                 variants = load_scenario(source).variants
                 inputs[f"the scenario {split_variant(source)[0]}"].append(variants)
+    if setup := request.setup:
+        with suppress(ConfigError):
+            inputs[f"the setup {setup.source}"] = [scenario_tables(setup.source)]
     backends: dict[str, None] = {}
     for case in cases:
         for scenario in filter(None, (case.scenario, *case.choices)):

@@ -5,17 +5,21 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from replication.analysis.metrics.lookup import measure_problem
+from replication.backends.registry import load_backend
 from replication.batch.runs import load_scenario
 from replication.errors import ConfigError
 from replication.plan.files import read_toml
 from replication.plan.load import find_suite, is_shipped, shipped_suites
 from replication.plan.scenario import Scenario
 from replication.plan.schema.parsing import read_table
+from replication.plan.schema.reference import scenario_keys
+from replication.plan.settings import setting_names
 from replication.plan.validation.problems import Problems, did_you_mean
 from replication.suite.include import merge_suites
 from replication.suite.report_problems import check_report
 from replication.suite.schema import (
     OWN_SETUP,
+    SIDES,
     ChartTable,
     ExperimentTable,
     SectionTable,
@@ -89,7 +93,8 @@ def suite_of_scenarios(names: Sequence[str], control: bool) -> Suite:
     sections = []
     for number, source in enumerate(dict.fromkeys(names), 1):
         if find_suite(source):
-            raise ConfigError([f"{source} is a suite; run it by itself, or list only scenarios"])
+            advice = "run it by itself, or on the setup of one scenario"
+            raise ConfigError([f"{source} is a suite; {advice}"])
         scenario = load_scenario(source)
         variants = []
         for variant_name in scenario.variants or [""]:
@@ -150,6 +155,9 @@ def _check_experiments(own: Suite, suite: Suite, problems: Problems) -> None:
     for index, written in enumerate(own.experiment):
         here, experiment = problems.at("experiment", index), merged.get(written.name, written)
         _check_name(written.name, [other.name for other in own.experiment[:index]], here)
+        for path in written.keeps:
+            if problem := _kept_path_problem(path):
+                here.add("keeps", problem)
         with_side = {v.name for v in experiment.variant if "side" in v.model_fields_set}
         for position, variant in enumerate(written.variant):
             earlier = [other.name for other in written.variant[:position]]
@@ -179,6 +187,21 @@ def _check_name(name: str, earlier: Sequence[str], here: Problems) -> None:
         here.add_missing("name", "letters, digits and hyphens")
     elif name in earlier:
         here.add("name", f'"{name}" is used twice')
+
+
+def _kept_path_problem(path: str) -> str:
+    """Return why ``path`` is neither a key nor a table of a scenario; "" if it is one."""
+    keys = [*scenario_keys(), *SIDES]
+    side, _, rest = path.partition(".")
+    if side in SIDES and (system := rest.partition(".")[0]):
+        try:
+            names = setting_names(load_backend(system).settings_type)
+        except ConfigError as error:
+            return error.problems[0]
+        keys += (f"{side}.{system}.{name}" for name in names)
+    if any(f"{key}.".startswith(f"{path}.") for key in keys):
+        return ""
+    return f'"{path}" is not the full path of a key or table{did_you_mean(path, keys)}'
 
 
 def _scenario_problem(source: str) -> str:

@@ -43,7 +43,7 @@ def skip_reason(needs: NeedsTable, backend: Backend, promises: Promises) -> str:
 def unmet_reason(needs: NeedsTable, backend: Backend, promises: Promises) -> str:
     """Return what the system lacks of ``needs``; "" if ``overrides_for`` provides all of it."""
     title, adjustable = backend.title, _adjustable_settings(backend)
-    if _quorum_sizes(needs).keys() - adjustable:
+    if _quorum_sizes(needs, promises).keys() - adjustable:
         return f"{title} has no settings N, W and R"
     policy = "siblings" if promises.keeps_siblings else "last-write-wins"
     if needs.conflicts and promises.one_order:
@@ -66,15 +66,17 @@ def unmet_reason(needs: NeedsTable, backend: Backend, promises: Promises) -> str
     return ""
 
 
-def overrides_for(needs: NeedsTable, backend: Backend) -> list[str]:
+def overrides_for(needs: NeedsTable, backend: Backend, promises: Promises) -> list[str]:
     """Return the overrides, as for ``--set``, that give the system what a variant needs."""
     side, adjustable = backend.family.value, _adjustable_settings(backend)
     wanted = {
-        **_quorum_sizes(needs),
+        **_quorum_sizes(needs, promises),
         "quorum": needs.quorum,
         "versions": needs.conflicts and _VERSIONS[needs.conflicts],
         "default_read": needs.reads,
     }
+    if needs.update == "crdt" and not (needs.conflicts or promises.counters_and_sets):
+        wanted["versions"] = _VERSIONS["siblings"]
     overrides = [
         f"{side}.{backend.name}.{name}={value}"
         for name, value in wanted.items()
@@ -87,8 +89,14 @@ def overrides_for(needs: NeedsTable, backend: Backend) -> list[str]:
     return overrides
 
 
-def _quorum_sizes(needs: NeedsTable) -> dict[str, int]:
-    return needs.model_dump(include={"n", "w", "r"}, exclude_none=True)
+def _quorum_sizes(needs: NeedsTable, promises: Promises) -> dict[str, int]:
+    """Return those of N, W and R that a variant needs, as numbers."""
+    copies = needs.n or promises.n
+    if needs.n and promises.n_per_region:
+        copies *= promises.n // promises.n_per_region
+    named = {"majority": copies // 2 + 1, "all": copies}
+    sizes = needs.model_dump(include={"n", "w", "r"}, exclude_none=True)
+    return {name: named.get(size, size) for name, size in sizes.items()}
 
 
 def _adjustable_settings(backend: Backend) -> set[str]:

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from replication.backends.registry import load_backend
+from replication.plan.model_settings import setting_tables
 from replication.plan.scenario import Scenario, unused_setting_notes
 from replication.plan.validation.unused_settings import UNUSED_SETTING, SettingPath
 from replication.protocol import Family
@@ -13,8 +14,12 @@ from replication.wording.notes import Note
 
 def unused_override_notes(request: Request, cases: Sequence[Case]) -> list[Note]:
     """Return a warning for the user's overrides that no experiment uses."""
-    if not request.overrides:
+    if not request.changes_settings:
         return []
+    given = [*request.overrides]
+    if request.setup:
+        # A file may describe both sides, of which the command line chooses one.
+        given += (path for path in request.setup.settings if path.split(".")[0] in request.sides)
     families = {case.family for case in cases if case.scenario and not case.fixed_system}
     scenarios = []
     for case in cases:
@@ -28,7 +33,7 @@ def unused_override_notes(request: Request, cases: Sequence[Case]) -> list[Note]
                 is_in_suite = _is_set_by(case.scenario.overrides, path)
                 choice = case.scenario.plan.backends.get(Family(path.family))
                 is_of_chosen = choice is not None and load_backend(choice.path).name == path.system
-                if _is_set_by(request.overrides, path) or (is_of_chosen and not is_in_suite):
+                if _is_set_by(given, path) or (is_of_chosen and not is_in_suite):
                     unused[path] = reason
             scenarios.append(replace(case.scenario, unused=unused))
     notes = unused_setting_notes(scenarios)
@@ -54,5 +59,8 @@ def _takes_effect(override: str, scenario: Scenario) -> bool:
 
 def _is_set_by(overrides: Sequence[str], path: SettingPath) -> bool:
     """Return whether an override names a setting or its table, in full or abbreviated."""
-    keys = (override.partition("=")[0].strip() for override in overrides)
-    return any(f".{key}." in f".{path.family}.{path.system}.{path.name}." for key in keys)
+    keys = [override.partition("=")[0].strip() for override in overrides]
+    for system in setting_tables(path.system):
+        if any(f".{key}." in f".{path.family}.{system}.{path.name}." for key in keys):
+            return True
+    return False

@@ -13,6 +13,7 @@ from replication.errors import ConfigError, DiskFull, is_disk_full
 from replication.plan.load import find_suite
 from replication.plan.stretch import stretch_notice
 from replication.portability import is_linux, shell_join, sigterm_interrupts
+from replication.protocol import Family
 from replication.report.storage import run_directory
 from replication.suite.cases import NODES, Case, Request, plan_cases
 from replication.suite.execute import Execution, SuiteProgress
@@ -21,6 +22,7 @@ from replication.suite.load import DEFAULT_SUITE, load_suite, suite_of_scenarios
 from replication.suite.results import Results, start_results
 from replication.suite.schema import Suite
 from replication.suite.sections import select_sections
+from replication.suite.setup_file import read_setup_file, split_sources
 from replication.wording.notes import Note
 
 HAS_REAL_PROCESSES = is_linux()
@@ -28,7 +30,10 @@ NOT_LINUX_WARNING = "Real processes need Linux, so all results come from the sim
 
 
 def make_request(options: RunOptions) -> Request:
-    """Return what a suite stores of ``options``, with the command line that repeats it."""
+    """Return what a suite stores of ``options``, with the command line that repeats it.
+
+    Raises ConfigError if they name an invalid setup file.
+    """
     sides, systems, seeds = options.sides, options.systems, options.seeds
     overrides = tuple(options.overrides)
     if options.nodes:
@@ -44,6 +49,14 @@ def make_request(options: RunOptions) -> Request:
     words += ["--control"] if options.control else []
     words += ["--hosts", options.hosts] if options.hosts else []
     words += ["--serial"] if options.serial else []
+    sources, setup_source = split_sources(options.scenarios)
+    setup = None
+    if setup_source:
+        setup = read_setup_file(setup_source, [*options.system_overrides, *overrides], sides)
+        # A system on the command line asks for its side.
+        if setup.side and len(sides) > 1 and systems.keys() <= {setup.side}:
+            sides = (Family(setup.side),)
+        systems = {side: name for side, name in setup.systems.items() if side in sides} | systems
     return Request(
         shell_join(words),
         real=options.real and HAS_REAL_PROCESSES,
@@ -54,7 +67,8 @@ def make_request(options: RunOptions) -> Request:
         keep_runs=options.keep_runs,
         hosts=options.hosts or "",
         serial=options.serial,
-        sources=[*options.scenarios] or [DEFAULT_SUITE],
+        sources=sources or [DEFAULT_SUITE],
+        setup=setup,
     )
 
 

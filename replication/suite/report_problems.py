@@ -8,7 +8,14 @@ from replication.plan.metrics import Unit, metric_unit
 from replication.plan.validation.problems import Problems, did_you_mean
 from replication.report.documents.series import base_metric
 from replication.suite.references import Reference, parse_condition, references_in
-from replication.suite.schema import ChartTable, ClaimTable, RowTable, StatementTable, Suite
+from replication.suite.schema import (
+    OWN_SETUP,
+    ChartTable,
+    ClaimTable,
+    RowTable,
+    StatementTable,
+    Suite,
+)
 from replication.suite.setup import setup_problem
 
 _Parser = Callable[[str], list[Reference]]
@@ -90,6 +97,9 @@ def check_report(suite: Suite, problems: Problems) -> None:
     def check_chart(here: Problems, chart: ChartTable) -> None:
         check(here, "caption", [chart.caption], references_in)
         check(here, "title", chart.labels if chart.kind == "grid" else [], references_in)
+        for fact in OWN_SETUP.findall(chart.title) if chart.kind == "grid" else []:
+            if problem := setup_problem(fact):
+                here.add("title", problem)
         if chart.of or not (chart.kind == "products" or chart.row):
             check_selectors(here, chart.of)
         if chart.metric or chart.kind in ("bars", "nodes"):

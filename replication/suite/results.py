@@ -21,10 +21,12 @@ from replication.suite.overrides import unused_override_notes
 from replication.suite.references import Reference
 from replication.suite.schema import Suite
 from replication.suite.setup import describe_setup
+from replication.suite.setup_file import SetupFile
+from replication.suite.setup_overrides import replaced_settings
 from replication.wording.notes import Note
 from replication.wording.phrases import pluralize
 
-FORMAT = 4
+FORMAT = 5
 RUNS = "runs"  # the subfolder that holds the individual runs
 Role = Literal["measured", "simulated", "controls"]  # the list of a ``Series`` that a run is in
 
@@ -43,6 +45,7 @@ class StoredCase:
     designs: Sequence[str] = ()
     fixed_system: bool = False  # the variant names its own system, whichever the user chose
     setup: dict[str, str] = field(default_factory=dict)  # see ``describe_setup``
+    replaced: dict[str, str] = field(default_factory=dict)  # see ``replaced_settings``
 
 
 @dataclass(slots=True)
@@ -211,6 +214,11 @@ def start_results(suite: Suite, request: Request, cases: Sequence[Case]) -> Resu
         )
         for case in cases
     }
+    for case in cases:
+        if request.setup and case.scenario:
+            stored[case.id].replaced = replaced_settings(
+                request.setup, request.overrides, case.scenario.plan, case.family
+            )
     notes = unused_override_notes(request, cases)
     if notice := stretch_notice(case.scenario.plan.stretch for case in cases if case.scenario):
         notes.append(Note("stretched", notice))
@@ -254,6 +262,8 @@ def read_results(folder: Path) -> Results:
         resumable = {key: record[key] for key in ("missing", "finished", "inputs") if key in record}
         if record.get("digest"):  # format 2 has one hash of the version and the scenarios
             resumable["inputs"] = {VERSION_INPUT: record["digest"]}
+        if choices.get("setup"):
+            choices["setup"] = SetupFile(**choices["setup"])
         request = Request(record["command"], **choices)
         notes = [Note("execution", text) for text in record["warnings"]]
         results = Results(suite, request, stored, notes, **resumable)

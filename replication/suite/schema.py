@@ -1,12 +1,14 @@
 """The tables of a suite file."""
 
 import re
+from collections.abc import Sequence
 from typing import Annotated, Literal
 
 from pydantic import BeforeValidator, Field
 
 from replication.analysis.intervals import SAMPLES_MIN
 from replication.plan.schema.tables import Section
+from replication.plan.units import format_for_message
 
 Name = Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]+$")]
 Side = Literal["leader", "leaderless"]
@@ -16,14 +18,26 @@ SEEDS_MAX = 20
 OWN_SETUP = re.compile(r"\{setup\.([^{}]*)\}")
 # One leader for all keys; replicas that agree on one order of a key's writes; N, R and W.
 Design = Literal["single-leader", "consensus", "quorum"]
+Adaptation = Literal["failover", "recovery", "election-timeout"]  # see ``adapt``
+EACH_NODE = "{node}"  # a choice that contains it stands for one choice for each node
+
+
+def _parse_quorum_size(value: object) -> object:
+    if value in ("majority", "all") or (type(value) is int and value >= 1):
+        return value
+    expected = 'expected a number from 1, "majority" or "all"'
+    raise ValueError(f"{format_for_message(value)} is not a quorum size, {expected}")
+
+
+QuorumSize = Annotated[int | Literal["majority", "all"], BeforeValidator(_parse_quorum_size)]
 
 
 class NeedsTable(Section):
     """``needs`` of a variant: what it asks of a system, in terms that any system can map."""
 
     n: int | None = Field(default=None, ge=1)
-    w: int | None = Field(default=None, ge=1)
-    r: int | None = Field(default=None, ge=1)
+    w: QuorumSize | None = None
+    r: QuorumSize | None = None
     quorum: Literal["strict", "sloppy"] | None = None
     conflicts: Literal["siblings", "last-write-wins"] | None = None
     update: Literal["compare-and-set", "atomic", "crdt"] | None = None
@@ -41,6 +55,7 @@ class VariantTable(Section):
     scenario: str = ""  # replaces the experiment's scenario
     set: list[str] = Field(default_factory=list)  # applied last, after the user's ``--set``
     needs: NeedsTable = NeedsTable()
+    adapt: list[Adaptation] = Field(default_factory=list)  # in addition to the experiment's
     requires: str = ""  # the system whose own settings are in ``set``
     real: bool | None = None  # replaces the experiment's ``real``
     repetitions: int | None = Field(default=None, ge=0, le=SEEDS_MAX)  # likewise
@@ -58,6 +73,8 @@ class ExperimentTable(Section):
     set_for_libraries: list[str] = Field(default_factory=list)  # likewise, for one such as raftos
     # Further overrides if the user's are invalid after ``set``.
     set_as_fallback: list[str] = Field(default_factory=list)
+    keeps: list[str] = Field(default_factory=list)  # keys and tables that no setup file changes
+    adapt: list[Adaptation] = Field(default_factory=list)  # rules that fit ``set`` to the user's
     real: bool = True  # if false, ``compare`` simulates it, provided that the system allows that
     simulated_only: bool = False  # it is meaningless on real processes, so databases skip it
     seeds: int | None = Field(default=None, ge=1, le=SEEDS_MAX)  # replaces the suite's ``seeds``
@@ -73,6 +90,16 @@ class ExperimentTable(Section):
     def variants(self) -> list[VariantTable]:
         """The listed variants; by default one for each side, named after the side."""
         return self.variant or [VariantTable(name=side, side=side) for side in SIDES]
+
+    def choices_for(self, nodes: Sequence[str]) -> list[str]:
+        """Return the choices for a cluster of these nodes."""
+        choices = []
+        for choice in self.choices:
+            if EACH_NODE in choice:
+                choices += [choice.replace(EACH_NODE, node) for node in nodes[:SEEDS_MAX]]
+            else:
+                choices.append(choice)
+        return choices
 
 
 class CounterTable(Section):
@@ -214,7 +241,7 @@ class ChartTable(Section):
     @property
     def labels(self) -> list[str]:
         """The titles of a grid and of its columns and rows, which may name the systems."""
-        labels = [self.title]
+        labels = [OWN_SETUP.sub("", self.title)]
         for column in self.column:
             labels += [column.title, column.note]
         for written in self.row:

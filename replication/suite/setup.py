@@ -2,11 +2,16 @@
 
 from collections import Counter
 from collections.abc import Mapping
+from dataclasses import replace
 from itertools import combinations
 
 from replication.backends.registry import ATTACH, load_backend
 from replication.history import OperationKind
+from replication.plan.configuration import configuration
+from replication.plan.guarantees import effective_quorums
+from replication.plan.keys import KeyDistribution
 from replication.plan.model import FaultKind
+from replication.plan.model_settings import subtable
 from replication.plan.plan import Plan
 from replication.plan.redundancy import redundancy
 from replication.plan.regions import assign_regions
@@ -21,7 +26,8 @@ SETUP_NAMES = (
     "system", "nodes", "copies", "quorums", "conflicts", "cpu-share", "regions", "election-timeout",
     "clients", "keys", "rate", "value-bytes", "items", "think", "retries", "timeout",
     "fault-duration", "fault-size", "objective", "w", "r", "slice-length", "slice-load",
-    "region-1", "region-2", "region-3", "placement", "round-trips", "strategy",
+    "region-1", "region-2", "region-3", "placement", "round-trips", "strategy", "n", "load",
+    "update", "slow-request", "cluster", "workload", "settings", "system-and-quorums",
 )  # fmt: skip
 
 
@@ -30,16 +36,24 @@ def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
     choice, workload = plan.backends[family], plan.workload
     backend = load_backend(choice.path)
     promises = backend.promises(choice.settings, len(plan.nodes))
+    if promises.n and not promises.one_order:
+        reads, writes = effective_quorums(plan, family, promises)
+        promises = replace(promises, r=reads, w=writes)
     facts = {
         "system": backend.title,
+        "system-and-quorums": backend.title,
         "quorums": _quorum_sizes(promises),
         "conflicts": _conflict_strategy(promises),
         "strategy": _update_strategy(plan, family, promises),
         "cpu-share": f"{100 * plan.cpu_share:g} %",
+        "n": str(promises.n) if _quorum_sizes(promises) else "",
+        "cluster": _describe_cluster(plan),
+        "settings": configuration(plan, family, backend),
         **_region_facts(plan),
     }
     if facts["quorums"]:
         facts["w"], facts["r"] = str(promises.w), str(promises.r)
+        facts["system-and-quorums"] += f" (N={promises.n}, {facts['quorums']})"
     # An attached cluster has its own settings.
     if promises.election is not None and not choice.name.startswith(ATTACH):
         ends_ns = dict.fromkeys(
@@ -54,8 +68,10 @@ def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
         "retries": plan.conflict_retries,
     }
     durations_ns = {"think": plan.clients[0].think_ns, "timeout": plan.timing.operation_timeout_ns}
+    durations_ns["slow-request"] = plan.timing.slow_request_ns
     if isinstance(workload, GeneratedWorkload):
         counts["keys"], counts["value-bytes"] = workload.keys.count, workload.value_bytes
+        facts |= _workload_facts(plan, family, workload)
         counts["items"] = workload.items_max or None
         if isinstance(workload.arrival, OpenArrival | SteppedArrival):
             facts["rate"] = f"{workload.arrival.rate_per_s:,g}"
@@ -92,6 +108,47 @@ def setup_problem(name: str) -> str:
     """Return why a text cannot quote this fact; "" if it can."""
     expected = ", ".join(SETUP_NAMES)
     return "" if name in SETUP_NAMES else f'a setup has no "{name}", expected {expected}'
+
+
+def write_fraction(workload: GeneratedWorkload) -> float:
+    """Return the fraction of the operations that write. An update is one operation."""
+    return sum(share for kind, share in workload.mix if kind.is_write)
+
+
+def _describe_cluster(plan: Plan) -> str:
+    """Return "5 nodes in Frankfurt and Dublin", with the user's own names for the regions."""
+    nodes = pluralize(len(plan.nodes), "node")
+    regions = subtable(plan.scenario, "cluster").get("regions", [])[: len(plan.nodes)]
+    return f"{nodes} in {join_names([*dict.fromkeys(regions)], None)}" if regions else nodes
+
+
+def _workload_facts(plan: Plan, family: Family, workload: GeneratedWorkload) -> dict[str, str]:
+    """Return ``load`` and ``workload``, and ``update`` if each write is a read-modify-write."""
+    writes, facts = write_fraction(workload), {}
+    reads_first = workload.reads_before_each_write and family not in plan.updates_applied
+    operations = "requests"
+    if reads_first and writes:
+        operations = "updates" if writes == 1 else "reads and updates"
+        compares = plan.update_kinds.get(family) is OperationKind.COMPARE_AND_SET
+        compares |= OperationKind.COMPARE_AND_SET in workload.operation_kinds
+        facts["update"] = "compare-and-set" if compares else "plain put"
+    if isinstance(workload.arrival, OpenArrival):
+        facts["load"] = f"{workload.arrival.rate_per_s:,g} {operations} per second"
+        pace = f"{workload.arrival.rate_per_s:,g} operations/s"
+    elif isinstance(workload.arrival, SteppedArrival):
+        facts["load"] = pace = f"{operations} at rising rates"
+    else:
+        facts["load"] = f"{operations} in a closed loop"
+        pace = f"{pluralize(len(plan.clients), 'client')} in a closed loop"
+    keys = pluralize(workload.keys.count, "key")
+    if workload.keys.pick is not KeyDistribution.UNIFORM:
+        keys += f" ({workload.keys.pick})"
+    name = "updates" if workload.reads_before_each_write else "writes"
+    parts = [pace, f"{100 * writes:.3g} % {name}", keys]
+    kind = subtable(plan.scenario, "workload").get("kind", "register")
+    if kind != "register":
+        parts.insert(0, f"{kind} workload")
+    return facts | {"workload": ", ".join(parts)}
 
 
 def _region_facts(plan: Plan) -> dict[str, str]:

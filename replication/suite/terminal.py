@@ -41,6 +41,7 @@ from replication.suite.compose import (
 from replication.suite.notes import suite_notes
 from replication.suite.results import Results
 from replication.suite.schema import ChartTable
+from replication.suite.setup_text import setup_paragraphs
 from replication.suite.text import conclusion_lines
 from replication.suite.text_grid import TextGrid, control_notes, text_grid
 from replication.suite.verdicts import (
@@ -64,6 +65,15 @@ class AnswerPrinter:
         self._width = min(console.width, WIDTH_MAX)
         self._charts = [chart for chart in results.suite.main_charts if chart.kind == "grid"]
         self._printed: list[Sequence[Line]] = [[] for _ in self._charts]
+        self._unprinted_setup = setup_paragraphs(results)
+
+    def print_setup(self) -> None:
+        """Print the setup of the user's file, unless it has been printed."""
+        if self._unprinted_setup:
+            for paragraph in self._unprinted_setup:
+                print_blocks([paragraph], self.console)
+            print_lines([[]], self.console)
+            self._unprinted_setup = []
 
     def grids(self, pending: Set[str] = frozenset()) -> list[TextGrid]:
         """Return the main tables. ``pending`` has the cases that still wait for a run."""
@@ -103,6 +113,7 @@ class AnswerPrinter:
             blocks = [b for b in compose(results).blocks if not _is_left_out_of_full(b)]
             print_blocks([*blocks, *_footer(results, page)], console)
             return
+        self.print_setup()
         grids = self.grids()
         others = [chart for chart in results.suite.main_charts if chart.kind != "grid"]
         findings = [*_findings(results, others)]

@@ -27,7 +27,14 @@ from replication.report.documents.formats import NO_BREAK_SPACE, join_units
 from replication.report.documents.model import Line, Span, Style
 from replication.report.documents.tables import source_note
 from replication.report.pages.capacity import CAPACITY
-from replication.suite.charts import grid_columns, grid_rows, plain_label, planned_rows, row_note
+from replication.suite.charts import (
+    grid_columns,
+    grid_rows,
+    grid_title,
+    plain_label,
+    planned_rows,
+    row_note,
+)
 from replication.suite.results import Results
 from replication.suite.schema import ChartTable
 
@@ -61,7 +68,7 @@ def text_grid(
     columns, listed = grid_columns(chart, results), grid_rows(chart, results)
     rows = comparable_rows([row for _, row in listed])
     widths = _widths(chart, results, width)
-    lines = _wrapped(plain_label(chart.title, results), width, "strong")
+    lines = _wrapped(grid_title(chart, results), width, "strong")
     compact = [*_heading_lines(columns, widths)]
     lines += compact
     is_waiting = not pending.isdisjoint(results.suite.case_ids(chart.selectors))

@@ -50,7 +50,7 @@ def test_a_row_in_which_no_write_succeeded_is_shown():
     results = chosen_results("failover", overrides=["w=3"], leader="multi_leader")
     [section] = [each for each in results.suite.section if each.of == ["partition"]]
     labels = [row.label for row, _ in plan_grid(section.chart[0], results).rows]
-    assert "Dynamo, W=3 R=2" in labels
+    assert "Dynamo, N=3, W=3 R=2" in labels
 
 
 def test_the_conflict_table_keeps_its_strategies_with_other_options():

@@ -1,0 +1,62 @@
+"""The times and limits of the built-in experiments follow from the plan."""
+
+from dataclasses import replace
+
+import pytest
+
+from replication.suite.load import load_suite
+from tests.support.harness.suites import part_of_suite, plan_suite, run_suite, shipped_suite
+
+pytestmark = pytest.mark.long
+SLOW_ELECTION = ["heartbeat=300ms", "election_timeout_min=1500ms", "election_timeout_max=3s"]
+SLOW_ELECTION = [f"leader.raft.{setting}" for setting in SLOW_ELECTION]
+
+
+def plans(suite, overrides=()):
+    return {case.id: case.scenario.plan for case in plan_suite(suite, overrides)}
+
+
+@pytest.mark.parametrize("name", ["quick", "failover"])
+def test_the_rules_give_the_written_constants_for_the_default_setup(name):
+    written, adapted = (plans(shipped_suite(name), each) for each in ([], ["cluster.sync=always"]))
+    for case_id, plan in written.items():
+        assert replace(adapted[case_id], scenario={}) == replace(plan, scenario={}), case_id
+
+
+@pytest.mark.parametrize(("more", "fault_s"), [([], 9), (["run.duration=4s"], 2)])
+def test_a_fault_covers_the_failover_on_both_sides_unless_the_user_sets_a_time(more, fault_s):
+    planned = plans(part_of_suite("failover", ["crash"]), [*SLOW_ELECTION, *more])
+    faults = [plan.faults[0] for plan in planned.values()]
+    assert {fault.until_ns - fault.at_ns for fault in faults} == {fault_s * 10**9}
+    assert planned["crash.slow"].backends["leader"].settings.election_timeout_max_ns == 6 * 10**9
+
+
+def test_an_included_experiment_with_its_own_times_keeps_them(tmp_path):
+    text = 'suite = 1\ninclude = "quick"\nexperiment = [{ name = "crash", set = ["expect=[]"] }]'
+    (tmp_path / "mine.toml").write_text(text)
+    rules = {each.name: each.adapt for each in load_suite(tmp_path / "mine.toml").experiment}
+    assert (rules["crash"], rules["pause"]) == ([], ["failover"])
+
+
+SETUPS = {
+    "nodes": ["cluster.nodes=4", "workload.keys.count=120"],
+    "reads": ["workload.arrival.rate=25/s", "workload.mix={get=0.8,put=0.2}"],
+    "rate": ["workload.arrival.rate=1100/s", "workload.value_bytes=200"],
+    "regions": ['cluster.regions=["Tokyo","Seoul","Singapore"]', "leader.raft.priority=Seoul"],
+    "election": SLOW_ELECTION,
+}
+
+
+@pytest.mark.core_cases("nodes")
+@pytest.mark.parametrize("setup", SETUPS)
+def test_a_late_node_gets_a_snapshot_and_an_early_one_the_log(tmp_path, setup):
+    suite = part_of_suite("failover", ["recovery.log", "recovery.snapshot"])
+    results = run_suite(suite, tmp_path, SETUPS[setup], [2])
+    reports = [series.runs[0].side.catch_up for series in results.series.values()]
+    assert [report.mechanism for report in reports] == ["log", "snapshot"]
+    assert not any(report.lower_bounds for report in reports)
+
+
+def test_each_of_two_nodes_is_isolated_in_turn(tmp_path):
+    results = run_suite(part_of_suite("conflicts", ["cart.put"]), tmp_path, ["cluster.nodes=2"])
+    assert len(results.series["cart.put"].simulated) == 2

@@ -57,6 +57,8 @@ def _describe_usual_setup(results: Results) -> str:
             own = [case for case in own if case in plain] or own
             settings = _usual_fact(own, "settings", side)
             sentences.append(f"{system}: {settings}" if settings else system)
+    if len(results.request.sides) == 1:
+        sentences.append("Only this side runs")
     return f"{'. '.join(sentences)}."
 
 

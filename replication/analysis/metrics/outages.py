@@ -4,7 +4,7 @@ A *gap* is an interval between two served requests in which a request was due th
 exceeded its normal latency. Unless all requests are affected, as in a partially available cluster,
 gaps also arise by chance. So a gap is an outage only with one of these proofs:
 
-1. A request that needs the leader waited for an election.
+1. A request that needs the leader waited for an election, or a fault took every node down.
 2. It is at least as long as the *resolution* of the workload, and either all clients of a closed
    loop were blocked, or so many unserved requests in a row have a probability below 10^-5, given
    how many of the neighbouring requests failed or were similarly slow. The resolution is four mean
@@ -276,7 +276,7 @@ class _OutageDetector:
     def _is_outage(self, gap: Outage, waiting: Times, unserved: Times, total: list[Outage]) -> bool:
         if gap.duration_ns < RESOLUTION_NS_MIN:
             return self._is_whole_failover(gap) and self._waited_for_election(gap, waiting)
-        if self._waited_for_election(gap, waiting):
+        if self._waited_for_election(gap, waiting) or self._found_all_down(gap, unserved):
             return True
         if gap.duration_ns >= self.resolution_ns and (
             self._blocks_all_clients(gap)
@@ -302,6 +302,15 @@ class _OutageDetector:
         latest_ns = int(self._complete[waiting].max()) if is_open else gap.end_ns
         latest_ns = max(latest_ns, gap.end_ns) + self._view.history.polled_every_ns
         return any(earliest_ns < at_ns <= latest_ns for at_ns in self._elections_ns)
+
+    def _found_all_down(self, gap: Outage, unserved: Times) -> bool:
+        due_ns = np.maximum(self._due[unserved], gap.start_ns)
+        return any(
+            window.fault.takes_down
+            and {*window.fault.nodes} >= {*self._view.history.nodes}
+            and ((due_ns >= window.start_ns) & (due_ns < window.end_ns)).any()
+            for window in self._faults
+        )
 
     def _was_unserved_in(self, outage: Outage, gap: Outage, waiting: Times) -> bool:
         start_ns, end_ns = max(outage.start_ns, gap.start_ns), min(outage.end_ns, gap.end_ns)

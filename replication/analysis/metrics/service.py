@@ -20,7 +20,6 @@ import numpy as np
 from replication.analysis.metrics.healings import find_healings
 from replication.analysis.metrics.timeouts import timed_out_mask
 from replication.checker.view import NEVER, Mask, Times, View
-from replication.errors import Conflict
 from replication.history import FaultRecord
 
 USUAL_LATENCY_FACTOR = 2  # times the slowest similar request in the second half of the fault
@@ -61,7 +60,7 @@ def classify_requests(view: View) -> RequestClasses:
 def answered_mask(view: View) -> Mask:
     """Return which requests got a result at any time. They were either served or blocked."""
     requests = view.columns
-    compared = (operation.error == Conflict.__name__ for operation in requests.operations)
+    compared = (operation.is_refused_conflict for operation in requests.operations)
     return requests.ok | np.fromiter(compared, dtype=np.bool_, count=len(requests.ok))
 
 

@@ -39,7 +39,7 @@ class Role(NamedTuple):
     leader: str = ""  # as far as the node knows
     suspected: frozenset[str] = frozenset()
     members: frozenset[str] = frozenset()  # empty during a membership change
-    shard_members: tuple[tuple[str, frozenset[str]], ...] = ()  # the same for each shard
+    shard_members: tuple[tuple[str, frozenset[str]], ...] = ()  # the same for each range, in order
 
 
 def _write_id(message: Any) -> str:

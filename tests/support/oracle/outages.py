@@ -127,6 +127,8 @@ def _longest_outage(run: Run, is_write: bool, *, of_failovers: bool = False) -> 
         is_required |= new_victims >= CONCLUSIVE_FAILURES or any(
             _unserved_ns(run, gap, [op], [interval])
             for interval in provable
+            # The healing of another fault may give the leader its majority back, with no election.
+            if gap.end_ns >= interval[1]
             for op in victims
             if op.intended_ns >= interval[0] - noticeable_ns
         )

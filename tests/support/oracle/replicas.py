@@ -4,7 +4,7 @@ from dataclasses import replace
 from math import inf
 
 from replication.history import Operation, Phase
-from tests.support.oracle.cores import Stored, Version
+from tests.support.oracle.cores import Role, Stored, Version
 from tests.support.oracle.failovers import leaderships
 from tests.support.oracle.run import Run, end_ns
 from tests.support.oracle.truth import (
@@ -157,18 +157,21 @@ def _membership_truths(run: Run) -> Truths:
     last_ns = max((at_ns for at_ns in times_ns if at_ns < inf), default=inf)
     if any(change.is_active(leadership.start_ns) for leadership in leaderships(run)):
         last_ns += COMMAND_NS  # one more attempt finds the new leader
-    first_ns = min(*times_ns, _all_shards_changed_ns(run))
+    first_ns = min(*times_ns, _confirmed_early_ns(run))
     low_ns, high_ns = first_ns - change.start_ns, last_ns + COMMAND_NS - change.start_ns
     truth = duration(low_ns, high_ns, run.end_ns - change.start_ns)
     return {"member-change": replace(truth, may_be_absent=low_ns == inf)}
 
 
-def _all_shards_changed_ns(run: Run) -> float:
-    """Return when each shard had a node that knew its new members. Their leaders may differ."""
-    known_ns: dict[str, float] = {}
-    for record in run.nodes.values():
-        for time_ns, _, role in record.role.changes():
-            for shard, members in role.shard_members:
-                if members == run.members:
-                    known_ns[shard] = min(time_ns, known_ns.get(shard, inf))
-    return max(known_ns.values(), default=inf)
+def _confirmed_early_ns(run: Run) -> float:
+    """Return when a node that leaves sharded Raft knew that the first range had removed it.
+
+    It confirms the command then, because the other ranges no longer have to inform it.
+    """
+
+    def has_new_members(role: Role) -> bool:
+        return bool(role.shard_members) and role.shard_members[0][1] == run.members
+
+    roles = (run.nodes[node].role for node in run.first_members - run.members)
+    start_ns = run.member_change.start_ns
+    return min((role.first(start_ns, has_new_members) for role in roles), default=inf)

@@ -53,5 +53,5 @@ def _split_updates(run: Run) -> list[list[Operation]]:
                 if not is_retry:
                     updates.append([])
                 updates[-1] += requests[end - attempt_length : end]
-                is_retry = op.error == "Conflict" and len(updates[-1]) < length_max
+                is_retry = op.is_refused_conflict and len(updates[-1]) < length_max
     return updates

@@ -121,7 +121,10 @@ def fault_writes_acknowledged(run: Recorded) -> float:
     writes = []
     for due_ns, op in _writes_with_due_time(run):
         if op["phase"] == "load":
-            served = op["outcome"] == "ok" or op.get("error") == "Conflict"
+            served = op["outcome"] == "ok" or (op["outcome"], op.get("error")) == (
+                "fail",
+                "Conflict",
+            )
             times = {"due": due_ns, "at": due_ns, "latency": op["complete_ns"] - due_ns}
             writes.append(op | times | {"served": served})
 

@@ -196,6 +196,9 @@ class FaultRecord:
         """The kind and the nodes, for a history whose schedule doesn't name the fault."""
         return f"{self.kind} {', '.join(self.nodes)}".rstrip()
 
+    # Time at which the runner began to heal the fault; None: it ended by itself, or not recorded.
+    healing_ns: int | None = field(default=None, kw_only=True)
+
 
 def faults_end_ns(faults: Iterable[FaultRecord]) -> int | None:
     """Return when the last fault ended; None if none was injected, or one was never healed."""

@@ -300,6 +300,7 @@ class Nemesis:
         active = self._active.get(number)
         if active is None:
             return
+        active.record.healing_ns = self._now_ns()
         # Some links carry messages again from here on, so operations acknowledged after now say
         # nothing about the fault.
         ended_ns = self._now_ns() if active.resolved.links else None

@@ -37,9 +37,10 @@ def _stops_nodes(window: FaultWindow) -> bool:
 
 
 def _first_return_ns(view: View, window: FaultWindow) -> int:
-    """Return when the first of a fault's nodes started again, or else when the fault ended."""
-    if _stops_nodes(window):
-        for event in view.events_named("node_started"):
-            if event.node in window.fault.nodes and event.time_ns > window.start_ns:
-                return min(event.time_ns, window.end_ns)
+    """Return when the first of a fault's nodes could work again."""
+    if not _stops_nodes(window):
+        return min(window.fault.healing_ns or window.end_ns, window.end_ns)
+    for event in view.events_named("node_started"):
+        if event.node in window.fault.nodes and event.time_ns > window.start_ns:
+            return min(event.time_ns, window.end_ns)
     return window.end_ns

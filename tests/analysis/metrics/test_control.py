@@ -74,8 +74,11 @@ def test_a_control_run_has_the_windows_of_the_fault_and_can_be_reproduced(simula
     faulty, control = json.loads(result.stdout)
     assert control["again"] == f"{faulty['again']} --set run.control=true"
     assert control["sides"]["leader"]["faults"] == []
-    faulty, control = (run["sides"]["leader"]["windows"][1]["writes"] for run in (faulty, control))
-    assert faulty["due"] == pytest.approx(control["due"], abs=1)
+    windows = [run["sides"]["leader"]["windows"][:3] for run in (faulty, control)]
+    # A request at an edge of the fault may count in the adjacent window.
+    assert len({sum(window["writes"]["due"] for window in each) for each in windows}) == 1
+    assert len({each[1]["duration_ns"] for each in windows}) == 1
+    faulty, control = (each[1]["writes"] for each in windows)
     assert faulty["ok"] < control["ok"] == control["due"]
 
 

@@ -152,3 +152,10 @@ def test_replacing_an_unresponsive_leader_is_necessary(fault):
     side = simulated(Family.LEADER, fault | {"target": "leader", "for": "1500ms"})
     assert side.leadership.changes > 0
     assert side.leadership.needless == 0
+
+
+def test_a_write_that_completes_while_the_nodes_are_being_resumed_was_blocked():
+    script = Script(load_ms=1_000)
+    script.fault("pause", ["n1", "n2", "n3"], 200, 700)
+    script.history.faults[0].healing_ns = script.history.load_start_ns + 600 * MS
+    assert fate(script, script.write("c1", "k", 300, 650)) == (300, False)

@@ -161,7 +161,9 @@ def _leader_steps(run: Run, failover: Failover) -> Truths:
     others = [record.role for node, record in run.nodes.items() if node != old.node]
 
     def suspects(role: Role) -> bool:
-        return role.name == "candidate" or old.node in role.suspected
+        # The only voter wins within the step in which it becomes a candidate.
+        has_won = role.name == "leader" and role.term > old.term
+        return role.name == "candidate" or has_won or old.node in role.suspected
 
     changes = (change for roles in others for change in roles.changes())
     # A suspicion after the fault has ended counts at the latest when it leads to an election.
@@ -175,7 +177,7 @@ def _leader_steps(run: Run, failover: Failover) -> Truths:
         )
     ]
     # A node that resumes may be a candidate only within one step, until it reads its messages.
-    resumed_ns = [f.end_ns for f in run.faults if f.kind == "pause" and old.node not in f.nodes]
+    resumed_ns = [f.healing_ns for f in run.faults if f.paused - {old.node}]
     earliest_ns = [roles.first(fault.start_ns, suspects) for roles in others]
     detected = _step(
         run,

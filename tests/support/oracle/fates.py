@@ -93,11 +93,16 @@ def _affected_ns(run: Run, op: Operation, limit_ns: float) -> float:
     return min(max(at_ns, run.start_ns), run.end_ns - 1)
 
 
+def _spans_healing(run: Run, op: Operation) -> bool:
+    return any(op.intended_ns < fault.healing_ns <= end_ns(op) for fault in run.faults)
+
+
 def _after_healing(run: Run, fate: Fate, fault: Fault) -> list[Fate]:
     """Return what a healing may make of a request.
 
     It was not served in the fault if its client could reach no quorum, or if it had waited far
-    longer than any that was served. It failed only if it was slow by then, and a fault held it up.
+    longer than any that was served. Otherwise it failed only if it was slow by then, and a fault
+    had stopped a node, a disk or a link.
     """
     op = fate.op
     if not fate.is_served or fate.at_ns >= fault.end_ns or end_ns(op) < fault.healing_ns:
@@ -120,6 +125,9 @@ def _after_healing(run: Run, fate: Fate, fault: Fault) -> list[Fate]:
     if fault.end_ns < run.end_ns:
         fates.append(Fate(op, fault.end_ns, is_served=True))
     is_held_up = any(f.blocks and f.start_ns < fault.healing_ns for f in run.faults)
-    if (is_held_up or not served) and (was_slow or fault.end_ns >= run.end_ns):
+    # A request that an earlier healing may have released does not show what is usual.
+    examples_ns = [latency_ns(each) for each in served if not _spans_healing(run, each)]
+    is_unusual = not examples_ns or waited_ns > 2 * max(examples_ns)
+    if (is_held_up or is_unusual) and (was_slow or fault.end_ns >= run.end_ns):
         fates.append(blocked)
     return fates

@@ -55,12 +55,15 @@ def observe_fault(
             restarts_ns[node] = roles.first(down_ns, lambda role: role.name != "down")
     if restarts_ns and is_alone and not spec.changes_members:
         end_ns = max(restarts_ns.values())
+    healing_ns = min([end_ns, *restarts_ns.values()])
+    if not planned.takes_down and record.healing_ns is not None:
+        healing_ns = record.healing_ns
     stalls = planned.disk is not None and planned.disk.effect is DiskEffect.STALL
     dropping = [rule for rule in resolved.links if rule.loss == 1 and not rule.message]
     return Fault(
         record.kind,
         record.injected_ns,
-        min([end_ns, *restarts_ns.values()]),
+        healing_ns,
         end_ns,
         targets,
         record.sides,

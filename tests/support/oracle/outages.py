@@ -7,7 +7,11 @@ from statistics import median
 
 from replication.history import Operation
 from tests.support.oracle.failovers import find_failovers, has_failover_report, leaderships
-from tests.support.oracle.quorums import has_untouched_quorum, intervals_without_quorum
+from tests.support.oracle.quorums import (
+    has_untouched_quorum,
+    intervals_without_quorum,
+    reachable_nodes,
+)
 from tests.support.oracle.requests import KINDS, LATENCY_TOLERANCE_NS, healthy_latencies_ns, of_kind
 from tests.support.oracle.run import Run, end_ns, is_served, latency_ns
 from tests.support.oracle.truth import (
@@ -96,10 +100,12 @@ def _longest_outage(run: Run, is_write: bool, *, of_failovers: bool = False) -> 
     quorumless = intervals_without_quorum(run, is_write)
     # Without a quorum there is no election to prove the outage, so that takes more failures.
     elections_ns = [leadership.start_ns for leadership in leaderships(run)]
+    healings_ns = [failover.fault.healing_ns for failover in find_failovers(run)]
     provable = [
         (down_ns, up_ns)
         for down_ns, up_ns in leaderless
-        if up_ns in elections_ns or not any(a <= down_ns < b for a, b in quorumless)
+        if up_ns in elections_ns
+        or (up_ns in healings_ns and not any(a <= down_ns < b for a, b in quorumless))
     ]
     low_ns = high_ns = 0.0
     is_required = is_unobserved = False
@@ -127,8 +133,6 @@ def _longest_outage(run: Run, is_write: bool, *, of_failovers: bool = False) -> 
         is_required |= new_victims >= CONCLUSIVE_FAILURES or any(
             _unserved_ns(run, gap, [op], [interval])
             for interval in provable
-            # The healing of another fault may give the leader its majority back, with no election.
-            if gap.end_ns >= interval[1]
             for op in victims
             if op.intended_ns >= interval[0] - noticeable_ns
         )
@@ -179,7 +183,13 @@ def _intervals_without_leader(run: Run) -> list[tuple[float, float]]:
                 if is_served(op) and (op.kind.is_write or run.settings["default_read"] != "local")
             ]
             last_ns += [end_ns(op) for op in served if op.node == old.node and op.term == old.term]
-        intervals.append((max(last_ns), failover.resumed_ns))
+        resumed_ns = failover.resumed_ns
+        # The healing of another fault may give the leader its majority back.
+        for at_ns in (other.end_ns for other in run.faults if other.end_ns > failover.failed_ns):
+            has_majority = 2 * len(reachable_nodes(run, old.node, at_ns)) > len(run.first_members)
+            if has_majority and run.nodes[old.node].role.at(at_ns).name == "leader":
+                resumed_ns = min(resumed_ns, at_ns)
+        intervals.append((max(last_ns), resumed_ns))
     return intervals
 
 

@@ -9,7 +9,7 @@ from tests.support.oracle.run import Run
 
 def _is_responsive(run: Run, node: str, time_ns: float, is_write: bool) -> bool:
     for fault in run.faults:
-        if fault.is_active(time_ns) and (
+        if fault.start_ns <= time_ns < fault.healing_ns and (
             node in fault.paused or (is_write and node in fault.stalled)
         ):
             return False
@@ -58,7 +58,7 @@ def intervals_without_quorum(run: Run, is_write: bool) -> list[tuple[float, floa
     """Return the intervals in which too few nodes were running and connected for such requests."""
     edges = {inf}
     for fault in run.faults:
-        edges |= {fault.start_ns, fault.end_ns}
+        edges |= {fault.start_ns, fault.healing_ns, fault.end_ns}
         for node in fault.down:
             edges.update(t for t in run.nodes[node].role.times_ns if fault.is_active(t))
     intervals: list[tuple[float, float]] = []

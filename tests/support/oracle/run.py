@@ -115,13 +115,19 @@ class Run:
         members = frozenset(self.history.nodes)
         if change.kind != "join":
             members -= change.nodes
-        roles = (role for record in self.nodes.values() for role in record.role.values)
-        is_known = bool(members) and any(role.members == members for role in roles)
+        known_ns = min(
+            record.role.first(-inf, lambda role: role.members == members)
+            for record in self.nodes.values()
+        )
+        # A change that the operator gave up may still complete during the final reads.
+        is_known = bool(members) and known_ns <= self.final_reads_ns
         has_failed = change.end_ns < inf and not is_known
         return self.first_members if has_failed else members
 
     def replicas(self, key: str, time_ns: float = inf) -> frozenset[str]:
         """Return the nodes that are meant to store ``key``, before or after a membership change."""
+        if self.members == self.first_members:
+            time_ns = min(time_ns, self.final_reads_ns)
         placement = self.nodes[min(self.members)].placement.at(time_ns)
         return self.members if placement is None else frozenset(placement(key))
 

@@ -58,7 +58,7 @@ def _read_requests(history: History) -> list[Request]:
         if follows_read and (needs_read or op.is_removal):
             due_ns -= read.latency_ns
         latency_ns = (op.complete_ns or max(history.load_end_ns, due_ns)) - due_ns
-        is_answered = op.outcome is Outcome.OK or op.error == "Conflict"
+        is_answered = op.outcome is Outcome.OK or op.is_refused_conflict
         requests.append(Request(op, due_ns, op.complete_ns or inf, latency_ns, due_ns, is_answered))
         previous[op.client] = requests[-1]
     return requests
@@ -91,6 +91,8 @@ def _healings(history: History, faults: list[FaultRecord]) -> list[tuple[int, in
             continue
         own = times_ns.setdefault(planned_ns.get(fault.number, end_ns), [])
         own.append(end_ns)
+        if not restarts and fault.healing_ns is not None:
+            own.append(fault.healing_ns)
         for event in history.events if restarts else ():
             is_return = event.name == "node_started" and event.node in fault.nodes
             if is_return and fault.injected_ns < event.time_ns < end_ns:

@@ -51,6 +51,12 @@ def convergence_truths(run: Run) -> Truths:
         may_be_absent=is_unknown and not certain,
         bound_max=len(possible) if is_unknown else None,
     )
+    # A ring that is still changing after a failed command leaves open which nodes are replicas.
+    roles = [run.nodes[node].role.at(run.final_reads_ns) for node in run.members]
+    has_failed = run.member_change is not None and run.members == run.first_members
+    if has_failed and run.protocol == "dynamo" and not all(role.members for role in roles):
+        truths["converged"] = replace(truths["converged"], may_be_absent=True)
+        truths["differing-at-heal"] = replace(truths["differing-at-heal"], bound_max=len(possible))
     # Polling does not begin while the runner waits in vain for the target of another fault.
     if is_polled and len(run.faults) < len(run.history.faults):
         for name in "converged", "differing-at-heal":

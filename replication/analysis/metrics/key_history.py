@@ -87,8 +87,10 @@ def _merge_history(view: View) -> KeyHistory | None:
     """Return two concurrent updates that the store applied itself, if there are any."""
     for first, second in view.cached(pairs_settled_by_store):
         if first.update and second.update:
+            overlap = end_ns(first) > second.invoke_ns
+            when = "at the same time" if overlap else "on different sides of a partition"
             outcome = (
-                f"{first.client} and {second.client} updated the key concurrently, and both were "
+                f"{first.client} and {second.client} updated the key {when}, and both were "
                 "acknowledged. They sent the change instead of a new value, for the store to apply."
             )
             steps = [*_write_steps(first), *_write_steps(second)]

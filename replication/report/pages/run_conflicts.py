@@ -10,11 +10,13 @@ from replication.analysis.records.phases import RunPhase
 from replication.plan.quantity import LowerBound
 from replication.report.charts.series_timelines import conflicts_chart
 from replication.report.documents.model import Block, Cell, Heading, Paragraph, Table
+from replication.report.documents.tables import metric_label
 from replication.report.pages.conflict_report import (
     UPDATE_METRICS,
     conflict_notes,
     key_history_table,
 )
+from replication.report.pages.notes import collect_notes, note_paragraphs
 from replication.report.pages.phase_table import _common_phases, _label
 from replication.report.pages.side_figures import (
     MISSING_DATA,
@@ -26,6 +28,7 @@ from replication.report.pages.side_figures import (
 )
 from replication.report.pages.variants import series_of
 from replication.wording.amounts import DASH
+from replication.wording.notes import Priority
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,11 +59,13 @@ _LOST_WRITES = _Row(
 )
 _ROWS = (_REFUSED, _SIBLINGS, _RESOLVED, _MERGED, _OVERWRITTEN, _LOST_UPDATES, _LOST_WRITES)
 _OTHER_METRICS = (
-    ("Siblings from concurrent writes", "concurrent-siblings"),
     ("Siblings from blind writes", "blind-siblings"),
     ("Keys with siblings at the end", "siblings-left"),
     ("Removed items that came back", "resurrected-elements"),
+    (metric_label("wrong-sums"), "wrong-sums"),
 )
+# The notes of a run that bear on its conflicts.
+_NOTE_KINDS = ("client-policy", "database", "losses-lower-bound")
 _CHART_NOTE = "Siblings and losses, by when the write ended. A side without any has no panel."
 _PHASES_NOTE = (
     "A write counts in the phase of its request, even if it was overwritten later. "
@@ -102,6 +107,8 @@ def blocks(run: RunFindings) -> Iterator[Block]:
     """Yield the outcomes, when they occurred, an example for each side, and the cost."""
     all_series = [series_of([run], family, href="report.html") for family in run.sides]
     yield _outcomes_table(run)
+    notes = [note for note in collect_notes([run]) if note.kind in _NOTE_KINDS]
+    yield from note_paragraphs(notes, Priority.EXPLANATION)
     yield from conflict_notes(all_series)
     if chart := conflicts_chart("", all_series):
         chart = replace(chart, data=None, caption=_CHART_NOTE)

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from replication.analysis.findings import RunFindings, SideFindings
-from replication.analysis.metrics.lookup import metric_value
+from replication.analysis.metrics.lookup import have_mixed_disks, metric_value
 from replication.analysis.records.impacts import FaultImpact
 from replication.analysis.records.service import StepName
 from replication.analysis.records.windows import DURING, window_name
@@ -73,11 +73,31 @@ def answer(run: RunFindings) -> Iterator[str]:
     if any(_requests(side, worst)[1] for side in run.sides.values()):
         label = f"Failed requests ({fault_label(run, worst[0])})"
         yield state_for_sides(run, label, lambda side: _failed_requests(side, worst))
+    if not any(_requests(side, worst)[0] for side in run.sides.values()):
+        yield from _slowest_median(run, f"{kind}s")
     yield state_metric(run, "Acknowledged writes lost (RPO)", "lost-writes")
     if any(side.conflicts.lost_count is None for side in run.sides.values()):
         for metric, label in MISSING_DATA.items():
             if has_metric(run, metric):
                 yield state_metric(run, label, metric)
+
+
+def _slowest_median(run: RunFindings, kind: str) -> Iterator[str]:
+    """Yield the latency of the "reads" or "writes" in the fault that slowed a side the most."""
+    medians: dict[tuple[int, ...], dict[str, float]] = {}
+    for side in run.sides.values():
+        for phase in side.phases:
+            median_ms = getattr(phase, kind).latency.p50_ms
+            if phase.faults and not phase.is_after and median_ms is not None:
+                medians.setdefault(tuple(phase.faults), {})[side.family] = median_ms
+    if medians and not have_mixed_disks(run.sides.values()):
+        faults, by_side = max(medians.items(), key=lambda item: max(item[1].values()))
+        names = " + ".join(fault_label(run, number) for number in faults)
+        yield state_for_sides(
+            run,
+            f"Median latency of {kind} ({names})",
+            lambda side: format_figure("write-p50", by_side.get(side.family)),
+        )
 
 
 def blocks(run: RunFindings) -> Iterator[Block]:
@@ -168,9 +188,9 @@ def _requests(side: SideFindings, numbers: Sequence[int]) -> tuple[int, int]:
     if not side.phases:
         names = {window_name(DURING, fault=number) for number in numbers}
         for window in side.windows:
-            for kind in (window.writes, window.reads) if window.name in names else ():
-                failed += kind.fail + kind.unknown + kind.late
-                count += kind.due
+            if window.name in names and window.requests and window.failed_share is not None:
+                failed += round(window.failed_share * window.requests)
+                count += window.requests
     return failed, count
 
 
@@ -179,12 +199,29 @@ def _failed_requests(side: SideFindings, numbers: Sequence[int]) -> str:
     return f"{failed:,} of {count:,}" if count else NOT_MEASURED
 
 
+def _overlapping_faults(run: RunFindings, numbers: Sequence[int]) -> str:
+    """Return the other faults that were active at the same time, as "faults 2 and 3", or ""."""
+    others = set()
+    for side in run.sides.values():
+        for phase in side.phases:
+            if numbers[0] in phase.faults:
+                others |= {*phase.faults} - {*numbers}
+    return _name_faults(sorted(others)) if others else ""
+
+
+def _name_faults(numbers: Sequence[int]) -> str:
+    noun = "fault" if len(numbers) == 1 else "faults"
+    return f"{noun} {join_names([*map(str, numbers)])}"
+
+
 def _overview(run: RunFindings, groups: Sequence[Sequence[int]]) -> Table:
     sides = run.sides.values()
     rows = []
     for numbers in groups:
         label = f"{', '.join(map(str, numbers))} {fault_label(run, numbers[0])}"
-        row: list[Cell] = [Span(label, href=f"#fault-{numbers[0]}")]
+        link = Span(label, href=f"#fault-{numbers[0]}")
+        others = _overlapping_faults(run, numbers)
+        row: list[Cell] = [[link, Span(f"overlaps {others}", "note")] if others else link]
         for side in sides:
             row.append(_figure(side, numbers, "write_outage_ns"))
             row.append(_failed_requests(side, numbers))
@@ -213,7 +250,7 @@ def _other_losses(run: RunFindings) -> Iterator[Block]:
 
 def _fault_blocks(run: RunFindings, numbers: Sequence[int], *, has_charts: bool) -> Iterator[Block]:
     first = numbers[0]
-    topic = f"Fault {first}" if len(numbers) == 1 else f"Faults {join_names([*map(str, numbers)])}"
+    topic = _name_faults(numbers).capitalize()
     yield Heading(f"{topic}: {fault_label(run, first)}", anchor=f"fault-{first}")
     rows: list[list[Cell]] = []
     lines = []
@@ -223,6 +260,8 @@ def _fault_blocks(run: RunFindings, numbers: Sequence[int], *, has_charts: bool)
             rows.append([name, *(_figure(side, [fault.number], field) for field in _FIGURES)])
             lines.append([Span(name, "strong"), Span(_describe_fault(side, fault))])
     yield Bullets(lines)
+    if others := _overlapping_faults(run, numbers):
+        yield Paragraph(f"It overlaps {others}, so an outage may have another cause.")
     yield Table(["", *(heading for heading, _ in _FIGURES.values())], rows, content="numbers")
     if has_charts and (chart := requests_chart(run, _interval_s(run, numbers))):
         yield chart

@@ -5,10 +5,11 @@ from copy import deepcopy
 
 import pytest
 
-from replication.analysis.metrics.lookup import metric_value
+from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.report.documents.html import to_html
 from replication.report.documents.markdown import to_markdown
 from replication.report.documents.model import Chart, Heading, Paragraph, Table, plain_text
+from replication.report.pages import run_failovers
 from replication.report.pages.failover_steps import successor
 from replication.report.pages.phase_table import phase_table
 from replication.report.pages.run_report import run_report
@@ -135,6 +136,14 @@ def test_each_fault_has_its_own_phases_and_figures(stock):
 
 
 @pytest.mark.long
+def test_the_overview_marks_faults_that_overlap(stock):
+    run = deepcopy(stock)
+    assert not any("overlaps" in label for label in rows_of(blocks(run, "failover", Table)[0]))
+    run.sides["leader"].phases[1].faults.append(2)
+    assert all("overlaps" in label for label in rows_of(blocks(run, "failover", Table)[0]))
+
+
+@pytest.mark.long
 def test_both_sides_lose_updates_also_between_the_faults(stock):
     _, by_phase, *examples, _ = blocks(stock, "conflicts", Table)
     assert len(examples) == 2
@@ -173,6 +182,14 @@ def test_repetitions_share_a_block_and_keep_their_own_figures(likes):
     assert not any(side.failovers for side in likes.sides.values())
     assert len(blocks(likes, "failover", Heading)) == 1
     assert len(blocks(likes, "failover", Table)[0].rows) == 4
+
+
+@pytest.mark.long
+def test_a_fault_that_failed_no_request_is_answered_with_its_latency(likes):
+    answer = " ".join(run_failovers.answer(likes))
+    for side in likes.sides.values():
+        median = format_metric("write-p50", side.phases[1].writes.latency.p50_ms)
+        assert f"{side.title} {median}" in answer
 
 
 @pytest.mark.long

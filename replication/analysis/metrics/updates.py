@@ -82,8 +82,7 @@ def _group_updates(view: View) -> list[_Update]:
             update = _Update(first, [])
             updates.append(update)
         update.writes.append(write)
-        # The client also retries a conflict whose outcome is unknown, because it was resent.
-        if write.error == "Conflict" and len(update.writes) <= retries_max:
+        if write.is_refused_conflict and len(update.writes) <= retries_max:
             retrying[write.client] = update
     return updates
 

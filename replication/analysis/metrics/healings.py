@@ -22,23 +22,24 @@ def find_healings(view: View) -> list[Healing]:
             planned_ends_ns[scheduled.number] = view.history.load_start_ns + scheduled.end_ns
     simultaneous: dict[int, list[FaultWindow]] = {}
     for window in view.faults:
-        if _stops_nodes(window) or not window.fault.momentary:
+        if stops_nodes(window) or not window.fault.momentary:
             planned_ns = planned_ends_ns.get(window.fault.number, window.end_ns)
             simultaneous.setdefault(planned_ns, []).append(window)
     healings = []
     for windows in simultaneous.values():
-        start_ns = min(_first_return_ns(view, window) for window in windows)
+        start_ns = min(first_return_ns(view, window) for window in windows)
         healings.append(Healing(start_ns, max(window.end_ns for window in windows)))
     return sorted(healings)
 
 
-def _stops_nodes(window: FaultWindow) -> bool:
+def stops_nodes(window: FaultWindow) -> bool:
+    """Return whether the processes of a fault's nodes end, and have to start again."""
     return window.fault.takes_down or fault_spec(window.fault.kind).restarts
 
 
-def _first_return_ns(view: View, window: FaultWindow) -> int:
+def first_return_ns(view: View, window: FaultWindow) -> int:
     """Return when the first of a fault's nodes could work again."""
-    if not _stops_nodes(window):
+    if not stops_nodes(window):
         return min(window.fault.healing_ns or window.end_ns, window.end_ns)
     for event in view.events_named("node_started"):
         if event.node in window.fault.nodes and event.time_ns > window.start_ns:

@@ -24,15 +24,16 @@ whose second half lies in a gap. Such an outage may have lasted until the next s
 """
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import combinations_with_replacement
 
 import numpy as np
 
+from replication.analysis.metrics.healings import first_return_ns, stops_nodes
 from replication.analysis.metrics.leadership import affected_nodes, disables_nodes, role_history
 from replication.analysis.metrics.normal_latency import NORMAL_LATENCY_FACTOR, normal_latency_ns
 from replication.analysis.metrics.service import answered_mask
-from replication.checker.view import Mask, Times, View
+from replication.checker.view import FaultWindow, Mask, Times, View
 from replication.plan.fault_kinds import fault_spec
 
 RESOLUTION_NS_MIN = 50_000_000  # shorter stalls are common on a healthy machine
@@ -107,7 +108,7 @@ def find_outages(
     """Return the outages of the "reads" and "writes" among the ``selected`` requests.
 
     The result covers one interval, and lacks a kind of which there are no requests. Without
-    ``weighs_faults``, the test for chance is that of ``metric_definitions`` 6, which labs need.
+    ``weighs_faults``, the proofs are those of ``metric_definitions`` 6, which labs need.
     """
     if not selected.any():
         return {}
@@ -120,7 +121,10 @@ def find_outages(
     }
     gaps = {kind: detector.find_gaps(total) for kind, detector in detectors.items()}
     outages = [outage for proven, _ in gaps.values() for outage in proven]
-    suspects = [*_fault_intervals(view), *view.cached(_failover_intervals), *outages]
+    faults = view.faults
+    if weighs_faults:
+        faults = [replace(window, end_ns=first_return_ns(view, window)) for window in faults]
+    suspects = [*_fault_intervals(faults), *view.cached(_failover_intervals), *outages]
     found = {}
     for kind, detector in detectors.items():
         proven, unproven = gaps[kind]
@@ -135,9 +139,9 @@ def load_outages(view: View) -> dict[str, Outages]:
     return find_outages(view, view.columns.measured, history.measure_start_ns, history.load_end_ns)
 
 
-def _fault_intervals(view: View) -> Iterator[Outage]:
+def _fault_intervals(faults: list[FaultWindow]) -> Iterator[Outage]:
     """Yield each fault, and each overlap of two, which may take a quorum that neither does."""
-    for one, other in combinations_with_replacement(view.faults, 2):
+    for one, other in combinations_with_replacement(faults, 2):
         if one.overlaps(other.start_ns, other.end_ns):
             yield Outage(max(one.start_ns, other.start_ns), min(one.end_ns, other.end_ns))
 
@@ -306,9 +310,9 @@ class _OutageDetector:
     def _found_all_down(self, gap: Outage, unserved: Times) -> bool:
         due_ns = np.maximum(self._due[unserved], gap.start_ns)
         return any(
-            window.fault.takes_down
+            stops_nodes(window)
             and {*window.fault.nodes} >= {*self._view.history.nodes}
-            and ((due_ns >= window.start_ns) & (due_ns < window.end_ns)).any()
+            and ((due_ns >= window.start_ns) & (due_ns < first_return_ns(self._view, window))).any()
             for window in self._faults
         )
 

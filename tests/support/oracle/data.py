@@ -161,6 +161,9 @@ def _staleness_truths(run: Run) -> Truths:
     by_key = defaultdict(list)
     for write in run.acknowledged:
         by_key[write.key].append(write)
+    purged = {key for key in by_key if was_purged(run, key)}
+    # A tombstone may also be purged while the key has a sibling.
+    purged.update(purge.key for record in run.nodes.values() for purge in record.purges)
     certain, possible = {}, {}  # ages, by the index of the read
     reads = [op for op in run.measured if not op.kind.is_write and is_ok(op)]
     for read in reads:
@@ -170,7 +173,7 @@ def _staleness_truths(run: Run) -> Truths:
                 continue
             age_ns = read.invoke_ns - end_ns(write)
             is_later = all(is_ok(old) and end_ns(old) < write.invoke_ns for old in returned)
-            if is_later and age_ns and (returned or not was_purged(run, read.key)):
+            if is_later and age_ns and (returned or read.key not in purged):
                 certain[read.index] = max(age_ns, certain.get(read.index, 0))
             if all(_stored_first_ns(run, old) <= write.invoke_ns for old in returned):
                 possible[read.index] = max(age_ns, possible.get(read.index, 0))

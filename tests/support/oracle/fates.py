@@ -97,6 +97,13 @@ def _spans_healing(run: Run, op: Operation) -> bool:
     return any(op.intended_ns < fault.healing_ns <= end_ns(op) for fault in run.faults)
 
 
+def _was_denied(run: Run, op: Operation, fault: Fault) -> bool:
+    """Return whether a request without a quorum failed, or was slow and waiting at a healing."""
+    is_overdue = op.intended_ns + run.history.slow_request_ns < fault.healing_ns <= end_ns(op)
+    has_quorum = could_reach_quorum(run, op, fault.healing_ns - 1, fault.healing_ns)
+    return not has_quorum and (is_overdue or not is_served(op))
+
+
 def _after_healing(run: Run, fate: Fate, fault: Fault) -> list[Fate]:
     """Return what a healing may make of a request.
 
@@ -124,6 +131,9 @@ def _after_healing(run: Run, fate: Fate, fault: Fault) -> list[Fate]:
         fates.append(fate)
     if fault.end_ns < run.end_ns:
         fates.append(Fate(op, fault.end_ns, is_served=True))
+    elif not fates and not any(_was_denied(run, each, fault) for each in recent):
+        # No phase follows, and no request shows yet that such clients get no service.
+        fates.append(fate)
     is_held_up = any(f.blocks and f.start_ns < fault.healing_ns for f in run.faults)
     # A request that an earlier healing may have released does not show what is usual.
     examples_ns = [latency_ns(each) for each in served if not _spans_healing(run, each)]

@@ -126,7 +126,8 @@ def _read_lines(path: Path) -> Iterator[tuple[str, dict[str, Any]]]:
         with open_stored(path) as stream:
             for number, line in enumerate(stream, 1):
                 place = f"{path}:{number}"
-                yield place, parse_record(place, line)
+                if not line.isspace():
+                    yield place, parse_record(place, line)
     except (gzip.BadGzipFile, EOFError, zlib.error) as error:
         raise ConfigError([f"{path}.gz: {error}"]) from None
     except OSError as error:

@@ -94,6 +94,8 @@ class ColumnarHistory:
         """
         decode, keys, tally = _LINE.decode, self.keys, self._tally
         for self._line, raw in enumerate(lines, 1):
+            if raw.isspace():
+                continue
             line = decode(raw)
             if not isinstance(line, _Operation):
                 # msgspec skips unknown fields, to a depth that depends on Python's version.
@@ -167,6 +169,8 @@ def _load_history(lines: Iterable[bytes], place: str, keys: set[str]) -> History
     # Without a header, nodes, clients and times are unknown.
     history = History("leader", "", place, promises, False, 0, [], {}, 0, 0, 0, 0, 0)
     for number, raw in enumerate(lines, 1):
+        if raw.isspace():
+            continue
         line, where = _LINE.decode(raw), f"{place}:{number}"
         if isinstance(line, _Header):
             history = parse_header(where, parse_record(where, raw))

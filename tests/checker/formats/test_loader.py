@@ -22,7 +22,7 @@ from replication.checker.view import View
 from replication.cli import main
 from replication.errors import ConfigError
 from replication.history import History
-from replication.history.files import write_history
+from replication.history.files import read_history, write_history
 from tests.support.call_checks import check_calls
 from tests.support.histories import (
     DELETE,
@@ -429,6 +429,17 @@ def test_check_does_not_import_the_dependencies_of_runs_and_reports(tmp_path: Pa
     assert {"click", "numpy"} <= loaded
     others = {"asyncio", "google", "grpc", "jinja2", "msgspec", "pydantic", "rich", "sqlite_utils"}
     assert not loaded & others
+
+
+def test_blank_lines_in_a_native_history_are_skipped(tmp_path: Path) -> None:
+    script = Script()
+    first = script.write("c1", "k", 0, 1)
+    script.write("c1", "k", 2, 3)
+    script.read("c2", "k", 4, 5, seen=seen(first))
+    text = b" \n".join(lines_of(script.history, tmp_path)) + b"\n\n"
+    (tmp_path / "history.jsonl").write_bytes(text)
+    assert check_file(tmp_path / "history.jsonl").verdict is Verdict.VIOLATED
+    assert read_history(tmp_path).operations == script.history.operations
 
 
 def test_check_reads_a_native_history_and_export_writes_edn(tmp_path: Path) -> None:

@@ -10,6 +10,7 @@ from xml.etree.ElementTree import fromstring
 import pytest
 from click.testing import CliRunner
 
+from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import format_metric
 from replication.checker.findings import Verdict
 from replication.cli import main
@@ -18,12 +19,14 @@ from replication.plan.metrics import METRICS
 from replication.protocol import Family
 from replication.report import outputs
 from replication.report.pages import summary, variants
+from replication.report.pages.compared_metrics import harm_metrics
 from replication.report.pages.spreadsheet import as_csv
 from replication.report.pages.verdicts import conclusion
 from replication.report.storage.run_directory import create, write_reports
 from replication.wording.amounts import DASH
 from tests.support import reports
 from tests.support.findings_sample import leader_crash as sample
+from tests.support.histories import Script
 
 
 @pytest.mark.parametrize("varied", list(Family))
@@ -159,3 +162,14 @@ def test_a_metric_is_formatted_with_its_unit() -> None:
     assert format_metric("handoffs.0.during.p90_ms", 228.384) == "228 ms"
     assert format_metric("handoffs.0.refused_count", 223) == "223"
     assert format_metric("snapshots.0.bytes", 1_250_800) == "1.19 MiB"
+
+
+@pytest.mark.parametrize(("latency_ms", "has_row"), [(3, False), (40, True)])
+def test_variants_that_differ_before_the_fault_show_that_latency(latency_ms, has_row):
+    sides = []
+    for own_ms in 2, latency_ms:
+        script = Script()
+        script.write("c1", "k", 100, 100 + own_ms)
+        script.fault("kill", ["n1"], 300, 600)
+        sides.append(analyse(script.history))
+    assert ("baseline-write-p50" in harm_metrics(sides)) == has_row

@@ -162,7 +162,9 @@ def leader_regions(view: View) -> list[str]:
         if period.role == "leader" and period.start_ns < history.load_end_ns and history.regions
     ]
     periods.sort(key=lambda period: period.start_ns)
-    return [name for name, _ in groupby(history.regions[period.node] for period in periods)]
+    regions = [name for name, _ in groupby(history.regions[period.node] for period in periods)]
+    # Leaders that coexist are no sequence.
+    return regions if history.promises.has_leader or len(regions) == 1 else []
 
 
 def driver_lag_fraction(view: View) -> float | None:

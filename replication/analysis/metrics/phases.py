@@ -122,9 +122,14 @@ def _count(view: View, selected: Mask) -> tuple[PhaseRequests, PhaseRequests]:
     classes = view.cached(classify_requests)
 
     def count(requests: Mask) -> PhaseRequests:
-        total, failed = int(requests.sum()), int((requests & ~classes.served).sum())
-        blocked = int((requests & classes.blocked).sum())
-        return PhaseRequests(total, failed, fault_latency_percentiles(view, requests), blocked)
+        failed = requests & ~classes.served
+        return PhaseRequests(
+            count=int(requests.sum()),
+            failed=int(failed.sum()),
+            latency=fault_latency_percentiles(view, requests),
+            blocked=int((requests & classes.blocked).sum()),
+            longest_failure_ms=int(classes.latency_ns[failed].max(initial=0)) / 1e6,
+        )
 
     return count(selected & view.columns.write), count(selected & ~view.columns.write)
 

@@ -14,6 +14,7 @@ class PhaseRequests:
     failed: int  # those that were refused, timed out, or waited for the healing
     latency: Percentiles
     blocked: int = 0  # those of the failed ones that were answered, but only after the healing
+    longest_failure_ms: float = 0  # the longest wait of a failed request, also of a refused one
 
 
 @dataclass(slots=True)

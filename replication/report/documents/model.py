@@ -157,7 +157,7 @@ Block: TypeAlias = Heading | Paragraph | Bullets | Command | Table | Chart | Dra
 
 @dataclass(frozen=True, slots=True)
 class Document:
-    """A whole report. If it has a ``question``, its title is the answer."""
+    """A whole report, and the question that it answers, if that is stated."""
 
     title: str
     blocks: Sequence[Block]

@@ -23,26 +23,34 @@ def phase_table(run: RunFindings, fault: int = 0) -> Table | None:
     Return None if the run has no phases: it failed, varied its load, or is of an earlier release.
     """
     sides = [side for side in run.sides.values() if side.phases and not side.problems]
-    phases = _common_phases(sides)
-    shown = _around_fault(phases, repetitions(run, fault)[0]) if fault else phases
+    shown = labelled_phases(run, fault)
     rows: list[list[Cell]] = []
     for kind in _KINDS:
         if not any(getattr(phase, kind).count for side in sides for phase in side.phases):
             continue
         rows.append([Span(kind.capitalize(), "strong"), *[""] * len(_COLUMNS) * len(sides)])
-        for index, phase in enumerate(shown):
-            is_last = phase.is_after and phase is phases[-1]
-            label = "afterwards" if is_last else _label(run, phase, shown[:index])
+        for label, phase in shown:
             rows += _phase_rows(label, phase, kind, sides)
     if not rows or not shown:
         return None
     return Table(
         [rows[0][0], *_COLUMNS * len(sides)],
         rows[1:],
-        note=_note(rows, shown, sides),
+        note=_note(rows, [phase for _, phase in shown], sides),
         content="numbers",
         groups=[side.title for side in sides],
     )
+
+
+def labelled_phases(run: RunFindings, fault: int = 0) -> list[tuple[str, RunPhase]]:
+    """Return the label and the phase of each row of ``phase_table``."""
+    phases = _common_phases([side for side in run.sides.values() if not side.problems])
+    shown = _around_fault(phases, repetitions(run, fault)[0]) if fault else phases
+    labelled = []
+    for index, phase in enumerate(shown):
+        is_last = phase.is_after and phase is phases[-1]
+        labelled.append(("afterwards" if is_last else _label(run, phase, shown[:index]), phase))
+    return labelled
 
 
 def _note(
@@ -142,11 +150,19 @@ def _cells(figures: Sequence[PhaseRequests | None], sides: Sequence[SideFindings
         elif side.simulated_disks and have_mixed_disks(sides):
             cells += ["", "simulated disk"]
         else:
-            cells += [_latency(requests, "p50_ms"), _latency(requests, "max_ms")]
+            cells += _latencies(requests)
     return cells
 
 
-def _latency(requests: PhaseRequests, name: str) -> str:
-    milliseconds = getattr(requests.latency, name)
-    text = format_duration_ns(None if milliseconds is None else milliseconds * 1e6)
-    return _CENSORED + text if name in requests.latency.lower_bounds else text
+def _latencies(requests: PhaseRequests) -> list[str]:
+    """Return the median, and the longest wait of any request."""
+    latency = requests.latency
+    longest_ms = max(latency.max_ms or 0, requests.longest_failure_ms)
+    return [
+        _format_latency(latency.p50_ms or 0, is_censored="p50_ms" in latency.lower_bounds),
+        _format_latency(longest_ms, is_censored=longest_ms == requests.longest_failure_ms),
+    ]
+
+
+def _format_latency(milliseconds: float, *, is_censored: bool) -> str:
+    return (_CENSORED if is_censored else "") + format_duration_ns(milliseconds * 1e6)

@@ -17,7 +17,7 @@ from replication.report.pages.conflict_report import (
     key_history_table,
 )
 from replication.report.pages.notes import collect_notes, note_paragraphs
-from replication.report.pages.phase_table import _common_phases, _label
+from replication.report.pages.phase_table import labelled_phases
 from replication.report.pages.side_figures import (
     MISSING_DATA,
     format_figure,
@@ -169,15 +169,6 @@ def _metric_row(run: RunFindings, label: str, metric: str) -> list[Cell]:
 
 def _sides_table(run: RunFindings, rows: list[list[Cell]]) -> Table:
     return Table(["", *(side.title for side in run.sides.values())], rows, content="numbers")
-
-
-def labelled_phases(run: RunFindings) -> list[tuple[str, RunPhase]]:
-    phases = _common_phases([side for side in run.sides.values() if not side.problems])
-    labelled = []
-    for index, phase in enumerate(phases):
-        is_last = phase.is_after and phase is phases[-1]
-        labelled.append(("afterwards" if is_last else _label(run, phase, phases[:index]), phase))
-    return labelled
 
 
 def _phases_table(run: RunFindings) -> Table | None:

@@ -69,11 +69,13 @@ def read_table(run):
 
 
 def recount_cells(requests):
-    """Return the counts, and the latencies if no failure has a part in them."""
+    """Return the counts, the median if no request failed, and the longest wait."""
     failed = sum(not request.is_served for request in requests)
     times_ns = sorted(request.latency_ns for request in requests)
-    shown_ns = () if failed else (times_ns[(len(times_ns) - 1) // 2], times_ns[-1])
-    return failed, len(requests), *map(format_duration_ns, shown_ns)
+    median = "" if failed else format_duration_ns(times_ns[(len(times_ns) - 1) // 2])
+    slowest = max(requests, key=lambda request: request.latency_ns)
+    longest = ("" if slowest.is_served else ">") + format_duration_ns(slowest.latency_ns)
+    return failed, len(requests), median, longest if failed < len(requests) else ""
 
 
 def recount_table(history, is_write):
@@ -118,7 +120,10 @@ def check_seed(seed):
         for label, groups in table.get(kind, {}).items():
             numbers = tuple(map(int, re.findall(r"(?:^|^after | \+ )(\d+)", label)))
             key = not label[0].isdigit(), numbers
-            cells = [own[:2] if own[0] else own for (own,) in groups.values() if own[1]]
+            cells = []
+            for ((failed, count, median, slowest),) in groups.values():
+                if count:
+                    cells.append((failed, count, "" if failed else median, slowest))
             if cells and label == "afterwards":
                 (key,) = expected.keys() - printed.keys()
             if cells:
@@ -238,3 +243,9 @@ def test_the_summary_of_the_readmes_scenario_has_at_most_30_lines():
     run, _ = run_plan(read_scenario(tomllib.loads(text), "mine", "mine.toml").plan)
     blocks = outputs.summary_blocks([replace(run, folder="runs/mine")], width=80)
     assert len(blocks_to_text(blocks, 80).splitlines()) <= 30
+
+
+def test_coexisting_leaders_are_not_reported_as_a_moving_one():
+    cluster = {"regions": ["London", "Dublin"], "leader": "multi_leader"}
+    run, _ = run_plan(make_plan(duration="500ms", cluster=cluster))
+    assert run.sides["leader"].leader_regions == []

@@ -74,7 +74,9 @@ class Request:
 
     def for_experiment(self, experiment: ExperimentTable) -> "Request":
         """Return the request without its settings, if the experiment accepts none."""
-        return replace(self, overrides=(), setup=None) if experiment.fixed_settings else self
+        if not experiment.fixed_settings:
+            return self
+        return replace(self, overrides=(), setup=self.setup and replace(self.setup, settings={}))
 
 
 @dataclass(frozen=True, slots=True)
@@ -390,7 +392,9 @@ def _plan_case(
 ) -> Case:
     family = case.family
     if family not in request.sides:
-        return replace(case, unavailable="--side excludes this side")
+        is_by_file = request.setup is not None and request.setup.side in request.sides
+        option = "run.side" if is_by_file else "--side"
+        return replace(case, unavailable=f"{option} excludes this side")
     chosen = [f"cluster.{family}={request.systems[family]}"] if family in request.systems else []
     source = variant.scenario or experiment.scenario
     if not case.fixed_system:

@@ -92,7 +92,7 @@ def simulate(name, options, folder):
     """Return one run of each variant, without control runs."""
     suite = shipped_suite(name)
     once = [experiment.model_copy(update={"control": False}) for experiment in suite.experiment]
-    once = [e.model_copy(update={"choices": e.choices[:1]}) for e in once]
+    once = [e.model_copy(update={"choices": e.choices_for(["n1"])[:1]}) for e in once]
     suite = suite.model_copy(update={"experiment": once})
     request = Request("", False, SYSTEMS[options.system], options.overrides, [1])
     cases = [

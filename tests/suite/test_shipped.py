@@ -38,7 +38,7 @@ OTHER_VERDICT = {
     "Reads from followers": DISTANT_CLIENTS,
     "A smaller read quorum": DISTANT_CLIENTS,
     "A leader gives": ["leader.raft.default_read=local", "workload.route=reads-at-home"],
-    "If W + R": ["cluster.nodes=5", "leaderless.dynamo.n=5"],
+    "If W + R": ["workload.replicas={get=1,put=1}"],
     "With a leader, no update": ASYNCHRONOUS,
     "Without a leader, concurrent": ["workload.clients=1", "workload.arrival.rate=10/s"],
     "A failing leader": ["simulation.network.client_delay=300ms"],

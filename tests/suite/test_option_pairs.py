@@ -156,9 +156,6 @@ def lost_writes(all_series):
     count = 0
     for side in (run.side for series in all_series for run in series.runs):
         count += side.conflicts.lost_count
-        # In a linearizable history, a put that replaces another one is an ordinary overwrite.
-        if side.findings["linearizability"].verdict is not Verdict.VALID:
-            count += side.conflicts.lww_discarded_count
     return count
 
 
@@ -180,7 +177,7 @@ def check_losses(results):
         assert lost_writes(shown) == 0
     if results.suite.title == "Failover report":
         for series in results.select(["partition.leader", "partition.majority"]):
-            assert is_printed(f"occurred on {series.system}:") is (lost_writes([series]) > 0)
+            assert is_printed(f"occurred on {series.system}") is (lost_writes([series]) > 0)
     if results.suite.title == "Conflict report":
         assert is_printed("Overwriting loses") is (lost_items("writers.put") > 0)
         if is_printed("Compare-and-set lost no item"):

@@ -187,6 +187,9 @@ def _includes(state: KeyProgress | None, wanted: KeyProgress) -> bool:
     # Two attempts of one write have different dots.
     if state.version and wanted.version and state.version[0] == wanted.version[0]:
         return True
+    # A node that lost unsynced writes uses their dots again, so an older version may cover them.
+    if 0 < state.timestamp_ns < wanted.timestamp_ns:
+        return False
     vector = VersionVector(state.tops, state.holes)
     return vector.includes(VersionVector(wanted.tops, wanted.holes))
 

@@ -75,11 +75,14 @@ class _ProgressTimeline:
         return None
 
     def dropped_ns(self, since_ns: int, contains: ContainsWrite) -> float:
-        """Return when the node lost a write that it had at ``since_ns``; infinity if it did not."""
+        """Return when the node was back without a write that it had at ``since_ns``, or infinity.
+
+        Until then, the copies that it had sent may still arrive at other nodes.
+        """
         for lost_ns in self.losses_ns:
             restart = bisect_left(self.times_ns, lost_ns)
             if lost_ns > since_ns and not any(map(contains, self.reports[restart : restart + 1])):
-                return lost_ns
+                return self.times_ns[restart] if restart < len(self.times_ns) else lost_ns
         return inf
 
 

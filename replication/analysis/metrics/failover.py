@@ -243,6 +243,11 @@ def _build_failover_report(view: View, case: _FaultContext, elected: RoleChange 
         report.steps.append(FailoverStep(name.value, at_ns, after_ns, detail))
 
     detected = _detection_event(view, case) or _late_suspicion(view, case, elected)
+    if detected is not None and elected is None:
+        # The leader outlasted this fault, so what follows a later injection is due to that one.
+        later_ns = [other.start_ns for other in view.faults if other.start_ns > case.window.end_ns]
+        if later_ns and detected.time_ns > later_ns[0]:
+            detected = None
     if detected is None:
         detail = "not observable from outside the database" if view.history.polled_every_ns else ""
         add(StepName.DETECTED, None, detail)
@@ -309,7 +314,9 @@ def _is_suspicion_of_fault(case: _FaultContext, event: NodeEvent) -> bool:
     if case.leader is not None and peer == case.leader:  # also if the fault took its majority
         return True
     if fault.sides:
-        return any(event.node in side and peer not in side for side in fault.sides)
+        # A node that bridges the sides is on none of them.
+        has_side = any(peer in side for side in fault.sides)
+        return has_side and any(event.node in side and peer not in side for side in fault.sides)
     if fault_spec(fault.kind).partitions:  # a partial one, which has no sides
         return True
     return peer in fault.nodes and event.node not in fault.nodes

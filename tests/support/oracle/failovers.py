@@ -72,7 +72,10 @@ def _find_failover(run: Run, fault: Fault) -> Failover | None:
     for time_ns in times_ns if fault.blocks else ():
         if 2 * len(reachable_nodes(run, old.node, time_ns)) <= len(run.first_members):
             failed_ns = min(failed_ns, time_ns)
-    if old.node not in fault.nodes and failed_ns == inf:
+    # The target of a partition may be its majority.
+    sides = [run.first_members & {*side} for side in fault.sides if old.node in side]
+    has_majority = any(2 * len(side) > len(run.first_members) for side in sides)
+    if (old.node not in fault.nodes or has_majority) and failed_ns == inf:
         return None
     if run.nodes[old.node].role.at(fault.start_ns - 1).name != "leader":
         return None
@@ -110,15 +113,7 @@ def failover_truths(run: Run) -> Truths:
         ]
         truths["leader-changes"] = exactly(len(won))
     if run.protocol == "raft":
-        truths["elections"] = exactly(
-            sum(
-                # A single node wins within the step in which it becomes a candidate.
-                after.name in ("candidate", "leader") and after.term > before.term
-                for record in run.nodes.values()
-                for time_ns, before, after in record.role.changes()
-                if run.history.load_start_ns < time_ns < run.end_ns
-            )
-        )
+        truths["elections"] = _elections(run)
     if not run.faults:
         return truths | dict.fromkeys(STEPS, ABSENT) | {"failovers": exactly(0)}
     if run.protocol not in (*SINGLE_LEADER, "dynamo"):
@@ -134,6 +129,22 @@ def failover_truths(run: Run) -> Truths:
         for name, truth in of_fault.items():
             steps[name].append(truth if is_certain or truth is ABSENT else _optional(truth))
     return truths | {name: greatest(steps[name]) for name in STEPS}
+
+
+def _elections(run: Run) -> Truth:
+    """Count the candidacies. One may be missing if a crash lost its term before it was durable."""
+    total = undone = 0
+    for record in run.nodes.values():
+        for time_ns, before, after in record.role.changes():
+            # A single node wins within the step in which it becomes a candidate.
+            is_candidacy = after.name in ("candidate", "leader") and after.term > before.term
+            if is_candidacy and run.history.load_start_ns < time_ns < run.end_ns:
+                total += 1
+                down_ns = record.role.first(time_ns, lambda role: role.name == "down")
+                back_ns = record.role.first(down_ns, lambda role: role.name != "down")
+                was_candidate = record.role.at(down_ns - 1).name == "candidate"
+                undone += was_candidate and record.role.at(back_ns).term < after.term
+    return Truth(total - undone, total)
 
 
 def _optional(truth: Truth) -> Truth:

@@ -4,16 +4,25 @@ from itertools import pairwise
 from math import inf
 
 from replication.history import Operation
+from tests.support.oracle.cores import Role
 from tests.support.oracle.run import Run
 
 
 def _is_responsive(run: Run, node: str, time_ns: float, is_write: bool) -> bool:
+    roles = run.nodes[node].role
     for fault in run.faults:
-        if fault.start_ns <= time_ns < fault.healing_ns and (
-            node in fault.paused or (is_write and node in fault.stalled)
-        ):
+        if not fault.start_ns <= time_ns < fault.healing_ns:
+            continue
+        if is_write and node in fault.stalled:
             return False
-    return run.nodes[node].role.at(time_ns).name != "down"
+        # A process that started after the injection is not paused.
+        if node in fault.paused and roles.first(fault.start_ns, _is_down) > time_ns:
+            return False
+    return not _is_down(roles.at(time_ns))
+
+
+def _is_down(role: Role) -> bool:
+    return role.name == "down"
 
 
 def reachable_nodes(run: Run, node: str, time_ns: float, is_write: bool = False) -> set[str]:

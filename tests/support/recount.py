@@ -87,7 +87,7 @@ def _healings(history: History, faults: list[FaultRecord]) -> list[tuple[int, in
     times_ns: dict[int, list[int]] = {}
     for fault in faults:
         restarts, end_ns = fault.takes_down or fault.kind == "restart", healed_ns(history, fault)
-        if fault.momentary and not restarts:
+        if (fault.momentary and not restarts) or end_ns == fault.injected_ns:
             continue
         own = times_ns.setdefault(planned_ns.get(fault.number, end_ns), [])
         own.append(end_ns)

@@ -22,7 +22,8 @@ def find_healings(view: View) -> list[Healing]:
             planned_ends_ns[scheduled.number] = view.history.load_start_ns + scheduled.end_ns
     simultaneous: dict[int, list[FaultWindow]] = {}
     for window in view.faults:
-        if stops_nodes(window) or not window.fault.momentary:
+        is_command = window.fault.momentary and not stops_nodes(window)
+        if window.start_ns < window.end_ns and not is_command:
             planned_ns = planned_ends_ns.get(window.fault.number, window.end_ns)
             simultaneous.setdefault(planned_ns, []).append(window)
     healings = []

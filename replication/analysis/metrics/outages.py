@@ -267,6 +267,8 @@ class _OutageDetector:
         # Responses that are in flight at the injection still arrive.
         earliest_ns = last_served_ns - int(self._normal_ns.max())
         due_ns, latest_ns = int(self._due[first_unserved]), int(self._deadline[first_unserved])
+        if self._faults:
+            latest_ns = min(latest_ns, int(self._complete[first_unserved]))
         failovers = self._view.cached(_failover_intervals)
         for injections_ns in (
             [failover.start_ns for failover in failovers if failover.end_ns > due_ns],

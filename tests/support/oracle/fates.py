@@ -44,7 +44,8 @@ def is_slow(run: Run, op: Operation) -> bool:
 
 def possible_fates(run: Run) -> list[list[Fate]]:
     """Return the fates that each measured request may have."""
-    healed = sorted((f for f in run.faults if f.is_healed), key=lambda fault: fault.healing_ns)
+    healed = [f for f in run.faults if f.is_healed and f.start_ns < f.healing_ns]
+    healed.sort(key=lambda fault: fault.healing_ns)
     limits_ns = dict.fromkeys((True, False), run.history.slow_request_ns)
     for op in run.measured:
         if is_served(op) and end_ns(op) < run.faults[0].start_ns:

@@ -160,7 +160,10 @@ def _membership_truths(run: Run) -> Truths:
     first_ns = min(*times_ns, _confirmed_early_ns(run))
     low_ns, high_ns = first_ns - change.start_ns, last_ns + COMMAND_NS - change.start_ns
     truth = duration(low_ns, high_ns, run.end_ns - change.start_ns)
-    return {"member-change": replace(truth, may_be_absent=low_ns == inf)}
+    # A change that the operator gave up counts as failed, even if it completes afterwards.
+    record = next(each for each in run.history.faults if each.kind == change.kind)
+    was_given_up = not record.effective and first_ns > change.end_ns
+    return {"member-change": replace(truth, may_be_absent=low_ns == inf or was_given_up)}
 
 
 def _confirmed_early_ns(run: Run) -> float:

@@ -64,18 +64,24 @@ def _read_requests(history: History) -> list[Request]:
     return requests
 
 
-def _move_into_faults(history: History, faults: list[FaultRecord], requests: list[Request]) -> None:
-    normal_ns = dict.fromkeys([True, False], history.slow_request_ns)
+def _normal_ns(history: History, first_ns: int, requests: list[Request]) -> dict[bool, int]:
+    """Return the latency above which a write, or a read, is delayed."""
+    limits_ns: dict[bool, list[int]] = {True: [], False: []}
     for request in requests:
-        is_healthy = request.is_served and request.end_ns < faults[0].injected_ns
+        is_healthy = request.is_served and request.end_ns < first_ns
         if is_healthy and request.operation.phase is Phase.LOAD:
-            normal_ns[request.is_write] = max(normal_ns[request.is_write], request.latency_ns)
+            limits_ns[request.is_write].append(request.latency_ns + 50_000_000)
+    return {kind: max(ns, default=history.slow_request_ns) for kind, ns in limits_ns.items()}
+
+
+def _move_into_faults(history: History, faults: list[FaultRecord], requests: list[Request]) -> None:
+    normal_ns = _normal_ns(history, faults[0].injected_ns, requests)
     for request in requests:
         if request.is_served and request.latency_ns <= normal_ns[request.is_write]:
             continue
         has_fault = False
         for fault in faults:
-            stays = has_fault and fault.injected_ns - request.due_ns > history.slow_request_ns
+            stays = has_fault and fault.injected_ns - request.due_ns > normal_ns[request.is_write]
             if request.due_ns < fault.injected_ns <= request.end_ns and not stays:
                 request.phase_ns = fault.injected_ns
             has_fault |= fault.injected_ns <= request.phase_ns < healed_ns(history, fault)
@@ -106,6 +112,7 @@ def _heal(
     injections_ns = [fault.injected_ns for fault in faults if fault.injected_ns < start_ns]
     if not injections_ns:
         return
+    normal_ns = _normal_ns(history, injections_ns[0], requests)
     middle_ns = (injections_ns[-1] + min(start_ns, history.load_end_ns)) // 2
     active = [f for f in faults if f.injected_ns <= start_ns <= healed_ns(history, f)]
     groups: dict[tuple, list[Request]] = {}
@@ -119,10 +126,11 @@ def _heal(
         )
         too_recent = []
         for request in similar:
-            is_pending = request.phase_ns < end_ns and request.end_ns >= start_ns
+            phase_ns = min(request.phase_ns, history.load_end_ns - 1)
+            is_pending = phase_ns < end_ns and request.end_ns >= start_ns
             if not (request.is_served and is_pending and request.latency_ns > usual_ns):
                 continue
-            if start_ns - request.due_ns > max(usual_ns, history.slow_request_ns):
+            if start_ns - request.due_ns > max(usual_ns, normal_ns[request.is_write]):
                 request.is_served = False
             else:
                 too_recent.append(request)

@@ -3,8 +3,8 @@
 A request is *served* if it is acknowledged, or if it is a compare-and-set that found another value.
 It belongs to the phase in which it was due. There is an exception at each edge of a fault:
 
-- A request that is in flight at an injection belongs to that fault if it fails, or is slow and
-  slower than any before the faults. One that was already slow in an earlier fault stays there.
+- A request that is in flight at an injection belongs to that fault if it fails or is *delayed*:
+  50 ms slower than any before the faults. One that an earlier fault had delayed stays there.
 - A request that is answered after a healing began, and took longer than was usual in the fault, was
   not served during the fault. If it was overdue when the healing began, it is *blocked*, and counts
   as failed. Otherwise it belongs to the following phase.
@@ -22,6 +22,7 @@ from replication.analysis.metrics.timeouts import timed_out_mask
 from replication.checker.view import NEVER, Mask, Times, View
 from replication.history import FaultRecord
 
+DELAY_NS_MIN = 50_000_000
 USUAL_LATENCY_FACTOR = 2  # times the slowest similar request in the second half of the fault
 
 
@@ -64,22 +65,32 @@ def answered_mask(view: View) -> Mask:
     return requests.ok | np.fromiter(compared, dtype=np.bool_, count=len(requests.ok))
 
 
+def _healthy_limits_ns(view: View) -> Times:
+    """Return the latency above which each request is delayed.
+
+    Without a request of its kind before the first fault, that is the history's slow threshold.
+    """
+    requests = view.columns
+    first_ns = view.faults[0].start_ns if view.faults else NEVER
+    healthy = requests.measured & view.cached(answered_mask) & (requests.complete < first_ns)
+    limits_ns = np.full_like(requests.intended, view.history.slow_request_ns)
+    for of_kind in (requests.write, ~requests.write):
+        latencies_ns = (requests.complete - requests.intended)[healthy & of_kind]
+        if len(latencies_ns):
+            limits_ns[of_kind] = latencies_ns.max() + DELAY_NS_MIN
+    return limits_ns
+
+
 def _apply_injections(view: View, latency_ns: Times) -> Times:
     """Return when each request was due, or else the injection that affected it in flight."""
-    requests, slow_ns = view.columns, view.history.slow_request_ns
+    requests, limits_ns = view.columns, view.cached(_healthy_limits_ns)
     phase_ns = requests.intended.copy()
-    if not view.faults:
-        return phase_ns
-    answered = view.cached(answered_mask)
-    healthy = requests.measured & answered & (requests.complete < view.faults[0].start_ns)
-    affected = ~answered
-    for of_kind in (requests.write, ~requests.write):
-        affected |= of_kind & (latency_ns > latency_ns[healthy & of_kind].max(initial=slow_ns))
+    affected = ~view.cached(answered_mask) | (latency_ns > limits_ns)
     in_earlier_fault = np.zeros_like(affected)
     for fault in view.faults:
         in_flight = (requests.intended < fault.start_ns) & (requests.complete >= fault.start_ns)
-        was_slow = fault.start_ns - requests.intended > slow_ns
-        phase_ns[in_flight & affected & ~(was_slow & in_earlier_fault)] = fault.start_ns
+        was_delayed = fault.start_ns - requests.intended > limits_ns
+        phase_ns[in_flight & affected & ~(was_delayed & in_earlier_fault)] = fault.start_ns
         in_earlier_fault |= (phase_ns >= fault.start_ns) & (phase_ns < fault.end_ns)
     return phase_ns
 
@@ -101,7 +112,7 @@ def _apply_healings(view: View, phase_ns: Times, latency_ns: Times) -> tuple[Tim
             slowest_ns = latency_ns[similar & served & second_half].max(initial=0)
             usual_ns = USUAL_LATENCY_FACTOR * slowest_ns
             released = similar & pending & (latency_ns > usual_ns)
-            overdue = waited_ns > max(usual_ns, history.slow_request_ns)
+            overdue = waited_ns > np.maximum(usual_ns, view.cached(_healthy_limits_ns))
             served[released & overdue] = False
             if healing.end_ns < history.load_end_ns:
                 phase_ns[released & ~overdue] = healing.end_ns

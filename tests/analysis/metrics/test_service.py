@@ -159,3 +159,12 @@ def test_a_write_that_completes_while_the_nodes_are_being_resumed_was_blocked():
     script.fault("pause", ["n1", "n2", "n3"], 200, 700)
     script.history.faults[0].healing_ns = script.history.load_start_ns + 600 * MS
     assert fate(script, script.write("c1", "k", 300, 650)) == (300, False)
+
+
+@pytest.mark.parametrize("slow_ms", [1, 50, 900])
+def test_whether_a_request_was_served_does_not_depend_on_the_slow_threshold(slow_ms):
+    script = Script(load_ms=1_000, slow_request_ns=slow_ms * MS)
+    script.fault("kill", ["n1", "n2", "n3"], 200, 600)
+    script.write("c1", "k", 100, 102)
+    assert fate(script, script.write("c2", "k", 199, 601)) == (200, False)
+    assert fate(script, script.write("c3", "k", 590, 601)) == (600, True)

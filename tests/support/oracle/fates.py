@@ -46,13 +46,9 @@ def possible_fates(run: Run) -> list[list[Fate]]:
     """Return the fates that each measured request may have."""
     healed = [f for f in run.faults if f.is_healed and f.start_ns < f.healing_ns]
     healed.sort(key=lambda fault: fault.healing_ns)
-    limits_ns = dict.fromkeys((True, False), run.history.slow_request_ns)
-    for op in run.measured:
-        if is_served(op) and end_ns(op) < run.faults[0].start_ns:
-            limits_ns[op.kind.is_write] = max(limits_ns[op.kind.is_write], latency_ns(op))
     requests = []
     for op in run.measured:
-        fates = [Fate(op, _affected_ns(run, op, limits_ns[op.kind.is_write]), is_served(op))]
+        fates = [Fate(op, _affected_ns(run, op), is_served(op))]
         for fault in healed:
             fates = [after for fate in fates for after in _after_healing(run, fate, fault)]
         requests.append(fates)
@@ -82,13 +78,13 @@ def fraction_range(requests: list[Choices], counts: Callable[[Fate], bool]) -> T
     return Truth(1 - highest(False), highest(True), may_be_absent=all(None in o for o in outcomes))
 
 
-def _affected_ns(run: Run, op: Operation, limit_ns: float) -> float:
-    """Return when a request was due, or when a fault made it fail or exceed ``limit_ns``."""
-    at_ns = op.intended_ns
+def _affected_ns(run: Run, op: Operation) -> float:
+    """Return when a request was due, or when a fault made it fail or delayed it."""
+    at_ns, limit_ns = op.intended_ns, run.healthy_limits_ns[op.kind.is_write]
     if latency_ns(op) > limit_ns or not is_served(op):
         for fault in run.faults:
-            was_slow = fault.start_ns - op.intended_ns > run.history.slow_request_ns
-            has_cause = was_slow and any(other.is_active(at_ns) for other in run.faults)
+            was_delayed = fault.start_ns - op.intended_ns > limit_ns
+            has_cause = was_delayed and any(other.is_active(at_ns) for other in run.faults)
             if op.intended_ns < fault.start_ns <= end_ns(op) and not has_cause:
                 at_ns = fault.start_ns
     return min(max(at_ns, run.start_ns), run.end_ns - 1)
@@ -99,8 +95,9 @@ def _spans_healing(run: Run, op: Operation) -> bool:
 
 
 def _was_denied(run: Run, op: Operation, fault: Fault) -> bool:
-    """Return whether a request without a quorum failed, or was slow and waiting at a healing."""
-    is_overdue = op.intended_ns + run.history.slow_request_ns < fault.healing_ns <= end_ns(op)
+    """Return whether a request without a quorum failed, or was overdue at a healing."""
+    limit_ns = run.healthy_limits_ns[op.kind.is_write]
+    is_overdue = op.intended_ns + limit_ns < fault.healing_ns <= end_ns(op)
     has_quorum = could_reach_quorum(run, op, fault.healing_ns - 1, fault.healing_ns)
     return not has_quorum and (is_overdue or not is_served(op))
 
@@ -109,7 +106,7 @@ def _after_healing(run: Run, fate: Fate, fault: Fault) -> list[Fate]:
     """Return what a healing may make of a request.
 
     It was not served in the fault if its client could reach no quorum, or if it had waited far
-    longer than any that was served. Otherwise it failed only if it was slow by then, and a fault
+    longer than any that was served. Otherwise it failed only if it was delayed by then, and a fault
     had stopped a node, a disk or a link.
     """
     op = fate.op
@@ -117,7 +114,7 @@ def _after_healing(run: Run, fate: Fate, fault: Fault) -> list[Fate]:
         return [fate]
     blocked = Fate(op, fate.at_ns, is_served=False)
     waited_ns = fault.healing_ns - op.intended_ns
-    was_slow = waited_ns > run.history.slow_request_ns
+    was_delayed = waited_ns > run.healthy_limits_ns[op.kind.is_write]
     injected_ns = max(f.start_ns for f in run.faults if f.start_ns < fault.healing_ns)
     middle_ns = (injected_ns + min(fault.healing_ns, run.end_ns)) // 2
     recent = []
@@ -125,7 +122,7 @@ def _after_healing(run: Run, fate: Fate, fault: Fault) -> list[Fate]:
         if other.kind.is_write == op.kind.is_write and middle_ns <= end_ns(other):
             recent.append(other)
     served = [each for each in recent if is_served(each) and end_ns(each) < fault.healing_ns]
-    if was_slow and waited_ns > 2 * max(map(latency_ns, served), default=0):
+    if was_delayed and waited_ns > 2 * max(map(latency_ns, served), default=0):
         return [blocked]
     fates = []
     if could_reach_quorum(run, op, injected_ns, fault.healing_ns):
@@ -139,6 +136,6 @@ def _after_healing(run: Run, fate: Fate, fault: Fault) -> list[Fate]:
     # A request that an earlier healing may have released does not show what is usual.
     examples_ns = [latency_ns(each) for each in served if not _spans_healing(run, each)]
     is_unusual = not examples_ns or waited_ns > 2 * max(examples_ns)
-    if (is_held_up or is_unusual) and (was_slow or fault.end_ns >= run.end_ns):
+    if (is_held_up or is_unusual) and (was_delayed or fault.end_ns >= run.end_ns):
         fates.append(blocked)
     return fates

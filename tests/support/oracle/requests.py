@@ -58,7 +58,8 @@ def request_truths(run: Run) -> Truths:
         for name, share in ("p50", 0.5), ("p99", 0.99), ("max", 1.0):
             truths[f"{kind}-{name}"] = _latency(requests, share)
     truths |= _regional_latencies(run)
-    if not run.faults:
+    # A fault that waited for its target may have had no time under load.
+    if not any(fault.start_ns < min(fault.end_ns, run.end_ns) for fault in run.faults):
         return truths | dict.fromkeys(OF_A_FAULT, ABSENT)
     return truths | _fault_truths(run)
 

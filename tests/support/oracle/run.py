@@ -16,6 +16,7 @@ from replication.simulation import execute
 from tests.support.oracle.cores import READERS, Version
 from tests.support.oracle.faults import observe_fault
 from tests.support.oracle.observer import NodeRecord, Observer
+from tests.support.oracle.truth import NOTICEABLE_NS
 
 MEMBER_CHANGES = ("join", "leave", "replace")
 
@@ -94,6 +95,16 @@ class Run:
                     for version in stored.versions:
                         stored_ns[key][version] = min(time_ns, stored_ns[key].get(version, inf))
         return stored_ns
+
+    @cached_property
+    def healthy_limits_ns(self) -> dict[bool, float]:
+        """For writes and reads, the latency that is noticeably above all before the first fault."""
+        latencies_ns: dict[bool, list[float]] = {True: [], False: []}
+        for op in self.measured:
+            if is_served(op) and end_ns(op) < self.faults[0].start_ns:
+                latencies_ns[op.kind.is_write].append(latency_ns(op) + NOTICEABLE_NS)
+        default_ns = self.history.slow_request_ns
+        return {is_write: max(ns, default=default_ns) for is_write, ns in latencies_ns.items()}
 
     @cached_property
     def updates(self) -> set[int]:

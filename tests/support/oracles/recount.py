@@ -117,7 +117,7 @@ def lww_discarded(run: Recorded) -> int:
 def fault_writes_acknowledged(run: Recorded) -> float:
     """Return the fraction of the faults' writes that were acknowledged, by the manual's rule."""
     header, faults = run.header, sorted(run.faults, key=lambda fault: fault["injected_ns"])
-    slow_ns, load_end_ns = header["slow_request_ns"], header["load_end_ns"]
+    load_end_ns = header["load_end_ns"]
     writes = []
     for due_ns, op in _writes_with_due_time(run):
         if op["phase"] == "load":
@@ -135,10 +135,10 @@ def fault_writes_acknowledged(run: Recorded) -> float:
         served = [w for w in among if w["served"] and start_ns <= w["complete_ns"] < end_ns]
         return max((write["latency"] for write in served), default=0)
 
-    limit_ns = max(slow_ns, slowest_ns(writes, 0, faults[0]["injected_ns"]))
+    limit_ns = slowest_ns(writes, 0, faults[0]["injected_ns"]) + 50_000_000
     for fault, write in product(faults, writes):
         is_affected = not write["served"] or write["latency"] > limit_ns
-        stays = in_fault(write) and fault["injected_ns"] - write["due"] > slow_ns
+        stays = in_fault(write) and fault["injected_ns"] - write["due"] > limit_ns
         if (
             write["due"] < fault["injected_ns"] <= write["complete_ns"]
             and is_affected
@@ -156,7 +156,7 @@ def fault_writes_acknowledged(run: Recorded) -> float:
             similar = [w for w in writes if all(w["client"] in side for side in own)]
             middle_ns = (begun[-1]["injected_ns"] + healing_ns) // 2
             usual_ns = 2 * slowest_ns(similar, middle_ns, healing_ns)
-            if healing_ns - write["due"] > max(slow_ns, usual_ns):
+            if healing_ns - write["due"] > max(limit_ns, usual_ns):
                 write["served"] = False
             elif write["latency"] > usual_ns:
                 write["at"] = healed_ns

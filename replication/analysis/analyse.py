@@ -153,6 +153,7 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         fault_impacts=fault_impacts(view, failover_reports),
         conflict_outcomes=conflict_outcomes(view, phases),
         slow_request_ns=history.slow_request_ns,
+        has_several_leaders=history.family == "leader" and not history.promises.has_leader,
         closed_loop=history.closed_loop,
         control=history.control_windows is not None,
         regions=regional_latencies(view),

@@ -9,6 +9,7 @@ from replication.analysis.checks.proven_losses import data_losing_faults
 from replication.analysis.metrics.failover import RECOVERY_WINDOW_NS, find_recovery
 from replication.analysis.metrics.losses import classify_losses
 from replication.analysis.metrics.outages import load_outages
+from replication.analysis.metrics.service import classify_requests
 from replication.analysis.records.impacts import FaultImpact
 from replication.analysis.records.service import Failover, StepName
 from replication.checker.verdicts import versions_identify_writes
@@ -30,6 +31,7 @@ def fault_impacts(view: View, failovers: Sequence[Failover]) -> list[FaultImpact
         impact = FaultImpact(window.fault.number)
         _record_outages(view, window, impact)
         _record_recovery(view, window, by_fault.get(impact.fault), impact)
+        _extend_recovery(view, window, impact)
         if view.cached(versions_identify_writes):
             impact.lost_writes = lost[impact.fault]
             if not view.cached(find_lost_writes).is_complete:
@@ -64,6 +66,21 @@ def _record_recovery(
     elif recovery.is_pending and observed_ns > 0:
         impact.recovery_ns = observed_ns
         impact.lower_bounds.append("recovery_ns")
+
+
+def _extend_recovery(view: View, window: FaultWindow, impact: FaultImpact) -> None:
+    """Let a recovery last until the fault's last failed request.
+
+    If only a few clients are affected, the rate of all requests can seem normal by chance.
+    """
+    classes = view.cached(classify_requests)
+    failed_ns = classes.phase_ns[~classes.served & (classes.phase_ns < window.end_ns)]
+    last_ns = int(failed_ns.max(initial=0))
+    if impact.recovery_ns is None or last_ns - window.start_ns <= impact.recovery_ns:
+        return
+    impact.recovery_ns = last_ns - window.start_ns
+    if last_ns + RECOVERY_WINDOW_NS > view.history.load_end_ns:
+        impact.lower_bounds = sorted({*impact.lower_bounds, "recovery_ns"})
 
 
 def _losing_fault(

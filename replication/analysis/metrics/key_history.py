@@ -256,7 +256,8 @@ def _describe_discard(view: View, loser: Operation, winner: Operation) -> str:
     timestamps = view.cached(timestamps_by_write_id)
     lead_ns = timestamps[winner.write_id] - timestamps[loser.write_id]
     reason = f"was {format_duration_ns(lead_ns)} later" if lead_ns else "was equal and won the tie"
-    loss = f"{loser.client}'s acknowledged write was lost without an error"
+    noun = "write" if loser in view.cached(classify_losses).lost else "update"
+    loss = f"{loser.client}'s acknowledged {noun} was lost without an error"
     if loser.index not in view.cached(classify_losses).causes:
         loss = f"{loser.client}'s write was overwritten, as it could be on a single node"
     elif elements.is_collection_workload(view):

@@ -162,7 +162,9 @@ def leader_regions(view: View) -> list[str]:
         if period.role == "leader" and period.start_ns < history.load_end_ns and history.regions
     ]
     periods.sort(key=lambda period: period.start_ns)
-    regions = [name for name, _ in groupby(history.regions[period.node] for period in periods)]
+    # A deposed leader that resumes has its old term until it hears of its successor.
+    terms = dict.fromkeys((period.node, period.term or period.start_ns) for period in periods)
+    regions = [name for name, _ in groupby(history.regions[node] for node, _ in terms)]
     # Leaders that coexist are no sequence.
     return regions if history.promises.has_leader or len(regions) == 1 else []
 

@@ -2,6 +2,7 @@
 
 from replication.analysis.findings import SideFindings
 from replication.analysis.records.service import Failover, FailoverStep, SplitBrain, StepName
+from replication.protocol import Family
 from replication.report.documents.formats import format_time
 from replication.wording.amounts import format_duration_ns
 from replication.wording.phrases import pluralize
@@ -15,7 +16,7 @@ def observed_steps(failover: Failover) -> dict[str, FailoverStep]:
 def successor(side: SideFindings, failover: Failover) -> str | None:
     """Return the node that replaced the leader; None if none did, or the same one was elected."""
     elected = observed_steps(failover).get(StepName.ELECTED)
-    if elected is None:
+    if elected is None or side.has_several_leaders:
         return None
     for period in side.roles:
         if period.role == "leader" and period.start_ns == elected.at_ns:
@@ -29,8 +30,10 @@ def describe_failover(side: SideFindings, failover: Failover) -> str:
     after = {name: format_duration_ns(step.after_fault_ns) for name, step in steps.items()}
     if failover.left_the_leader_alone:
         return "No failover: the fault did not affect a leader."
-    if old is None:
-        text = "No failover: there is no single leader to replace."
+    if old is None or side.has_several_leaders:
+        text = "No failover: there is no leader to replace."
+        if side.family == Family.LEADER:
+            text = "There is no single leader, so no failover is traced."
         if StepName.DETECTED in after:
             text += f" A node detected the failure after {after[StepName.DETECTED]}."
         return text

@@ -5,7 +5,7 @@ from typing import Literal
 
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.metrics.lookup import have_mixed_disks
-from replication.analysis.records.phases import PhaseRequests, RunPhase
+from replication.analysis.records.phases import PhaseGroup, PhaseRequests, RunPhase
 from replication.report.documents.model import Cell, Span, Table
 from replication.report.pages.fault_labels import fault_label, repetitions
 from replication.wording.amounts import DASH, format_duration_ns
@@ -14,6 +14,7 @@ Kind = Literal["writes", "reads"]
 _KINDS: tuple[Kind, ...] = ("writes", "reads")
 _COLUMNS = ("failed", "median", "slowest")
 _NUMBERS_MAX = 3  # of the repetitions of a fault, in a label
+_REFUSED_SHARE_MIN = 0.1  # of the requests of a row, from which the note explains its median
 _CENSORED = ">"
 
 
@@ -56,18 +57,30 @@ def labelled_phases(run: RunFindings, fault: int = 0) -> list[tuple[str, RunPhas
 def _note(
     rows: Sequence[Sequence[Cell]], shown: Sequence[RunPhase], sides: Sequence[SideFindings]
 ) -> str:
-    """Explain the lower bounds, and the failures for which the clients saw no error."""
+    """Explain the lower bounds, the medians, and the failures that had no error."""
     sentences = []
     if any(str(cell).startswith(_CENSORED) for row in rows for cell in row[1:]):
         sentences.append(f"{_CENSORED}: a request waited this long, and was not served.")
-    blocked = []
+    blocked, refused_shares = [], [0.0]
     for side in sides:
         phases = [phase for phase in side.phases if _find(shown, phase)]
         blocked.append(sum(phase.writes.blocked + phase.reads.blocked for phase in phases))
+        for phase in phases:
+            refused_shares += _refused_shares(phase)
+    if max(refused_shares) >= _REFUSED_SHARE_MIN:
+        sentences.append("Medians leave out refused requests.")
     if any(blocked):
         counts = ", ".join(f"{s.title} {count:,}" for s, count in zip(sides, blocked, strict=True))
         sentences.append(f"Answered only after the healing, and so counted as failed: {counts}.")
     return " ".join(sentences)
+
+
+def _refused_shares(phase: RunPhase) -> Iterator[float]:
+    """Yield the fraction of refused requests in each row of a phase that has a median."""
+    for row in phase.groups or [PhaseGroup("", phase.writes, phase.reads)]:
+        for requests in (row.writes, row.reads):
+            if requests.failed < requests.count:
+                yield requests.latency.refused_share or 0
 
 
 def _find(phases: Sequence[RunPhase], like: RunPhase) -> RunPhase | None:

@@ -46,7 +46,7 @@ _SIBLINGS = _Row(ConflictOutcome.SIBLING, "Kept as siblings", "the store has bot
 _RESOLVED = _Row(ConflictOutcome.RESOLVED, "Merged by a client", "siblings read and replaced")
 _MERGED = _Row(ConflictOutcome.MERGED, "Merged by the store", "it applied both updates")
 _OVERWRITTEN = _Row(
-    ConflictOutcome.OVERWRITTEN, "Overwritten", "blind writes, of which a single node keeps one too"
+    ConflictOutcome.OVERWRITTEN, "Overwritten", "overlapping blind writes, as on a single node"
 )
 _LOST_UPDATES = _Row(
     ConflictOutcome.LOST_UPDATE,

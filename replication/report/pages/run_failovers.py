@@ -45,11 +45,15 @@ _FIGURES = {
     "lost_writes": ("Lost writes (RPO)", "lost-writes"),
     "recovery_ns": ("Recovery time", "write-outage"),
 }
+_OTHER_ANOMALIES = {
+    "lost-updates": "Lost updates in the whole run",
+    "stale-reads": "Stale reads in the whole run",
+}
 _DEFINITIONS = (
     "Downtime is the longest time in which no client was served, so it misses a fault that affects "
     "only some clients. A lost write was acknowledged, perhaps before the fault, and then dropped. "
     "Recovery time lasts from the fault until the requests served within 0.5 s are back to 95 % of "
-    "their earlier level."
+    "their earlier level, and the fault's last request has failed. It ignores smaller slowdowns."
 )
 
 
@@ -76,6 +80,9 @@ def answer(run: RunFindings) -> Iterator[str]:
     if not any(_requests(side, worst)[0] for side in run.sides.values()):
         yield from _slowest_median(run, f"{kind}s")
     yield state_metric(run, "Acknowledged writes lost (RPO)", "lost-writes")
+    for metric, label in _OTHER_ANOMALIES.items():
+        if largest_value(run, metric):
+            yield state_metric(run, label, metric)
     if any(side.conflicts.lost_count is None for side in run.sides.values()):
         for metric, label in MISSING_DATA.items():
             if has_metric(run, metric):
@@ -105,6 +112,7 @@ def blocks(run: RunFindings) -> Iterator[Block]:
     groups = _fault_groups(run)
     if len(groups) > 1:
         yield _overview(run, groups)
+    yield Paragraph(_DEFINITIONS, "small")
     yield from _other_losses(run)
     for side in run.sides.values():
         for split in side.split_brains:
@@ -112,7 +120,6 @@ def blocks(run: RunFindings) -> Iterator[Block]:
     yield from note_paragraphs(collect_notes([run]), Priority.EXPLANATION)
     for position, numbers in enumerate(groups):
         yield from _fault_blocks(run, numbers, has_charts=position < _CHARTED_MAX)
-    yield Paragraph(_DEFINITIONS, "small")
 
 
 def _injected(side: SideFindings, numbers: Sequence[int]) -> list[FaultRecord]:
@@ -243,9 +250,8 @@ def _other_losses(run: RunFindings) -> Iterator[Block]:
             writes = pluralize(rest, "lost write")
             yield Paragraph(f"{side.title}: {writes} cannot be attributed to a single fault.")
     if largest_value(run, "lost-updates"):
-        label = "Lost updates (clients overwrote each other)"
-        link = Span("Conflict report", href="conflicts.html")
-        yield Paragraph([Span(f"{state_metric(run, label, 'lost-updates')} "), link])
+        text = "In a lost update, one client overwrites another, which needs no fault. "
+        yield Paragraph([Span(text), Span("Conflict report", href="conflicts.html")])
 
 
 def _fault_blocks(run: RunFindings, numbers: Sequence[int], *, has_charts: bool) -> Iterator[Block]:
@@ -284,7 +290,7 @@ def _describe_fault(side: SideFindings, fault: FaultRecord) -> str:
     for failover in side.failovers:
         if failover.fault == fault.number:
             return f" ({place}). {describe_failover(side, failover)}"
-    return f" ({place}). No failover."
+    return f" ({place})." if side.has_several_leaders else f" ({place}). No failover."
 
 
 def _interval_s(run: RunFindings, numbers: Sequence[int]) -> tuple[float, float]:

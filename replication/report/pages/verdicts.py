@@ -32,7 +32,8 @@ def describe_side_verdict(side: SideFindings) -> str:
         )
     if side.verdict is Verdict.VALID:
         doubt = f", but {side.inconclusive_reason}" if side.inconclusive_reason else ""
-        return f"{side.title} met its guarantees{doubt}"
+        limit = ", which allow lost writes" if side.conflicts.lost_count else ""
+        return f"{side.title} met its guarantees{limit}{doubt}"
     unknown = (finding for finding in side.findings.values() if finding.verdict is Verdict.UNKNOWN)
     reason = next(finding.reason or finding.summary for finding in unknown if finding.promised)
     return f"{side.title} could not be checked: {reason}"

@@ -14,6 +14,7 @@ from replication.report import outputs
 from replication.report.documents.html import to_html_fragment
 from replication.report.documents.markdown import blocks_to_markdown
 from replication.report.documents.terminal import blocks_to_text
+from replication.report.pages.failover_steps import describe_failover
 from replication.report.pages.phase_table import phase_table
 from replication.report.storage.run_file import make_header
 from replication.simulation import simulate
@@ -50,7 +51,9 @@ def fault(kind, target, at_ms, for_ms=None, **keys):
 def read_table(run):
     """Return {kind: {phase: {clients: each side's (failed, count, median, slowest)}}}."""
     text = blocks_to_text(outputs.summary_blocks([run], width=80), 80)
-    (lines,) = re.findall(r"^(?:Writes|Reads) +failed.*?(?=\n\n|\n>|\nAnswered)", text, re.M | re.S)
+    (lines,) = re.findall(
+        r"^(?:Writes|Reads) +failed.*?(?=\n\n|\n>|\nAnswered|\nMedians)", text, re.M | re.S
+    )
     table = {}
     for line in lines.splitlines():
         assert len(line) <= 80
@@ -247,5 +250,26 @@ def test_the_summary_of_the_readmes_scenario_has_at_most_30_lines():
 
 def test_coexisting_leaders_are_not_reported_as_a_moving_one():
     cluster = {"regions": ["London", "Dublin"], "leader": "multi_leader"}
-    run, _ = run_plan(make_plan(duration="500ms", cluster=cluster))
-    assert run.sides["leader"].leader_regions == []
+    run, _ = run_plan(make_plan(fault("kill", "all", 400, 100), duration="1200ms", cluster=cluster))
+    side = run.sides["leader"]
+    assert side.leader_regions == []
+    assert not any(node in describe_failover(side, side.failovers[0]) for node in side.nodes)
+
+
+@pytest.mark.long
+def test_a_deposed_leader_that_resumes_is_not_reported_as_the_next_one():
+    cluster = {"nodes": 3, "regions": ["London", "Dublin", "Paris"]}
+    run, _ = run_plan(make_plan(fault("pause", "leader", 500, 1500), cluster=cluster))
+    assert len(run.sides["leader"].leader_regions) == 2
+
+
+@pytest.mark.long
+def test_a_cluster_has_not_recovered_while_a_few_clients_fail():
+    run, histories = run_plan(
+        make_plan(fault("partition", "follower", 700, 1500), cluster={"nodes": 9})
+    )
+    for name, history in histories.items():
+        (partition,), (impact,) = history.faults, run.sides[name].fault_impacts
+        failed_ns = [each.phase_ns for each in recount(history) if not each.is_served]
+        last_ns = max(at_ns for at_ns in failed_ns if at_ns < partition.healed_ns)
+        assert impact.recovery_ns >= last_ns - partition.injected_ns

@@ -132,7 +132,7 @@ def _describe_elections(lane: Lane, failovers: Sequence[Failover]) -> Iterator[s
         if successor(lane.side, failover):
             replaced.append(failover)
         # A leader that only lost its majority has not failed.
-        elif not failover.took_the_majority:
+        elif not (failover.took_the_majority or lane.side.has_several_leaders):
             regained.append(failover)
     if replaced:
         subject = _subject(lane, replaced) or f"{lane.name}'s failover"

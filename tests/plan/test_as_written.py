@@ -119,7 +119,7 @@ def test_a_short_fault_causes_a_failover_only_if_it_is_stretched(tmp_path: Path)
     notice = stretch_notice([long.stretch])
     assert notice
     assert notice not in markdown([short], full=True)
-    assert notice in markdown([long], full=True).splitlines()[0]
+    assert notice in markdown([long], full=True).partition("\n|")[0]
     assert describe(scenarios[1].plan)[0] == notice
 
 

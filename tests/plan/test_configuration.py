@@ -64,13 +64,18 @@ def test_every_report_shows_the_configuration_and_older_findings_render_without(
     tmp_path: Path,
 ) -> None:
     terminal = simulate(tmp_path)
-    table = terminal.split("\n\n")[1]
-    assert all(text in table for text in ("300-600 ms", "N=3 R=2 W=2", "strict", "siblings"))
-    assert max(map(len, table.splitlines())) <= 80
+    opening = terminal.split("\n\n")[0]
+    assert all(
+        text in " ".join(opening.split())
+        for text in ("300-600 ms", "N=3 R=2 W=2", "strict", "siblings")
+    )
+    assert max(map(len, opening.splitlines())) <= 80
     stored = next(tmp_path.glob("*/findings.json"))
     assert DYNAMO in stored.with_name("report.html").read_text()
     record = json.loads(stored.read_text())
-    assert f"| {RAFT} | {DYNAMO} |" in outputs.markdown([findings_from_json(json.dumps(record))])
+    assert f"Raft: {RAFT}. Dynamo: {DYNAMO}." in outputs.markdown(
+        [findings_from_json(json.dumps(record))]
+    )
     for side in record["sides"].values():
         del side["configuration"]
     assert RAFT not in outputs.markdown([findings_from_json(json.dumps(record))])

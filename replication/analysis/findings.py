@@ -164,7 +164,7 @@ class SideFindings:
     beyond_tolerance: str = ""  # a fault that its guarantees exclude, if it led to an anomaly
     lease_reads: bool = False  # whether the workload's reads rely on a leader lease
     closed_loop: bool = False  # whether each client waits for its answer before its next request
-    has_several_leaders: bool = field(default=False, kw_only=True)  # by design, as with shards
+    has_several_leaders: bool = field(default=False, kw_only=True)  # sharded or multi-leader
     first_leader: str = ""  # the node that the settings choose as first leader; empty: any
     lease_setting: str = field(default="", kw_only=True)  # makes its leader need a lease to serve
 

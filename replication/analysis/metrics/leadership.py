@@ -178,16 +178,24 @@ def _removes_majority(view: View, window: FaultWindow) -> bool:
     """Return whether the nodes had a majority before the fault and have none during it."""
     if not disables_nodes(window.fault):
         return False
+    leader = view.cached(role_history).leader_at(window.start_ns - 1)
+
+    def unreachable(fault: FaultRecord) -> list[str]:
+        # The node in the middle of a bridge is on no side, and reaches all of them.
+        if leader and fault.sides and not any(leader.node in side for side in fault.sides):
+            return []
+        return _directly_affected_nodes(view, fault)
+
     already_down = {
         node
         for other in view.faults
         if other is not window
         and disables_nodes(other.fault)
         and is_active_at(other, window.start_ns)
-        for node in _directly_affected_nodes(view, other.fault)
+        for node in unreachable(other.fault)
     }
     size = len(view.history.nodes)
-    both = already_down.union(_directly_affected_nodes(view, window.fault))
+    both = already_down.union(unreachable(window.fault))
     return 2 * (size - len(already_down)) > size >= 2 * (size - len(both))
 
 

@@ -234,6 +234,11 @@ def test_the_conclusions_of_a_shipped_suite_hold_with_another_seed(name, tmp_pat
     statements += (s for section in results.suite.section for s in section.finding[:1])
     # This clause is for quorums that a crash breaks; test_quick.py has both of its outcomes.
     statements = [s for s in statements if "crash.leaderless.unserved-writes > 0" not in s.when]
+    # These clauses qualify "no data loss" in the runs that had such a loss.
+    losses = ("leader.lost-updates", "majority.lost-updates", "one.lost-writes")
+    if name == "failover":
+        caveats = [[f"partition.{loss} > 0"] for loss in losses]
+        statements = [s for s in statements if s.when not in caveats]
     # One run cannot decide a comparison, so it may not be printed. But it must be true in that run.
     for statement in statements:
         for evaluation in statement_trial(statement, results).evaluations:

@@ -40,7 +40,7 @@ class _Row:
 
 
 _REFUSED = _Row(
-    ConflictOutcome.REFUSED, "Refused", "the client was told of the conflict", "refused-conflicts"
+    ConflictOutcome.REFUSED, "Refused", "the client got a conflict error", "refused-conflicts"
 )
 _SIBLINGS = _Row(ConflictOutcome.SIBLING, "Kept as siblings", "the store has both values")
 _RESOLVED = _Row(ConflictOutcome.RESOLVED, "Merged by a client", "siblings read and replaced")

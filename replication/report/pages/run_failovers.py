@@ -77,8 +77,7 @@ def answer(run: RunFindings) -> Iterator[str]:
     if any(_requests(side, worst)[1] for side in run.sides.values()):
         label = f"Failed requests ({fault_label(run, worst[0])})"
         yield state_for_sides(run, label, lambda side: _failed_requests(side, worst))
-    if not any(_requests(side, worst)[0] for side in run.sides.values()):
-        yield from _slowest_median(run, f"{kind}s")
+    yield from _slowest_median(run, f"{kind}s")
     yield state_metric(run, "Acknowledged writes lost (RPO)", "lost-writes")
     for metric, label in _OTHER_ANOMALIES.items():
         if largest_value(run, metric):
@@ -90,13 +89,22 @@ def answer(run: RunFindings) -> Iterator[str]:
 
 
 def _slowest_median(run: RunFindings, kind: str) -> Iterator[str]:
-    """Yield the latency of the "reads" or "writes" in the fault that slowed a side the most."""
+    """Yield the latency of the "reads" or "writes" in the fault that slowed a side the most.
+
+    Only faults in which none of them failed count, because a median would hide the failures.
+    """
+    with_failures = set()
     medians: dict[tuple[int, ...], dict[str, float]] = {}
     for side in run.sides.values():
         for phase in side.phases:
             median_ms = getattr(phase, kind).latency.p50_ms
-            if phase.faults and not phase.is_after and median_ms is not None:
+            if not phase.faults or phase.is_after:
+                continue
+            if getattr(phase, kind).failed:
+                with_failures.add(tuple(phase.faults))
+            elif median_ms is not None:
                 medians.setdefault(tuple(phase.faults), {})[side.family] = median_ms
+    medians = {faults: own for faults, own in medians.items() if faults not in with_failures}
     if medians and not have_mixed_disks(run.sides.values()):
         faults, by_side = max(medians.items(), key=lambda item: max(item[1].values()))
         names = " + ".join(fault_label(run, number) for number in faults)

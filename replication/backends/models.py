@@ -75,6 +75,7 @@ class Model:
     derived: bool = False  # True: ``outage`` is derived from documented timeouts, not quoted
     statistic: str = ""  # "typical" or "median" if ``outage`` is documented as that, not as a bound
     any_replica_reads: bool = False  # whether default reads go to any replica, not to the leader
+    forwards: bool = field(default=False, kw_only=True)  # whether followers accept writes too
     measured: str = ""  # the row of the real system in the database results, if it has one
     # The model that replaces this one if writes ask for a consistency level, by that level.
     variants: Mapping[str, str] = field(default_factory=dict)

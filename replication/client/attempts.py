@@ -21,6 +21,7 @@ class Attempt:
     deadline_ns: int
     stays_open: str = ""  # the client whose transaction the node keeps open until it has written
     operation_left_ns: int = 0  # until the deadline of the whole operation or transaction
+    via: NodeId = ""  # a follower whose link to ``node`` is used instead of the client's
 
 
 class AttemptSink(Protocol):

@@ -8,6 +8,8 @@ Within one *round*, each node that is not suspected is tried once. Then the call
 each time. An attempt that could be repeated gets the node's adaptive timeout, which grows with
 each timeout of the call (as in RFC 6298). Any other attempt gets all the time that is left.
 Retries after load shedding are limited by ``throttling``, and need the time for another refusal.
+
+A plain client suspects no node, and gives every attempt all the time that is left.
 """
 
 from typing import TypeAlias
@@ -164,7 +166,12 @@ class Call:
         self._timeouts += 1
         self._router.detectors[self.node].record_timeout(now_ns, self.attempt_start_ns)
         self._router.slow_nodes.record_silence(now_ns, self.node)
-        return self._on_node_down(now_ns) if error.definite else self._on_unknown_outcome(now_ns)
+        if error.definite:
+            return self._on_node_down(now_ns)
+        if self._router.is_plain:
+            self.may_have_applied |= self._is_write
+            return None
+        return self._on_unknown_outcome(now_ns)
 
     def resume(self, now_ns: int) -> NextStep:
         """Begin a new round after the pause of a ``Wait`` step."""
@@ -227,10 +234,14 @@ class Call:
         self._router.learn_from_redirect(now_ns, self._key, self.node, hint)
         if self._only_node:
             return None
-        leader = self._router.usable_leader(now_ns, self._key)
+        leader = self._router.redirect_target(now_ns, self._key, hint)
         if leader is None or leader in self._failed_in_round:
             return self._back_off(now_ns)
-        return self._attempt_if_time_left(now_ns, leader)
+        follower = self.node
+        attempt = self._attempt_if_time_left(now_ns, leader)
+        if attempt and self._router.is_plain and self._router.topology.emulates_forwarding:
+            attempt.via = follower
+        return attempt
 
     def _on_unknown_outcome(self, now_ns: int) -> NextStep:
         self._router.leaders.range_containing(self._key).forget(self.node)
@@ -257,7 +268,7 @@ class Call:
         detectors = self._router.detectors
         left = [node for node in self._ordered_nodes(now_ns) if node not in self._failed_in_round]
         for node in left:
-            if not detectors[node].is_suspected(now_ns):
+            if self._router.is_plain or not detectors[node].is_suspected(now_ns):
                 return node
         if self._was_sent_in_round:
             return None
@@ -300,7 +311,8 @@ class Call:
         self.node, self.attempt_start_ns, self._is_outstanding = node, now_ns, True
         self._router.detectors[node].record_request(now_ns)
         timeout_ns = left_ns = self._deadline_ns - now_ns
-        if not self._is_write or self.resends < self._resends_max:
+        is_repeatable = not self._is_write or self.resends < self._resends_max
+        if is_repeatable and not self._router.is_plain:
             timeout_ns = min(left_ns, self.answer_timeout_ns)
         return Attempt(
             node,

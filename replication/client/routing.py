@@ -10,6 +10,9 @@ is unsuitable or fails, all further attempts use one ordered list (Cassandra's "
 
 The clients at one location share what they learn, as the threads of an application share a driver.
 So the cost of noticing a fault does not grow with the number of clients.
+
+A plain client (``Route.PLAIN``) ranks nothing, like gRPC's ``round_robin`` policy. The clients at
+one location take the nodes in turn, and further attempts continue in the same order.
 """
 
 from collections import defaultdict
@@ -48,6 +51,8 @@ class Topology:
     is_multi_leader: bool = False  # every node of this leader-based cluster leads every key
     forwards: bool = False  # followers forward requests instead of redirecting them
     deduplicates: bool = False  # a write that is resent to any node takes effect once
+    # A plain client follows a redirect over the follower's link, as a forwarded request would.
+    emulates_forwarding: bool = False
 
     @classmethod
     def of(
@@ -79,6 +84,7 @@ class SharedState:
         self.joined: list[NodeId] = []  # spares that have become members
         self.rng = Random(client.name)
         self.client_numbers = count()
+        self.turns = count()  # numbers the operations of plain clients
 
 
 class Router:
@@ -105,6 +111,7 @@ class Router:
         is_token_aware = self.is_leaderless and client.route is Route.TOKEN_AWARE
         self.ring = shared.ring if is_token_aware else None
         self.pinned_node = client.home if client.route is Route.PINNED else None
+        self.is_plain = client.route is Route.PLAIN
         self._rotates = client.route is Route.ROUND_ROBIN
         self._reads_at_home = client.route is Route.READS_AT_HOME
         self._prefers_home = prefers_home
@@ -112,11 +119,16 @@ class Router:
         stays_local = self.is_leaderless and client.local_nodes
         self._members = client.local_nodes if stays_local else topology.nodes
         self._spares = () if stays_local else topology.spares
-        self._home = client.home
+        self._home = self._first_home = client.home
         self._number = next(shared.client_numbers)
 
     def begin_operation(self, consistency: int, *, is_write: bool) -> bool:
         """Return whether the next operation is meant for the home node instead of the best one."""
+        if self.is_plain:
+            nodes = self._known_nodes()
+            turn = nodes.index(self._first_home) + next(self._shared.turns)
+            self._home = nodes[turn % len(nodes)]
+            return True
         if self._rotates:
             self._home = next(iter(self._nodes_after_home()), self._home)
             return True
@@ -125,6 +137,8 @@ class Router:
 
     def preferred_node(self, now_ns: int, key: str, *, at_home: bool) -> NodeId | None:
         """Return the leader or the home node if it is suitable, which saves ordering the rest."""
+        if self.is_plain:
+            return self._home
         node = self._home if at_home else self.leaders.range_containing(key).node
         if node is None:
             node = self._home
@@ -141,6 +155,8 @@ class Router:
     def order_nodes(self, now_ns: int, key: str) -> list[NodeId]:
         """Return all nodes, in the order in which an operation on ``key`` tries them."""
         shared, others = self._shared, self._nodes_after_home()
+        if self.is_plain:
+            return [self._home, *others]
         replicas = self.ring.replicas(key) if self.ring else ()
         farthest_ns = max(shared.distances_ns.values(), default=0)
 
@@ -159,8 +175,13 @@ class Router:
             self._home, self._operations_left = nodes[0], OPERATIONS_PER_CHOICE
         return nodes
 
-    def usable_leader(self, now_ns: int, key: str) -> NodeId | None:
-        """Return the known leader of ``key``, unless it has just become silent."""
+    def redirect_target(self, now_ns: int, key: str, hint: NotLeader) -> NodeId | None:
+        """Return the known leader of ``key`` after ``hint``, unless it has just become silent.
+
+        A plain client goes where the hint says.
+        """
+        if self.is_plain:
+            return hint.leader if hint.leader in self._known_nodes() else None
         leader = self.leaders.range_containing(key)
         if leader.node is None:
             return None
@@ -194,7 +215,10 @@ class Router:
     def _add_members(self, spares: Sequence[NodeId]) -> None:
         self._shared.joined += [spare for spare in spares if spare not in self._shared.joined]
 
+    def _known_nodes(self) -> list[NodeId]:
+        return [*self._members, *self._shared.joined]
+
     def _nodes_after_home(self) -> list[NodeId]:
-        nodes = [*self._members, *self._shared.joined]
+        nodes = self._known_nodes()
         home = nodes.index(self._home)
         return [*nodes[home + 1 :], *nodes[:home]]

@@ -389,10 +389,8 @@ class ProcessSystem:
     # Links, clocks and disks.
 
     async def set_links(self, rules: Sequence[LinkRule]) -> Sequence[Evidence]:
-        nodes = frozenset(self._spec.all_nodes)
-        self._client_rules = [
-            rule for rule in rules if not nodes.issuperset((rule.source, rule.destination))
-        ]
+        # The rules between nodes apply to attempts that go through a follower (``Attempt.via``).
+        self._client_rules = rules
         if self._clients is not None:
             self._clients.set_rules(self._client_rules)
         await self._links.set_rules(rules)
@@ -402,7 +400,8 @@ class ProcessSystem:
         await self.statuses([node for node in self._spec.all_nodes if self.is_up(node)])
         counted = self._counters.link_counts(verb)
         if self._clients is not None:
-            counted |= {link: getattr(gate, verb) for link, gate in self._clients.gates.items()}
+            for link, gate in self._clients.gates.items():
+                counted[link] = counted.get(link, 0) + getattr(gate, verb)
         return {link: counted.get(link, 0) for link in links}
 
     async def set_clock(self, node: NodeId, fault: ClockFault) -> tuple[int, int]:

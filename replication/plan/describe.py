@@ -130,6 +130,7 @@ _ROUTE_DESCRIPTIONS = {
     Route.TOKEN_AWARE: "send each operation to the leader or a replica of its key",
     Route.PINNED: "never fail over to another node",
     Route.ROUND_ROBIN: "send each operation to the next node, as a load balancer does",
+    Route.PLAIN: "send to every node in turn, even to one that hangs or is slow",
     Route.READS_AT_HOME: "read from their own node, and fail over if it is unavailable",
 }
 

@@ -27,8 +27,9 @@ class Route(StrEnum):
     FOLLOW = "follow"  # the leader, found by hints; leaderless: the home node, else any other
     PINNED = "pinned"  # only its home node
     READS_AT_HOME = "reads-at-home"  # writes as "follow"; reads go to the home node first
-    ROUND_ROBIN = "round-robin"  # each operation goes to the next node first
+    ROUND_ROBIN = "round-robin"  # each operation goes to the next node, unless that is silent
     TOKEN_AWARE = "token-aware"  # as "follow", but leaderless clients prefer a key's replicas
+    PLAIN = "plain"  # to every node in turn, even to one that is silent or slow
 
 
 @dataclass(frozen=True, slots=True)

@@ -220,6 +220,15 @@ class Plan:
         path = self.backends[family].path
         return load_backend(path).model if path.startswith(LIKE) else None
 
+    def emulates_forwarding(self, family: Family) -> bool:
+        """Return whether a follower of this side would forward what it redirects in a run.
+
+        Built-in nodes forward the requests of a plain gRPC client (``replication.host``), unless
+        they model a product that does not.
+        """
+        backend = load_backend(self.backends[family].path)
+        return backend.create is not None and (backend.model is None or backend.model.forwards)
+
     def arbiters(self, family: Family) -> tuple[NodeId, ...]:
         """Return the voters that the side ``family`` has besides its nodes."""
         choice = self.backends[family]

@@ -36,7 +36,7 @@ from replication.history import (
     Phase,
     extra_client_name,
 )
-from replication.plan.model import CLIENTS_MAX, PlannedClient, PlannedOperation
+from replication.plan.model import CLIENTS_MAX, PlannedClient, PlannedOperation, Route
 from replication.plan.plan import Plan
 from replication.promises import Promises
 from replication.protocol import MILLISECOND_NS, SECOND_NS, Family, StorageResponse
@@ -88,6 +88,8 @@ def session_factory(
 ) -> Callable[[PlannedClient], Session]:
     """Return a function that creates the sessions of the workload on the side ``family``."""
     topology = Topology.of(family, promises, plan.nodes, plan.spares)
+    if plan.clients[0].route is Route.PLAIN:
+        topology = replace(topology, emulates_forwarding=plan.emulates_forwarding(family))
     locations, timeout_ns = Locations(plan), plan.timing.operation_timeout_ns
 
     def create(client: PlannedClient) -> Session:
@@ -394,7 +396,10 @@ class _Client:
     def _submit(self, attempt: Attempt) -> Step | None:
         """Send ``attempt``, and return None to wait, or the next step if it was not sent."""
         self._attempt = attempt
-        if not self._connection.submit(attempt):
+        connection = self._connection
+        if attempt.via:
+            connection = self._driver.target.connect(attempt.via, self)
+        if not connection.submit(attempt):
             self._attempt = None
             return self._session.on_result(self._clock.now_ns(), Unreachable(attempt.node))
         if self._timeout_check_ns is None or self._timeout_check_ns > attempt.deadline_ns:

@@ -77,6 +77,8 @@ def check_run(document: Document, problems: Problems) -> None:
     )
     if run.lab_format in (3, 4) and (workload.route is Route.TOKEN_AWARE or has_transactions):
         here.add("lab_format", "supports neither token-aware routing nor transactions; remove it")
+    if run.lab_format and workload.route is Route.PLAIN:
+        here.add("lab_format", 'does not support the route "plain"; remove it')
     if run.duration == 0:
         here.add("duration", '"0s" is too short, expected more than 0s')
     elif run.warmup >= run.duration and here.is_valid("warmup", "duration"):

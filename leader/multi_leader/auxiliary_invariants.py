@@ -74,7 +74,6 @@ def _check_writes_take_effect(core: AsyncCore, before: dict[str, Siblings], turn
 def _durable_state(core: AsyncCore) -> dict[str, object]:
     log, keys = core.log, core.keys
     return {
-        "origin": core.origin,
         "log positions": log.applied,
         "log": {origin: records for origin, records in log._records.items() if records},
         "versions": {key: encode(siblings) for key, siblings in keys.siblings_by_key.items()},

@@ -11,12 +11,12 @@ from google.protobuf.message import Message
 from leader.multi_leader.home import WriteDeduplicator
 from leader.multi_leader.keys import VALUE_MISMATCH_MESSAGE, KeyStore
 from leader.multi_leader.log import (
-    META,
     Log,
     Positions,
     vector_from_messages,
     vector_includes,
     vector_to_messages,
+    writes_of,
 )
 from leader.multi_leader.peers import Peer, ReplicationRouter
 from leader.multi_leader.settings import MultiLeaderSettings
@@ -40,7 +40,6 @@ from replication.protocol import (
     NodeId,
     Observe,
     Persist,
-    Put,
     Reply,
     Request,
     RequestId,
@@ -57,7 +56,6 @@ from replication.values.versions import Siblings, decode, encode, without_value
 from replication.values.write_ids import SingleKeyWrite, is_retry_of, reused_write_id_error
 from replication.values.writes import WRITE_RESPONSES
 
-ORIGIN: Final = b"origin"
 # The most writes that are buffered because they arrived before their dependencies.
 BUFFERED_RECORDS_MAX: Final = 10_000
 
@@ -99,24 +97,15 @@ class AsyncCore:
         life = begin_lifetime(saved, now.wall_ns)
         self._request_numbers = life.numbers
         self.keys.changes.append(life.record)
-        origin = saved.get(META, ORIGIN)
-        self._life = life.number
-        self._has_restarted = origin is not None
-        if origin is None:
-            self._begin_origin()
-        else:
-            self.origin = origin.decode()
+        # The disk may be an older copy, and a leader accepts writes before a peer could tell it so.
+        # Under an earlier origin, they would reuse the numbers and dots of the lost ones.
+        self.origin = f"{self.node}#{life.number}"
         self.log.load(saved)
         self.keys.load(saved, self.origin)
         self._deduplicator.load(saved)
         role = event_pb2.RoleChanged(role=event_pb2.ROLE_LEADER, leader=self.node)
         self.keys.events.append(event_pb2.Event(role_changed=role))
         return self._collect_effects()
-
-    def _begin_origin(self) -> None:
-        """Number this leader's further writes from 1, under a name that it has never used."""
-        self.origin = self.keys.origin = f"{self.node}#{self._life}"
-        self.keys.changes.append(Put(META, ORIGIN, self.origin.encode()))
 
     def submit(self, now: Instant, request_id: RequestId, request: Request) -> list[Effect]:
         self._now_ns = now.monotonic_ns
@@ -191,9 +180,7 @@ class AsyncCore:
                 self._snapshots.send_next_page(self._now_ns, peer)
             records: list[messages.Record] = []
             if peer.origin and peer.outgoing_snapshot is None:
-                records, needs_snapshot = self.routes.next_batch(
-                    self._now_ns, self.log, peer, self.origin
-                )
+                records, needs_snapshot = self.routes.next_batch(self._now_ns, self.log, peer)
                 if needs_snapshot:
                     self._snapshots.begin_transfer(self._now_ns, peer, next(self._request_numbers))
             if heartbeat or records:
@@ -208,7 +195,7 @@ class AsyncCore:
             control_pb2.PeerStatus(
                 node=peer.node,
                 alive=peer.heard_ns > silent_ns,
-                match_index=peer.applied.get(self.origin, 0),
+                match_index=sum(writes_of(self.node, peer.applied).values()),
             )
             for peer in self.peers.values()
         ]
@@ -334,17 +321,11 @@ class AsyncCore:
     def _send_records(self, to: NodeId, records: list[messages.Record], gap: bool) -> None:
         applied = vector_to_messages(self.log.applied)
         news = messages.News(origin=self.origin, applied=applied, records=records, gap=gap)
-        if self._has_restarted:
-            news.life = self._life
         self._counters["records_sent"] += len(records)
         self._send(to, "news", news)
 
     def _on_peer_update(self, peer: Peer, news: messages.News) -> None:
         peer.record_progress(self._now_ns, news, self._settings.relay_after_ns)
-        if peer.applied.get(self.origin, 0) > self.log.applied.get(self.origin, 0):
-            # This disk is an older copy. Further writes would reuse the numbers and dots of the
-            # lost ones, which the peers send back once they belong to another origin.
-            self._begin_origin()
         self.keys.tombstones.record_peer_progress(peer)
         if len(self._buffered_records) > BUFFERED_RECORDS_MAX:
             self._buffered_records.clear()  # the peers will retransmit them

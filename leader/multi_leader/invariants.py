@@ -33,7 +33,7 @@ Step: TypeAlias = tuple[list[messages.Record], frozenset[tuple[str, int]], int]
 
 
 class AsyncInvariants(Invariants[AsyncCore]):
-    """Checks the invariants of ``async`` mode. A wiped node restarts as a new origin."""
+    """Checks the invariants of ``async`` mode. A node restarts as a new origin."""
 
     def __init__(self, settings: MultiLeaderSettings) -> None:
         self._causal = settings.causal

@@ -4,9 +4,9 @@ from collections.abc import Iterable, Mapping
 from typing import Final, TypeAlias
 
 from leader.v1 import multi_leader_pb2 as messages
-from replication.protocol import Erase, Put, Saved, Write
+from replication.protocol import Erase, NodeId, Put, Saved, Write
 
-Origin: TypeAlias = str  # a leader and the process lifetime that initialised its disk: "n1#17"
+Origin: TypeAlias = str  # a leader and one of its process lifetimes: "n1#17"
 Positions: TypeAlias = dict[Origin, int]  # version vector: by origin, all writes up to that number
 
 SPACE: Final = "log"
@@ -79,6 +79,15 @@ class Log:
     def _make_dropped_positions_write(self) -> Write:
         dropped = messages.News(applied=vector_to_messages(self._dropped))
         return Put(META, DROPPED, dropped.SerializeToString())
+
+
+def leader_of(origin: Origin) -> NodeId:
+    return origin.rpartition("#")[0]
+
+
+def writes_of(leader: NodeId, vector: Positions) -> Positions:
+    """Return the part of ``vector`` that ``leader`` accepted, in any of its process lifetimes."""
+    return {origin: number for origin, number in vector.items() if leader_of(origin) == leader}
 
 
 def vector_includes(one: Mapping[Origin, int], other: Mapping[Origin, int]) -> bool:

@@ -2,7 +2,14 @@
 
 from dataclasses import dataclass, field
 
-from leader.multi_leader.log import Log, Origin, Positions, vector_from_messages, vector_includes
+from leader.multi_leader.log import (
+    Log,
+    Origin,
+    Positions,
+    leader_of,
+    vector_from_messages,
+    vector_includes,
+)
 from leader.multi_leader.settings import MultiLeaderSettings, Topology
 from leader.v1 import multi_leader_pb2 as messages
 from replication.protocol import Membership, NodeId
@@ -28,8 +35,7 @@ class Peer:
 
     node: NodeId
     origin: Origin = ""  # empty until its first message
-    life: int = 0  # the process lifetime that reported ``applied``
-    life_heard_ns: int = 0
+    previous_origin: Origin = ""
     heard_ns: int = 0
     applied: Positions = field(default_factory=dict)  # as reported by the peer
     first_report: Positions | None = None  # ``applied`` when this node first heard from it
@@ -41,21 +47,19 @@ class Peer:
     def record_progress(self, now_ns: int, news: messages.News, silence_ns: int) -> None:
         """Record the peer's progress.
 
-        Reports may be delayed, so progress decreases only with a new origin or process lifetime. A
-        lifetime with a lower number is either over or runs on a restored disk. It counts as new
-        once the higher one has been silent for ``silence_ns``.
+        Reports may be delayed, so progress decreases only with a new origin. A report of the
+        previous origin is ignored, unless the current one has been silent for ``silence_ns``: then
+        the report that replaced it was the delayed one.
         """
+        if news.origin == self.previous_origin and now_ns - self.heard_ns < silence_ns:
+            return
         self.heard_ns = now_ns
         reported = vector_from_messages(news.applied)
         if self.first_report is None:
             self.first_report = reported
-        has_lost_writes = news.life != self.life and not vector_includes(reported, self.applied)
-        may_be_over = news.life < self.life and now_ns - self.life_heard_ns < silence_ns
-        if has_lost_writes and may_be_over and news.origin == self.origin:
-            return
-        self.life, self.life_heard_ns = news.life, now_ns
-        if news.origin != self.origin or has_lost_writes:
-            # The peer has a new disk or an older copy of its disk, or this is its first message.
+        if news.origin != self.origin:
+            # The peer has restarted, possibly with less data, or this is its first message.
+            self.previous_origin = self.origin
             self.origin, self.applied, self.sent, self.last_progress_ns = news.origin, {}, {}, {}
             self.outgoing_snapshot = None
         for origin, number in reported.items():
@@ -82,6 +86,7 @@ class ReplicationRouter:
 
     def __init__(self, membership: Membership, settings: MultiLeaderSettings) -> None:
         members, node = membership.members, membership.node
+        self._node = node
         self._relays = settings.topology is not Topology.ALL
         self._relay_after_ns = settings.relay_after_ns
         self._direct_peers = {member for member in members if member != node}
@@ -92,7 +97,7 @@ class ReplicationRouter:
         elif settings.topology is Topology.STAR and node != members[0]:
             self._direct_peers = {members[0]}
 
-    def should_send(self, now_ns: int, peer: Peer, origin: Origin, own: Origin) -> bool:
+    def should_send(self, now_ns: int, peer: Peer, origin: Origin) -> bool:
         """Return whether this node should send the writes of ``origin`` to ``peer``.
 
         In a ring or a star every node forwards the writes that it receives; in all-to-all none
@@ -101,12 +106,11 @@ class ReplicationRouter:
         only some peers, or if a node on their path failed.
         """
         late_ns = now_ns - peer.last_progress_ns.setdefault(origin, now_ns)
-        at_once = peer.node in self._direct_peers and (self._relays or origin == own)
+        is_own = leader_of(origin) == self._node
+        at_once = peer.node in self._direct_peers and (self._relays or is_own)
         return at_once or late_ns >= self._relay_after_ns
 
-    def next_batch(
-        self, now_ns: int, log: Log, peer: Peer, own: Origin
-    ) -> tuple[list[messages.Record], bool]:
+    def next_batch(self, now_ns: int, log: Log, peer: Peer) -> tuple[list[messages.Record], bool]:
         """Return the records to send to ``peer`` now, and whether it needs a snapshot."""
         batch: list[messages.Record] = []
         size = 0
@@ -115,7 +119,7 @@ class ReplicationRouter:
                 peer.last_progress_ns[origin] = now_ns
                 continue
             sent = peer.sent.get(origin, 0)
-            if sent >= number or not self.should_send(now_ns, peer, origin, own):
+            if sent >= number or not self.should_send(now_ns, peer, origin):
                 continue
             if not log.has_records_after(origin, sent):
                 return [], True

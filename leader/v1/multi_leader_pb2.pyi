@@ -75,13 +75,10 @@ class News(_message.Message):
     APPLIED_FIELD_NUMBER: _builtins.int
     RECORDS_FIELD_NUMBER: _builtins.int
     GAP_FIELD_NUMBER: _builtins.int
-    LIFE_FIELD_NUMBER: _builtins.int
     origin: _builtins.str
     """origin id of the sender's own writes"""
     gap: _builtins.bool
     """recent records do not follow `applied`: resend from there"""
-    life: _builtins.int
-    """the sender's process lifetime; 0: the one in which its disk was created"""
     @_builtins.property
     def applied(self) -> _containers.RepeatedCompositeFieldContainer[Global___Position]:
         """by origin"""
@@ -97,11 +94,10 @@ class News(_message.Message):
         applied: _abc.Iterable[Global___Position] | None = ...,
         records: _abc.Iterable[Global___Record] | None = ...,
         gap: _builtins.bool = ...,
-        life: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["applied", b"applied", "gap", b"gap", "life", b"life", "origin", b"origin", "records", b"records"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["applied", b"applied", "gap", b"gap", "origin", b"origin", "records", b"records"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -116,7 +112,7 @@ class Position(_message.Message):
     ORIGIN_FIELD_NUMBER: _builtins.int
     NUMBER_FIELD_NUMBER: _builtins.int
     origin: _builtins.str
-    """a node, and the process lifetime in which its disk was created"""
+    """a node, and one of its process lifetimes"""
     number: _builtins.int
     def __init__(
         self,

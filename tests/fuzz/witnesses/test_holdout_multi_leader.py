@@ -24,6 +24,8 @@ def test_a_leader_that_restarts_during_a_snapshot_gets_all_keys():
     cluster.run(100 * MS, drop=lambda _: True)
     cluster.run(SECOND, drop=lambda envelope: envelope.message.page.page >= 2)
     cluster.start("n2")
+    # A page arrives before the sender learns of the restart.
+    cluster.run(100 * MS, drop=lambda envelope: envelope.kind == "news")
     cluster.run(2 * SECOND)
     assert [cluster.read("n2", key) for key in keys] == [[b"v"]] * len(keys)
 

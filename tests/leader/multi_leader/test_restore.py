@@ -29,6 +29,44 @@ def test_a_restored_leader_gets_its_own_writes_back_and_reuses_none_of_their_num
         assert cluster.read_all_nodes(key) == [[b"1"]] * 3
 
 
+@pytest.mark.parametrize("key", ["k", "other"])
+def test_a_write_to_a_restored_leader_that_has_heard_no_peer_converges(key):
+    cluster = MultiLeaderCluster(versions=Versions.DVV)
+    backup = deepcopy(cluster.disks["n3"])
+    cluster.write("n3", "k", b"1", "c")
+    cluster.run(200 * MS)
+    restore_n3(cluster, backup)
+    cluster.write("n3", key, b"2", "d")
+    cluster.run(SECOND)
+    expected = {"k": [b"1", b"2"]} if key == "k" else {"k": [b"1"], key: [b"2"]}
+    for name, values in expected.items():
+        assert cluster.read_all_nodes(name) == [values] * 3
+
+
+def test_a_restarted_leader_sends_its_earlier_writes_without_waiting_for_a_relay():
+    cluster = MultiLeaderCluster(relay_after_ns=10 * SECOND)
+    cluster.write("n3", "k", b"1", "c")
+    cluster.settle(lambda _: True)
+    cluster.start("n3")
+    cluster.run(200 * MS)
+    assert cluster.read_all_nodes("k") == [[b"1"]] * 3
+    assert [peer.match_index for peer in cluster.cores["n3"].status().peers] == [1, 1]
+
+
+def test_a_tombstone_outlasts_a_write_that_a_leader_made_before_its_restart():
+    def has_records_of_n3(envelope):
+        return envelope.sender == "n3" and bool(envelope.message.news.records)
+
+    cluster = MultiLeaderCluster(versions=Versions.HLC)
+    cluster.write("n3", "k", b"old", "c")
+    cluster.run(10 * MS, has_records_of_n3)
+    cluster.start("n3")
+    cluster.submit("n1", delete("k", "d", 1))
+    cluster.run(SECOND, has_records_of_n3)
+    cluster.run(2 * SECOND)
+    assert cluster.read_all_nodes("k") == [[]] * 3
+
+
 @pytest.mark.parametrize("versions", [Versions.DVV, Versions.HLC])
 def test_a_restored_leader_drops_what_was_deleted_and_purged_and_keeps_its_new_writes(versions):
     cluster = MultiLeaderCluster(versions=versions)

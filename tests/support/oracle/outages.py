@@ -98,6 +98,8 @@ def _longest_outage(run: Run, is_write: bool, *, of_failovers: bool = False) -> 
     reads_locally = not is_write and run.settings.get("default_read") == "local"
     leaderless = [] if reads_locally else _intervals_without_leader(run)
     quorumless = intervals_without_quorum(run, is_write)
+    # Between regions, the latency of the next request would make an outage of any short interval.
+    lasting = [(start, end) for start, end in quorumless if end - start >= NOTICEABLE_NS]
     # Without a quorum there is no election to prove the outage, so that takes more failures.
     elections_ns = [leadership.start_ns for leadership in leaderships(run)]
     healings_ns = [failover.fault.healing_ns for failover in find_failovers(run)]
@@ -126,7 +128,7 @@ def _longest_outage(run: Run, is_write: bool, *, of_failovers: bool = False) -> 
         if of_failovers and not any(map(has_failover_report, faults)):
             victims = []  # it counts only if its fault changed the leader
         failover_ns = _unserved_ns(run, gap, victims, leaderless)
-        no_quorum_ns = _unserved_ns(run, gap, victims, quorumless)
+        no_quorum_ns = _unserved_ns(run, gap, victims, lasting)
         low_ns = max(low_ns, failover_ns, no_quorum_ns)
         # A request that an earlier fault blocks or delays does not show the outage.
         new_victims = sum(op.intended_ns >= gap.start_ns for op in victims)

@@ -119,7 +119,12 @@ class Call:
         self._is_outstanding = False
         router.detectors[node].record_success(now_ns, latency_ns)
         router.throttle.record_success(node)
-        if not router.follows_leader:
+        has_choice = router.has_choice(at_home=self._at_home)
+        if has_choice and self._was_redirected:
+            # The other nodes do not serve this request after all.
+            router.slow_nodes.forget(node)
+            has_choice = False
+        if has_choice:
             router.slow_nodes.record(now_ns, node, latency_ns, is_write=self._is_write)
             if router.ring and response.served.HasField("ring"):
                 router.learn_ring(response.served.ring)
@@ -148,7 +153,7 @@ class Call:
         detector.record_answer(now_ns)
         if error.definite:
             return self._on_refusal(now_ns, error)
-        if not router.follows_leader:
+        if router.has_choice(at_home=self._at_home) and not self._was_redirected:
             if not is_connection_lost:
                 router.slow_nodes.record_slow(now_ns, self.node, is_write=self._is_write)
         elif isinstance(error, QuorumTimeout) and not (self._is_write or has_timed_out_before):
@@ -194,6 +199,10 @@ class Call:
             self._is_outstanding = False
             self.may_have_applied |= self._is_write
             self._router.detectors[self.node].record_cancellation()
+
+    @property
+    def _was_redirected(self) -> bool:
+        return self.redirects > 0 and self._router.follows_leader
 
     def _is_connection_lost(self, error: OperationError) -> bool:
         if isinstance(error, Indefinite):

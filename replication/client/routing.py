@@ -1,7 +1,8 @@
 """Chooses the nodes for an operation, like the load balancing policy of a driver. No I/O.
 
-An operation goes to the known leader of its key, or else to the client's home node. If that node
-is unsuitable or fails, all further attempts use one ordered list (Cassandra's "query plan"):
+An operation goes to the known leader of its key, or else to the client's home node. Where followers
+forward, no leader is learned unless a node redirects. If the first node is unsuitable or fails, all
+further attempts use one ordered list (Cassandra's "query plan"):
 
 1. the key's replicas before other nodes, if the client is token-aware;
 2. near before far, where a slow node counts as far;
@@ -106,7 +107,7 @@ class Router:
         self.throttle = shared.throttle
         self.is_leaderless = topology.family is Family.LEADERLESS
         self.follows_leader = not (self.is_leaderless or topology.is_multi_leader)
-        # Where followers forward, the "leader" is just the node that serves this client.
+        # Where followers forward, the "leader" is just a node that served after others refused.
         self.leaders = LeaderCache() if topology.forwards else shared.leaders
         is_token_aware = self.is_leaderless and client.route is Route.TOKEN_AWARE
         self.ring = shared.ring if is_token_aware else None
@@ -135,10 +136,18 @@ class Router:
         is_local = consistency == storage_pb2.CONSISTENCY_LOCAL
         return is_local or (self._reads_at_home and not is_write)
 
+    def has_choice(self, *, at_home: bool) -> bool:
+        """Return whether several nodes can serve an operation, so that a slow one can be left."""
+        if not self.follows_leader:
+            return True
+        return not self._rotates and (at_home or self.topology.forwards)
+
     def preferred_node(self, now_ns: int, key: str, *, at_home: bool) -> NodeId | None:
         """Return the leader or the home node if it is suitable, which saves ordering the rest."""
         if self.is_plain:
             return self._home
+        if at_home and self._should_leave_home(now_ns):
+            return None
         node = self._home if at_home else self.leaders.range_containing(key).node
         if node is None:
             node = self._home
@@ -150,6 +159,8 @@ class Router:
                 return None
             if self.ring and node not in (self.ring.replicas(key) or (node,)):
                 return None
+        elif self.topology.forwards and not at_home and self.slow_nodes.is_slow(now_ns, node):
+            return None
         return None if self.detectors[node].is_suspected(now_ns) else node
 
     def order_nodes(self, now_ns: int, key: str) -> list[NodeId]:
@@ -211,6 +222,10 @@ class Router:
         self._shared.ring.update(ring)
         members = {node for partition in ring.partitions for node in partition.replicas}
         self._add_members([spare for spare in self._spares if spare in members])
+
+    def _should_leave_home(self, now_ns: int) -> bool:
+        """Return whether a read that is meant for the home node should go to a faster one."""
+        return not self._rotates and self.slow_nodes.has_slow_reads(now_ns, self._home)
 
     def _add_members(self, spares: Sequence[NodeId]) -> None:
         self._shared.joined += [spare for spare in spares if spare not in self._shared.joined]

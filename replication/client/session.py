@@ -59,6 +59,7 @@ class Session:
     """
 
     call_type: ClassVar[type[Call]] = Call
+    router_type: ClassVar[type[Router]] = Router
 
     def __init__(
         self,
@@ -70,7 +71,7 @@ class Session:
         """``shared`` has what this client learns together with the others at its location."""
         self.client = client
         self.recorder = Recorder(topology.family)
-        self._router = Router(client, topology, shared)
+        self._router = self.router_type(client, topology, shared)
         self._resends = allowed_resends(client, topology)
         self._timeout_ns = operation_timeout_ns
         self._last_latency_ns = 0  # of the last successful attempt

@@ -1,4 +1,4 @@
-"""Latency-aware node selection for clients that may ask any node.
+"""Latency-aware node selection for requests that several nodes can serve.
 
 A node with a slow disk or slow links to its peers still answers, late or with a timeout error of
 its own, so the failure detector never suspects it. Like the latency-aware policy of Cassandra's
@@ -57,10 +57,14 @@ class SlowNodeTracker:
             self._avoid_until_ns.clear()
 
     def forget(self, node: NodeId) -> None:
-        """Drop the samples of a node that is down. They say nothing about its next process."""
+        """Drop the samples of a node that is down, or that no other node can replace."""
         self._slow_since_ns.pop(node, None)
         self._avoid_until_ns.pop(node, None)
 
     def is_slow(self, now_ns: int, node: NodeId) -> bool:
         """Return whether other nodes should be preferred to ``node``."""
         return self._avoid_until_ns.get(node, now_ns) > now_ns
+
+    def has_slow_reads(self, now_ns: int, node: NodeId) -> bool:
+        """Return whether ``node`` is slow, and not only for writes."""
+        return self.is_slow(now_ns, node) and False in self._slow_since_ns[node]

@@ -9,6 +9,7 @@ from replication.client.slow_nodes import AVOID_NS
 from replication.errors import (
     Conflict,
     Indefinite,
+    NotLeader,
     OperationError,
     QuorumTimeout,
     QuorumUnreachable,
@@ -133,3 +134,67 @@ def test_client_returns_to_a_slow_node_if_the_next_one_is_silent(
 ) -> None:
     asked = nodes_asked_after([TIMEOUT, TIMEOUT, silence, OK, OK])
     assert asked == ["n1", "n1", "n2", "n1", "n1"]
+
+
+def serve(
+    session: Session, second: int, kind: OperationKind, latency_ms: int, leader: str = ""
+) -> str:
+    """Serve an operation and return its first node. Other nodes redirect to ``leader``, if any."""
+    planned = PlannedOperation("c1", second + 1, None, kind, "k", value="v")
+    attempt = session.begin(second * SECOND_NS, planned, index=second, phase=Phase.LOAD)
+    assert isinstance(attempt, Attempt)
+    if leader and attempt.node != leader:
+        session.on_result(second * SECOND_NS, NotLeader(leader, 1))
+    response = OK if kind.is_write else storage_pb2.GetResponse()
+    session.on_result(second * SECOND_NS + latency_ms * MILLISECOND_NS, response)
+    return attempt.node
+
+
+def make_session(family: Family, route: Route, *, forwards: bool = False) -> Session:
+    topology = Topology(family, ("n1", "n2"), forwards=forwards)
+    return Session(PlannedClient("c1", "n1", route), topology, SECOND_NS)
+
+
+@pytest.mark.parametrize(
+    ("family", "route", "forwards", "kind"),
+    [
+        (Family.LEADER, Route.FOLLOW, True, OperationKind.PUT),
+        (Family.LEADER, Route.FOLLOW, True, OperationKind.GET),
+        (Family.LEADER, Route.READS_AT_HOME, False, OperationKind.GET),
+        (Family.LEADERLESS, Route.READS_AT_HOME, False, OperationKind.GET),
+    ],
+)
+def test_requests_that_any_node_serves_move_as_on_dynamo(
+    family: Family, route: Route, forwards: bool, kind: OperationKind
+) -> None:
+    session = make_session(family, route, forwards=forwards)
+    latencies_ms = [2, 100, 100, *[2] * (AVOID_NS // SECOND_NS + 1)]
+    nodes = [serve(session, second, kind, ms) for second, ms in enumerate(latencies_ms)]
+    assert nodes == nodes_asked(latencies_ms)
+
+
+@pytest.mark.parametrize("family", Family)
+def test_slow_writes_do_not_move_fast_reads_from_home(family: Family) -> None:
+    session = make_session(family, Route.READS_AT_HOME, forwards=family is Family.LEADER)
+    for second, latency_ms in enumerate([2, 100, 100]):
+        serve(session, second, OperationKind.PUT, latency_ms)
+    assert serve(session, 3, OperationKind.PUT, 2) == "n2"
+    assert serve(session, 4, OperationKind.GET, 2) == "n1"
+
+
+def test_client_returns_to_a_slow_node_to_which_the_others_redirect() -> None:
+    session = make_session(Family.LEADER, Route.FOLLOW, forwards=True)
+    nodes = []
+    for second, latency_ms in enumerate([2, 100, 100, 100, 100]):
+        nodes.append(serve(session, second, OperationKind.PUT, latency_ms, leader="n1"))
+    assert nodes == ["n1", "n1", "n1", "n2", "n1"]
+
+
+@pytest.mark.parametrize("route", [Route.ROUND_ROBIN, Route.PLAIN])
+@pytest.mark.parametrize("family", Family)
+def test_a_rotating_client_keeps_using_a_slow_node(family: Family, route: Route) -> None:
+    session = make_session(family, route, forwards=family is Family.LEADER)
+    nodes = [
+        serve(session, second, OperationKind.GET, ms) for second, ms in enumerate([2, 100] * 5)
+    ]
+    assert nodes == nodes[:2] * 5

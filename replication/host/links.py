@@ -8,8 +8,10 @@ operations have their own flow control (``forwarding_queue``).
 ``protos/replication/v1/peer.proto`` defines the wire format.
 
 A link never blocks the node and never keeps a message for long: messages that the peer does not
-accept in time are dropped and counted, as the protocols allow. It retries forever: a peer that
-comes back is reconnected within about a tenth of a second.
+accept in time are dropped and counted, as the protocols allow. It retries forever, and at once when
+the peer connects to this node. Each direction has its own connection, so a peer that returns is
+heard before it can be reached. Messages to it then wait for the connection: dropping them would
+lose the protocol's first reaction to its return, such as hints or missing log entries.
 """
 
 import asyncio
@@ -134,6 +136,9 @@ class Link:
         self._heard_at_s = 0.0
         self._is_frame_scheduled = False
         self._unreachable = False  # messages are dropped at once
+        self._is_logged_as_down = False
+        # Set if the peer has connected to this node since the latest attempt to connect to it.
+        self._peer_connected = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
         self.messages_sent = 0
         self.bytes_sent = 0
@@ -175,6 +180,8 @@ class Link:
         if self._incoming is not None:
             self._incoming.transport.abort()
         self._incoming = incoming
+        self._peer_connected.set()
+        self._resume_queueing()
 
     def send(self, message: bytes) -> None:
         """Queue a message for the peer without blocking.
@@ -231,6 +238,7 @@ class Link:
         then been delivered already.
         """
         self._heard_at_s = time.monotonic()
+        self._resume_queueing()
         for probe in probes:
             # Timestamp the probe after the callbacks already queued on the event loop.
             asyncio.get_running_loop().call_soon(self._record_probe, probe)
@@ -326,6 +334,7 @@ class Link:
             await self._has_output.wait()
         loop = asyncio.get_running_loop()
         while True:
+            self._peer_connected.clear()
             try:
                 async with asyncio.timeout(CONNECT_TIMEOUT_SECONDS):
                     transport, outgoing = await loop.create_connection(
@@ -345,7 +354,9 @@ class Link:
                     self._on_connection_lost(await outgoing.ended)
                 finally:
                     transport.abort()
-            await asyncio.sleep(RETRY_SECONDS)
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(RETRY_SECONDS):
+                    await self._peer_connected.wait()
 
     def _new_connection(self) -> OutboundConnection:
         def answer_challenge(challenge: bytes) -> None:
@@ -358,6 +369,7 @@ class Link:
         return outgoing
 
     def _expect_ack(self) -> None:
+        self._cancel_ack_timer()
         self._ack_timer = asyncio.get_running_loop().call_later(
             STALL_SECONDS, self._mark_unreachable, "stalled", "no answer"
         )
@@ -386,8 +398,9 @@ class Link:
         self.forwarding.on_ack()
         self._cancel_ack_timer()
         self._heard_at_s = time.monotonic()
-        if self._unreachable:
+        if self._is_logged_as_down:
             log.info("link=up peer=%s", self.peer)
+        self._is_logged_as_down = False
         self._unreachable = False
         self.connected = True
         self.flush()
@@ -403,11 +416,25 @@ class Link:
 
     def _on_connection_lost(self, reason: str) -> None:
         self._cancel_ack_timer()
-        self._mark_unreachable("down", reason)
+        if self._peer_connected.is_set():
+            # The failure may be that of the peer's previous process. The next attempt decides.
+            self.connected = False
+        else:
+            self._mark_unreachable("down", reason)
+
+    def _resume_queueing(self) -> None:
+        """Keep messages for a peer that was heard, until its connection fails or stalls again."""
+        if not self._unreachable:
+            return
+        self._unreachable = False
+        if self._ack_timer is not None:
+            # The timer has expired if the connection is stalled.
+            self._expect_ack()
 
     def _mark_unreachable(self, state: str, reason: str) -> None:
-        if not self._unreachable:
+        if not self._is_logged_as_down:
             log.info("link=%s peer=%s detail=%r", state, self.peer, reason)
+        self._is_logged_as_down = True
         self._unreachable = True
         self.connected = False
         # Queued messages would be stale by then.

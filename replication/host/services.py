@@ -41,6 +41,7 @@ UNANSWERED_MAX = 4096  # operations of one stream whose results are not written 
 UNTIMED_QUEUED_MAX = 64
 RESPONSE_BYTES = 1024 * 1024  # of results; at this size a new response is started
 PARSED_BYTES_PER_TURN = 1024 * 1024
+_NO_REQUEST = "the operation has no request"
 _StreamContext = grpc.aio.ServicerContext[storage_pb2.PipelineRequest, storage_pb2.PipelineResponse]
 
 
@@ -77,6 +78,7 @@ class PipelineCall:
         self._no_more_requests = False
         self._is_closed = False
         self._is_stopping = False
+        self._is_probe = False  # the client only asks whether the node is still stopping
 
     def announce_stop(self) -> None:
         """Ask the client to end the stream. What it sends until then is still answered."""
@@ -88,7 +90,9 @@ class PipelineCall:
     @property
     def is_drained(self) -> bool:
         """Whether the node may close this stream, although the client has not ended it."""
-        return not self._unanswered and not _has_flag(self._context, DRAIN_METADATA)
+        if self._unanswered:
+            return False
+        return self._is_probe or not _has_flag(self._context, DRAIN_METADATA)
 
     async def run(self) -> None:
         """Serve the stream until the client has stopped sending and has received all results."""
@@ -173,7 +177,15 @@ class PipelineCall:
 
     def _submit(self, operations: list[storage_pb2.PipelineOperation], since_ns: int) -> None:
         self._unanswered += len(operations)
-        self._node.submit_batch(self, operations, since_ns)
+        self._is_probe = self._is_stopping and not any(
+            operation.WhichOneof("request") for operation in operations
+        )
+        if self._is_probe:
+            # The node would count a refusal, and stay for a client that only waits for its exit.
+            for operation in operations:
+                self.complete(operation.number, InvalidRequest(_NO_REQUEST))
+        else:
+            self._node.submit_batch(self, operations, since_ns)
 
     def unpack(
         self, operation: storage_pb2.PipelineOperation, deadline_ns: int
@@ -181,7 +193,7 @@ class PipelineCall:
         """Return the request of ``operation``. If it is invalid, answer it and return None."""
         kind = operation.WhichOneof("request")
         if kind is None:
-            self.complete(operation.number, InvalidRequest("the operation has no request"))
+            self.complete(operation.number, InvalidRequest(_NO_REQUEST))
             return None
         body: StorageRequest = getattr(operation, kind)
         if (problem := self._check(body)) is not None:

@@ -572,3 +572,81 @@ def test_heartbeat_waits_for_at_most_one_window_of_forwarded_results(
         assert not link.forwarding
 
     with_peer(scenario)
+
+
+def test_reply_to_the_first_message_of_a_restarted_peer_arrives(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """Without waiting for the next attempt to connect. Dynamo's reply is its first hints."""
+    monkeypatch.setattr(links_module, "RETRY_SECONDS", 3600)
+    monkeypatch.setattr(links_module, "STALL_SECONDS", 3600)
+    received: list[Message] = []
+    bugs: list[BaseException] = []
+    reply = event_pb2.Event(node="reply")
+
+    async def listen(link: Link, listener: socket.socket) -> asyncio.Server:
+        return await asyncio.get_running_loop().create_server(
+            lambda: links_module.InboundConnection({link.peer: link}, SECRET), sock=listener
+        )
+
+    async def scenario(first: socket.socket, second: socket.socket) -> None:
+        survivor = Link("n1", "n2", f"127.0.0.1:{second.getsockname()[1]}", SECRET, Random(), parse)
+        restarted = Link("n2", "n1", f"127.0.0.1:{first.getsockname()[1]}", SECRET, Random(), parse)
+        survivor.start(lambda *_: survivor.send(reply.SerializeToString()), bugs.append)
+        survivor.send(b"")
+        await eventually(lambda: survivor.queue_dropped == 1, "the connection is refused")
+        servers = [await listen(survivor, first), await listen(restarted, second)]
+        restarted.start(lambda _sender, message: received.append(message), bugs.append)
+        restarted.send(b"")
+        try:
+            await eventually(lambda: received, "the reply arrives")
+        finally:
+            await survivor.stop()
+            await restarted.stop()
+            for server in servers:
+                server.close()
+
+    with socket.socket() as first, socket.socket() as second:
+        first.bind(("127.0.0.1", 0))
+        second.bind(("127.0.0.1", 0))
+        asyncio.run(scenario(first, second))
+    assert (received, bugs) == ([reply], [])
+
+
+@pytest.mark.parametrize("acknowledges", [True, False])
+def test_reply_to_a_resumed_peer_waits_until_it_acknowledges_or_stalls_again(
+    acknowledges: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(links_module, "SILENCE_SECONDS", 0)
+
+    async def scenario(peer: FakePeer, link: Link) -> None:
+        await eventually(lambda: link.connected, "the link is up")
+        monkeypatch.setattr(links_module, "STALL_SECONDS", 0)
+        link.send(b"before")
+        await eventually(lambda: peer.unanswered and not link.connected, "the link stalls")
+        monkeypatch.setattr(links_module, "STALL_SECONDS", 3600 if acknowledges else 0)
+        link.deliver_inbound([b""])
+        link.send(b"reply")
+        assert link.queue_dropped == 0
+        if acknowledges:
+            await wait_for_messages(peer, 2)
+        else:
+            await eventually(lambda: link.queue_dropped == 1, "the reply is dropped")
+
+    with_peer(scenario)
+
+
+def test_peer_that_is_heard_during_the_handshake_leaves_no_timer() -> None:
+    """That timer would stall a healthy link, and no acknowledgement would end the stall."""
+
+    async def scenario() -> None:
+        link = Link("n1", "n2", "", SECRET, Random(1), parse)
+        link._on_connection_lost("refused")
+        link._expect_ack()
+        timers = [link._ack_timer]
+        link.deliver_inbound([])
+        timers.append(link._ack_timer)
+        link._on_ack(b"")
+        assert all(timer.cancelled() for timer in timers)
+
+    asyncio.run(scenario())

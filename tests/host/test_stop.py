@@ -113,3 +113,26 @@ def test_busy_stream_has_no_indefinite_result_across_restarts(
     run_on_one_node(tmp_path, scenario)
     # On a busy machine, the node also sheds some.
     assert set(map(type, results)) - {Overloaded} == {storage_pb2.PutResponse, TryAgain}
+
+
+def test_client_that_probes_for_the_restart_does_not_delay_the_stop(tmp_path: Path) -> None:
+    """A primary that stays sends heartbeats, so that no standby takes over."""
+
+    async def scenario(nodes: Nodes, client: Client) -> None:
+        host = nodes.processes["n1"]
+        await host._drain()
+        stream = client.storage.Pipeline(metadata=[(DRAIN_METADATA, "1")])
+        probe = storage_pb2.PipelineRequest(operations=[storage_pb2.PipelineOperation()])
+        await stream.write(probe)
+        while not (response := await stream.read()).results:
+            assert response.stopping
+        assert response.stopping
+        assert host.node.inbox_refused == 0
+        await eventually(lambda: host._storage.is_drained, "the open stream does not count")
+        await stream.write(pipeline_request([client.put_request("k")]))
+        await stream.read()
+        assert host.node.inbox_refused == 1
+        assert not host._storage.is_drained
+        stream.cancel()
+
+    run_on_one_node(tmp_path, scenario)

@@ -27,6 +27,7 @@ from replication.fuzz.timed_faults import (
 from replication.fuzz.triggered_faults import draw_message_faults, draw_triggered_faults
 from replication.node.message_kinds import message_kinds
 from replication.plan.fault_kinds import fault_spec
+from replication.plan.parts import default_to_slow_restart
 from replication.plan.placement import uses_per_region_placement
 from replication.plan.regions import REGIONS_MAX
 from replication.plan.scenario import read_scenario
@@ -152,6 +153,9 @@ def _draw_base_scenario(
         ),
         "fault": [] if limits.faults[1] else [*raw.get("fault", [])],
     }
+    # A seed's interleaving must not depend on the fitted times. A stated start implies this.
+    if "start" not in drawn["simulation"].get("processor", {}):
+        drawn = default_to_slow_restart(drawn)
     drawn["run"]["duration"] = duration_text(whole_ns)
     if limits.settle is not None:
         drawn["run"]["settle"] = duration_text(limits.settle)

@@ -164,12 +164,12 @@ def scenarios_with_simpler_fault_timing(tables: Tables, fault: Tables) -> Iterat
 def without_simulation_setting(tables: Tables, table: str, key: str | None = None) -> Tables:
     """Return the scenario without one ``[simulation]`` table, or without one key of that table.
 
-    CPU costs stay, because the scenario would otherwise depend on the fitted defaults.
+    CPU costs and ``restart`` stay, or the scenario would depend on the fitted defaults.
     """
     changed = deepcopy(tables)
     if key is None:
         removed = changed["simulation"].pop(table)
-        if costs := {name: value for name, value in removed.items() if name in CPU_COST_KEYS}:
+        if costs := {name: value for name, value in removed.items() if name in FITTED_KEYS}:
             changed["simulation"][table] = costs
     else:
         changed["simulation"][table].pop(key)
@@ -200,7 +200,8 @@ MARGIN_NS = 200 * MILLISECOND_NS  # load after the last event
 SETTLE_NS = 2_000 * MILLISECOND_NS
 SAMPLE_SEEDS = 12
 TRIES_MIN, TRIES_MAX = 3, 40
-CPU_COST_KEYS = ("turn", "message", "request", "entry", "event")  # of ``simulation.processor``
+# The keys of ``simulation.processor`` that replace fitted defaults.
+FITTED_KEYS = ("turn", "message", "request", "entry", "event", "restart")
 SIMULATIONS_MAX = 3_000
 RATE_MIN = 10.0  # operations per second
 EMPTY_TRIES_FACTOR = 4
@@ -499,7 +500,7 @@ class _ScenarioShrinker:
         """Try the scenario with the default network, clocks, disks and restarts, and on 3 nodes."""
         simulation = self.best.get("simulation", {})
         for table in ("network", "clock", "disk", "processor"):
-            if simulation.get(table, {}).keys() - CPU_COST_KEYS:
+            if simulation.get(table, {}).keys() - FITTED_KEYS:
                 self._accept_if_failing(without_simulation_setting(self.best, table))
         for kind in ("loss", "duplicate", "reorder"):
             if self.best.get("simulation", {}).get("network", {}).get(kind):

@@ -87,6 +87,7 @@ def delay_range_ns(delay: Delay) -> tuple[int, int]:
 
 
 MICROSECOND_NS = 1_000
+CONNECT_NS = 80 * MILLISECOND_NS
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,9 +144,12 @@ class ProcessorSettings:
     A turn begins ``turn_ns`` after its first input arrives and handles all inputs received by then.
     Its effects are emitted when it ends, and new inputs wait until then, so a node can saturate.
     ``requests_max`` bounds the operations accepted but not yet answered, ``messages_max`` the
-    frames waiting for a turn. Peers close a connection that accepts no data for ``stall_ns``, and
-    connect to a started or restarted process within ``reconnect_ns``; messages sent in between are
-    lost.
+    frames waiting for a turn.
+
+    The times to stop and start are fitted by ``tests/benchmarks/restart_times.py``. Peers drop
+    their messages to a node that has been paused for ``stall_ns``. After a start or such a pause,
+    its links lose messages for up to ``reconnect_ns``. If that is None, they lose none, like those
+    of ``replication.host.links``, except while the whole cluster starts.
     """
 
     turn_ns: int = 100 * MICROSECOND_NS
@@ -153,10 +157,10 @@ class ProcessorSettings:
     request_ns: int | None = None
     requests_max: int = 8192
     messages_max: int = 16_384
-    stall_ns: int = 500 * MILLISECOND_NS
-    reconnect_ns: int = 80 * MILLISECOND_NS
-    start_ns: int = 350 * MILLISECOND_NS  # from exec to serving, of a restarted process
-    start_jitter_ns: int = 100 * MILLISECOND_NS
+    stall_ns: int = 750 * MILLISECOND_NS
+    reconnect_ns: int | None = None
+    start_ns: int = 30 * MILLISECOND_NS  # from fork to serving, of a restarted process
+    start_jitter_ns: int = 30 * MILLISECOND_NS
     start_spread_ns: int = 5 * MILLISECOND_NS  # all members start within this interval
     requests_first: bool = False  # a real node reads its sockets in any order
     entry_ns: int | None = None
@@ -165,6 +169,12 @@ class ProcessorSettings:
     # A node with a CPU share also pays for waking up with cold caches, and for reading its sockets
     # while it waits. This is charged to the share for each turn, and adds no latency of its own.
     throttling_ns: int = 1_727 * MICROSECOND_NS
+    stop_ns: int = 40 * MILLISECOND_NS  # the shortest graceful stop
+
+    @property
+    def first_connect_ns(self) -> int:
+        """The time within which the members of a new cluster connect to each other."""
+        return CONNECT_NS if self.reconnect_ns is None else self.reconnect_ns
 
     def costs_of(self, defaults: CpuCosts) -> CpuCosts:
         """Return a protocol's costs: those that are stated here, and otherwise ``defaults``."""
@@ -175,6 +185,21 @@ class ProcessorSettings:
 def with_default_costs(processor: ProcessorSettings, backend: Backend) -> ProcessorSettings:
     """Return ``processor`` with the backend's costs in place of those that it leaves open."""
     return replace(processor, **asdict(processor.costs_of(backend.cpu_costs)))
+
+
+def with_slow_restart(processor: ProcessorSettings) -> ProcessorSettings:
+    """Return ``processor`` with the times of ``restart = "slow"``.
+
+    Labs, fuzz seeds and stored plans depend on these values, so they never change.
+    """
+    return replace(
+        processor,
+        stall_ns=500 * MILLISECOND_NS,
+        reconnect_ns=80 * MILLISECOND_NS,
+        start_ns=350 * MILLISECOND_NS,
+        start_jitter_ns=100 * MILLISECOND_NS,
+        stop_ns=0,
+    )
 
 
 # The starting point of a scenario that states a cost for a turn, a message or a request, but none

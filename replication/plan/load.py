@@ -22,6 +22,7 @@ from replication.plan.model_settings import (
     subtable,
     system_name,
 )
+from replication.plan.parts import default_to_slow_restart
 from replication.plan.plan import Plan
 from replication.plan.scenario import Scenario, read_scenario
 from replication.plan.scenario_topics import OTHER_TOPIC, TOPICS
@@ -462,7 +463,7 @@ def _apply_variant(tables: dict[str, Any], name: str, source: str) -> dict[str, 
 class _StoredPlan(msgspec.Struct):
     """The fields of plan.json that are needed to rebuild a plan."""
 
-    format: Literal[1, 2]
+    format: Literal[1, 2, 3]
     name: str
     seed: Annotated[int, msgspec.Meta(ge=0)]
     scenario: dict[str, Any]
@@ -483,6 +484,8 @@ def read_plan(path: Path) -> Plan:
     tables = record.scenario
     if record.format == 1:
         tables = {**tables, "run": {**subtable(tables, "run"), "stretch": True}}
+    if record.format <= 2:
+        tables = default_to_slow_restart(tables)
     scenario = read_scenario(tables, record.name, path.name, is_stored=True)
     return replace(scenario.plan, seed=record.seed)
 

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import fields, replace
 from itertools import cycle, groupby
 from math import ceil
+from typing import Any
 
 from replication.history import OperationKind
 from replication.history.load_steps import LatencyObjective
@@ -22,6 +23,7 @@ from replication.plan.hardware import (
     SimulationSettings,
     UniformDelay,
     delay_range_ns,
+    with_slow_restart,
 )
 from replication.plan.keys import KeyDistribution, KeySpace
 from replication.plan.mixed import MixedWorkload
@@ -37,6 +39,7 @@ from replication.plan.model import (
     PlannedOperation,
     Update,
 )
+from replication.plan.model_settings import subtable
 from replication.plan.pairs import KeyPairWorkload
 from replication.plan.preload import preloaded_keys_max
 from replication.plan.regions import (
@@ -512,9 +515,9 @@ def build_simulation_settings(table: SimulationTable) -> SimulationSettings:
     default = SimulationSettings()
     network = table.network
     given = {f"{name}_ns": ns for name, ns in table.processor if type(ns) is int}
-    stated = {name for name, value in table.processor if value is not None}
-    is_fitted = stated & {"entry", "event"} or not stated & {"turn", "message", "request"}
-    processor = default.processor if is_fitted else UNFITTED_PROCESSOR
+    processor = default.processor if table.processor.has_fitted_costs else UNFITTED_PROCESSOR
+    if table.processor.has_slow_restart:
+        processor = with_slow_restart(processor)
     return SimulationSettings(
         network=replace(
             default.network,
@@ -534,6 +537,13 @@ def build_simulation_settings(table: SimulationTable) -> SimulationSettings:
         clock=ClockSettings(table.clock.offset, table.clock.drift_ppm),
         checks=CheckSettings(table.checks.auxiliary_invariants, Liveness(table.checks.liveness)),
     )
+
+
+def default_to_slow_restart(tables: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the tables of a scenario with ``restart = "slow"``, unless they state that key."""
+    simulation = subtable(tables, "simulation")
+    processor = {"restart": "slow", **subtable(simulation, "processor")}
+    return {**tables, "simulation": {**simulation, "processor": processor}}
 
 
 def _build_delay(value: int | DelayTable | None, default: Delay) -> Delay:

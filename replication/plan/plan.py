@@ -10,7 +10,7 @@ from replication.backends.registry import LIKE, load_backend, model_of
 from replication.compat import with_old_keywords, with_old_members
 from replication.errors import ConfigError
 from replication.history import OperationKind
-from replication.plan.hardware import UNFITTED_PROCESSOR, SimulationSettings
+from replication.plan.hardware import UNFITTED_PROCESSOR, SimulationSettings, with_slow_restart
 from replication.plan.model import (
     BackendChoice,
     Expectation,
@@ -22,6 +22,7 @@ from replication.plan.model import (
     Timing,
     Update,
 )
+from replication.plan.model_settings import subtable
 from replication.plan.regions import RoundTrips, assign_regions, region_delay_rules
 from replication.plan.workload import (
     ClosedArrival,
@@ -36,7 +37,9 @@ from replication.protocol import Family, NodeId
 from replication.wording.notes import Note, Priority
 from replication.wording.phrases import pluralize
 
-FORMAT = 2  # in format 1, every scenario was stretched as with ``run.stretch``
+# In format 1, every scenario was stretched as with ``run.stretch``. Up to format 2, simulated
+# restarts were slow.
+FORMAT = 3
 ASSUMED_COSTS = Note(
     "assumed-costs",
     "Throughput follows from this scenario's own CPU costs, in which storing a write is free. "
@@ -228,6 +231,18 @@ class Plan:
         """
         backend = load_backend(self.backends[family].path)
         return backend.create is not None and (backend.model is None or backend.model.forwards)
+
+    def simulation_settings(self, family: Family) -> SimulationSettings:
+        """Return the simulated hardware of the side ``family``.
+
+        By default, a lab restarts slowly, and so does a model: a database is no forked process.
+        """
+        processor = self.room.processor
+        stated = subtable(self.scenario, "simulation", "processor")
+        is_default = "restart" not in stated and processor.reconnect_ns is None
+        if is_default and (self.lab_format or self.model(family)):
+            return replace(self.room, processor=with_slow_restart(processor))
+        return self.room
 
     def arbiters(self, family: Family) -> tuple[NodeId, ...]:
         """Return the voters that the side ``family`` has besides its nodes."""

@@ -82,7 +82,7 @@ class VirtualCluster:
 
     async def start(self) -> None:
         self.world.start()
-        connected_ns = self.world.settings.processor.reconnect_ns + CONNECT_SETTLE_NS
+        connected_ns = self.world.settings.processor.first_connect_ns + CONNECT_SETTLE_NS
         await self.clock.sleep_until(self.world.now_ns + connected_ns)
 
     async def unavailability_reason(self, members: Sequence[NodeId]) -> str:

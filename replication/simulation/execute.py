@@ -138,7 +138,7 @@ def make_world(
     choice = plan.backends[family]
     backend = isolate_backend(load_backend(choice.path), choice.path)
     backend = replace(backend, create=implementation(plan, backend.create))
-    sim_settings = settings or plan.room
+    sim_settings = settings or plan.simulation_settings(family)
     processor = implementation(plan, with_default_costs)(sim_settings.processor, backend)
     sim_settings = replace(
         sim_settings,

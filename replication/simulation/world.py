@@ -238,7 +238,7 @@ class World:
         spread_ns = self.settings.processor.start_spread_ns
         for name in (*self.spec.nodes, *self.spec.arbiters):
             late_ns = self._rng.randrange(max(1, spread_ns))
-            self.timeline.schedule_after(late_ns, self._start_node, name)
+            self.timeline.schedule_after(late_ns, self._start_member, name)
 
     def launch(self, name: NodeId, started: Callable[[], None]) -> None:
         """Start the node ``name`` after a simulated startup delay, then call ``started``."""
@@ -249,12 +249,15 @@ class World:
     def _finish_launch(self, launch: tuple[NodeId, Callable[[], None]]) -> None:
         name, started = launch
         if not self._has_ended:
-            self._start_node(name)
+            self._start_node(name, self.settings.processor.reconnect_ns or 0)
             started()
 
-    def _start_node(self, name: NodeId) -> None:
+    def _start_member(self, name: NodeId) -> None:
+        self._start_node(name, self.settings.processor.first_connect_ns)
+
+    def _start_node(self, name: NodeId, connect_ns: int) -> None:
         self.nodes[name].start()
-        self._reconnect(name)
+        self._reconnect(name, connect_ns)
         self._replay_old_messages(name)
 
     def _buffer_and_deliver(self, name: NodeId, frame: Frame) -> None:
@@ -269,9 +272,8 @@ class World:
             if rng.random() < self.settings.network.replay:
                 self.timeline.schedule_after(rng.randrange(REPLAY_NS), deliver, (sender, [message]))
 
-    def _reconnect(self, name: NodeId) -> None:
-        """Take each link to and from the node ``name`` down for a random reconnection time."""
-        reconnect_ns = self.settings.processor.reconnect_ns
+    def _reconnect(self, name: NodeId, reconnect_ns: int) -> None:
+        """Take each link to and from the node ``name`` down for up to ``reconnect_ns``."""
         if not reconnect_ns and name not in self._late_pair:
             return
         for peer in self.nodes:
@@ -287,9 +289,11 @@ class World:
                     link.down_until_ns = until_ns
 
     def resume(self, name: NodeId) -> None:
-        """Resume a paused node; after a long pause its links have to reconnect."""
-        if self.nodes[name].resume() > self.settings.processor.stall_ns:
-            self._reconnect(name)
+        """Resume a paused node. After a long pause its links reconnect, if that takes time."""
+        settings = self.settings.processor
+        paused_ns = self.nodes[name].resume()
+        if paused_ns > settings.stall_ns and settings.reconnect_ns is not None:
+            self._reconnect(name, settings.reconnect_ns)
 
     def stop(self, name: NodeId, stopped: StopCallback) -> None:
         """Shut the node ``name`` down gracefully, then call ``stopped``.
@@ -316,7 +320,12 @@ class World:
         name, life, stopped = shutdown
         if self.nodes[name].incarnation == life:
             self.nodes[name].begin_drain()
-        self._wait_for_drain((name, life, self.now_ns + DRAIN_NS, stopped))
+        draining = (name, life, self.now_ns + DRAIN_NS, stopped)
+        stop_ns = self.settings.processor.stop_ns
+        if stop_ns:
+            self.timeline.schedule_after(stop_ns, self._wait_for_drain, draining)
+        else:
+            self._wait_for_drain(draining)
 
     def _wait_for_drain(self, shutdown: tuple[NodeId, int, int, StopCallback]) -> None:
         name, life, deadline_ns, stopped = shutdown

@@ -1,0 +1,103 @@
+"""A simulated node restarts like a real one, unless its scenario depends on slow restarts."""
+
+import pytest
+
+from replication.analysis.analyse import analyse
+from replication.analysis.metrics.lookup import metrics_row
+from replication.fuzz.seeds import plan_for_seed
+from replication.host import links
+from replication.lab.legacy.releases import INFERRED_LOSSES_RELEASE, overrides_of_release
+from replication.plan.hardware import ProcessorSettings
+from replication.plan.load import load_scenario, read_plan
+from replication.plan.plan import Plan
+from replication.plan.scenario import read_scenario
+from replication.protocol import MILLISECOND_NS, Family
+from replication.simulation.execute import make_world, simulate
+from tests.support.paths import TESTS
+
+FAST_MS = ProcessorSettings().start_ns // MILLISECOND_NS
+SLOW_MS = 350
+
+
+def start_ms(plan: Plan, family: Family = Family.LEADER) -> int:
+    return make_world(plan, family).settings.processor.start_ns // MILLISECOND_NS
+
+
+def measure(family: Family, faults: list[dict], restart: str, seed: int = 1, **dynamo) -> dict:
+    tables = {
+        "title": "Restarts",
+        "question": "What do they cost?",
+        "run": {"duration": "2s", "warmup": "100ms", "seed": seed},
+        "cluster": {"nodes": 3},
+        "leaderless": {"dynamo": dynamo},
+        "workload": {"arrival": {"kind": "open", "rate": "60/s"}, "mix": {"put": 1.0}},
+        "simulation": {"processor": {"restart": restart}},
+        "fault": faults,
+    }
+    plan = read_scenario(tables, "restarts", "restarts.toml").plan
+    return metrics_row(analyse(simulate(plan, family, closely=True).history))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("restart", "low_ms", "high_ms"), [("fast", 400, 550), ("slow", 750, 1000)]
+)
+def test_outage_of_a_short_crash_includes_the_start(
+    restart: str, low_ms: int, high_ms: int
+) -> None:
+    crash = {"kind": "kill", "target": "n3", "at": "500ms", "for": "400ms"}
+    row = measure(Family.LEADERLESS, [crash], restart, w=3, r=1)
+    assert low_ms <= row["write-outage"] <= high_ms
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("family", Family)
+def test_quick_rolling_restart_keeps_a_majority(family: Family) -> None:
+    faults = [{"kind": "restart", "target": f"n{4 - n}", "at": f"{n * 250}ms"} for n in (1, 2, 3)]
+    row = measure(family, faults, "fast")
+    assert not row["write-outage"]
+    assert row["writes-acknowledged"] == 1
+    assert measure(family, faults, "slow")["write-outage"] > 0
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind", ["kill", "pause"])
+def test_first_hints_reach_a_node_that_returns(kind: str) -> None:
+    """They follow its first heartbeat. Lost ones would be resent after the write timeout."""
+    fault = {"kind": kind, "target": "n1", "at": "200ms", "for": "1300ms"}
+    for seed in range(1, 5):
+        assert measure(Family.LEADERLESS, [fault], "fast", seed)["converged"] < 250
+
+
+def test_paused_node_loses_messages_as_late_as_a_real_one() -> None:
+    assert ProcessorSettings().stall_ns == (links.SILENCE_SECONDS + links.STALL_SECONDS) * 1e9
+
+
+@pytest.mark.parametrize(
+    ("overrides", "expected_ms"),
+    [
+        ([], FAST_MS),
+        (["simulation.processor.restart=slow"], SLOW_MS),
+        (["simulation.processor.turn=100us"], SLOW_MS),
+        (["simulation.processor.reconnect=5ms"], SLOW_MS),
+        (["simulation.processor={reconnect='5ms', restart='fast'}"], FAST_MS),
+        (["run.lab_format=5"], SLOW_MS),
+        (overrides_of_release("steady", INFERRED_LOSSES_RELEASE), SLOW_MS),
+        (["cluster.leader=like:etcd"], SLOW_MS),
+        (["cluster.leader=like:etcd", "simulation.processor.restart=fast"], FAST_MS),
+        (["cluster.leader=like:etcd", "simulation.processor.start=2s"], 2000),
+        (["cluster.leaderless=like:cassandra"], FAST_MS),
+    ],
+)
+def test_start_time_follows_the_scenario(overrides: list[str], expected_ms: int) -> None:
+    assert start_ms(load_scenario("steady", overrides).plan) == expected_ms
+
+
+def test_fuzz_seed_does_not_depend_on_the_fitted_start() -> None:
+    tables = load_scenario("flaky-network").plan.scenario
+    assert start_ms(plan_for_seed(tables, "flaky-network", 1, Family.LEADER)) == SLOW_MS
+
+
+def test_stored_plan_keeps_the_start_of_its_format() -> None:
+    assert start_ms(read_plan(TESTS / "earlier/d32b3604/run/plan.json")) == SLOW_MS
+    assert start_ms(read_plan(TESTS / "earlier/plan-3.json")) == FAST_MS

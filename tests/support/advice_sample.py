@@ -5,7 +5,7 @@ from dataclasses import replace
 from functools import cache
 
 from replication.addons.decide.candidates import Candidate, candidates
-from replication.addons.decide.explain import headline
+from replication.addons.decide.conclusion import headline
 from replication.addons.decide.needs import Needs
 from replication.addons.decide.page import explanation, summary
 from replication.addons.decide.recommend import Advice, advise

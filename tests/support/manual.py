@@ -33,7 +33,7 @@ from replication import api
 from replication.addons.decide import figures
 from replication.addons.decide.candidates import candidates
 from replication.addons.decide.needs import Needs
-from replication.addons.decide.products import configured_products
+from replication.addons.decide.products import configured_products, load_products
 from replication.addons.engines.host import Host
 from replication.addons.service import state as cluster_state
 from replication.analysis import findings
@@ -309,6 +309,16 @@ def product_figure_rows() -> Iterator[str]:
     return table(("product", "design", "write outage", "lost writes"), listed)
 
 
+def product_storage_rows() -> Iterator[str]:
+    """Yield how each product that ``decide`` recommends stores its data, with the sources."""
+    rows = {}
+    for product in load_products():
+        sources = enumerate(product.storage_sources, 1)
+        links = ", ".join(f"[{number}](https://{source})" for number, source in sources)
+        rows[product.name] = [product.name, product.partitioning, product.memory, links]
+    return table(("product", "partitioning", "in memory", "sources"), list(rows.values()))
+
+
 # The output of a run.
 
 
@@ -479,6 +489,7 @@ PARTS: dict[str, Callable[[], Iterable[str]]] = {
     "databases": database_rows,
     "models": model_rows,
     "product-figures": product_figure_rows,
+    "product-storage": product_storage_rows,
     "results": results_rows,
     "schemas": schema_rows,
     "columns": column_rows,

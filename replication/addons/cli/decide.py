@@ -43,7 +43,7 @@ def decide_command(
     defaults apply). Eight replication strategies then run your workload without faults, with a
     machine failure, with a slow node and, if you have several regions, with a network partition.
     Outage and data loss are judged by the worst known figure: simulated, measured on the product,
-    or documented.
+    or documented. Your size and rate rule out products, and give an estimate of the machines.
 
     \b
     $ replication decide
@@ -51,7 +51,7 @@ def decide_command(
     $ replication decide needs.toml
     """
     from replication.addons.decide import measure
-    from replication.addons.decide.explain import headline
+    from replication.addons.decide.conclusion import headline
     from replication.addons.decide.needs import make_needs, needs_toml
     from replication.addons.decide.page import summary
     from replication.plan.files import read_toml

@@ -8,14 +8,16 @@
     trials        the scenarios that measure them, and metrics with their range over the seeds
     partition     the results of the trial that isolates a region
     products      products that work like a candidate, with their relevant settings
+    sizing        whether a product suits the size and rate, and on how many machines
     figures       every known outage and data loss, with its provenance
     requirements  which designs and products meet each requirement, by their worst figure
-    recommend     the best candidate, the runner-up, and the advice under other requirements
+    recommend     the best candidates, the runners-up, and the advice under other requirements
     measure       runs the trials and writes the report
-    explain       the sentences of the recommendation
+    conclusion    the sentences that say what is recommended, and what was and was not checked
+    explain       the sentences that give the evidence
     page          renders them for the terminal and as HTML
 
-To add a candidate, add a row in ``candidates``; to add a product, add a table in ``products.toml``.
+To add a candidate, add a row in ``candidates``; to add a product, add tables in ``products.toml``.
 """
 
 from replication.addons.decide.candidates import Candidate

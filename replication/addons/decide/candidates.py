@@ -31,13 +31,16 @@ class Candidate:
         """Whether the design has a single leader for all writes, whose location affects latency."""
         return self.backend in ("raft", "primary_backup")
 
+    @property
+    def relies_on_clocks(self) -> bool:
+        """Whether a wrong clock can cause a stale read, through a lease or a timestamp."""
+        has_lease = self.settings.get("default_read") in ("lease", "primary")
+        return has_lease or self.settings.get("versions") == "lww"
+
 
 @with_callable_module
 def candidates(needs: Needs) -> tuple[Candidate, ...]:
-    """Return the replication designs to compare, configured for the user's requirements.
-
-    The order matters: if two designs are equally good, the earlier one is recommended.
-    """
+    """Return the replication designs to compare, configured for the user's requirements."""
     majority = len(node_names(needs)) // 2 + 1
     copies = write_quorum(needs)
     quorum = {"n": needs.n, "w": copies, "r": read_quorum(needs), **_CASSANDRA_SETTINGS}

@@ -5,38 +5,39 @@ from dataclasses import dataclass
 from math import inf
 
 from replication.addons.decide.candidates import Candidate, leader_region, node_names
+from replication.addons.decide.conclusion import (
+    describe_choice,
+    describe_misses,
+    is_simulated,
+    product_names,
+    recommended_products,
+    tested_rate,
+)
 from replication.addons.decide.figures import Figure, format_outage, worst
-from replication.addons.decide.needs import Needs
 from replication.addons.decide.partition import (
     SideAvailability,
-    isolated_nodes,
     summarize_partition,
 )
 from replication.addons.decide.products import (
-    Product,
-    configured_products,
     load_unranked_features,
-    machine_count,
     recommended_settings,
 )
 from replication.addons.decide.recommend import (
-    LATENCY_TOLERANCE,
     Advice,
     Alternative,
-    weighted_latency_ms,
 )
-from replication.addons.decide.requirements import LOSS_KEY, OUTAGE_KEY
+from replication.addons.decide.sizing import size_cluster
 from replication.addons.decide.trials import (
     FAULT_FREE,
     SLOW,
     SLOW_PAUSE_MS,
+    TRAFFIC,
     MetricSummary,
     measured_ms,
     partition_ms,
     regional_latencies_ms,
     summarize_metric,
     trial_keys,
-    trial_rate,
 )
 from replication.analysis.metrics.lookup import format_metric
 from replication.plan.quantity import upper_limit
@@ -44,7 +45,7 @@ from replication.plan.regions import ROUND_TRIP_SOURCE
 from replication.report.documents.model import plain_text
 from replication.report.pages.rows import median_and_range
 from replication.wording.amounts import format_bytes, format_exact_ms, format_percentage
-from replication.wording.phrases import join_names, lower_first, pluralize
+from replication.wording.phrases import join_names, pluralize
 
 MONTH_S = 30 * 24 * 3600
 REGIONS_DIFFER = 1.5  # above this ratio of slowest to fastest, latencies are given by region
@@ -60,84 +61,33 @@ class ExplanationSection:
     sentences: Sequence[str]
 
 
-def headline(advice: Advice) -> str:
-    """Return the recommendation in one sentence."""
-    design = lower_first(advice.advised.name)
-    products = _product_names(advice, advice.advised)
-    choice = f"{products}: {design}" if products else design
-    if advice.missed:
-        return f"No design meets all your requirements. The closest is {choice}."
-    return f"Use {choice}."
-
-
-def describe_workload(needs: Needs) -> str:
-    """Return the workload and the regions of ``needs`` as one line."""
-    where = join_names(needs.regions)
-    return (
-        f"{needs.reads_per_s:,.15g} reads and {needs.writes_per_s:,.15g} writes per second, "
-        f"{pluralize(needs.keys, 'value')} of {pluralize(needs.value_bytes, 'byte')}, "
-        f"{where or 'one data centre'}"
+def explain_design(advice: Advice, design: Candidate) -> list[ExplanationSection]:
+    """Explain one recommended design. A section that has nothing to say is omitted."""
+    return _sections(
+        ("What is the worst known failure?", _describe_figures(advice, design)),
+        ("What must the application do?", _describe_client_patterns(advice, design)),
+        ("Can every region keep writing in a partition?", _describe_availability(advice, design)),
+        ("What does it cost?", _describe_cost(advice, design)),
     )
-
-
-def cautions(advice: Advice) -> Iterator[str]:
-    """Yield what limits the advice: default answers, a reduced workload, a decisive region."""
-    work = advice.work
-    if work == Needs():
-        yield (
-            "This advice is for the default requirements. To state your own, edit the file that "
-            "`replication decide --example` prints."
-        )
-    if (rate := _tested_rate(advice)) < work.rate:
-        yield (
-            f"Your throughput was not tested: the rate was scaled down to {rate:,} of your "
-            f"{work.rate:,.15g} operations per second. `replication compare capacity` measures "
-            "what each design can serve."
-        )
-    if trial_keys(work) < work.keys:
-        yield f"In the runs, the keys were capped at {trial_keys(work):,} of your {work.keys:,}."
-    nodes, best = node_names(work), advice.advised
-    outside = len(nodes) - isolated_nodes(work)
-    needed = len(nodes) // 2 + 1 if best.has_leader else best.copies
-    if len(work.regions) > 1 and outside < needed < len(nodes):
-        yield (
-            f"{len(nodes) - outside} of the {len(nodes)} machines are in {leader_region(work)}. "
-            "If that whole region fails, writes stop, and writes that only it had stored are "
-            "lost. Surviving the loss of any region takes a third region."
-        )
 
 
 def explain_advice(advice: Advice) -> list[ExplanationSection]:
-    """Explain a recommendation in sections. A section that has nothing to say is omitted."""
-    sections = (
-        ("What is the worst known failure?", _describe_figures(advice)),
-        ("What must the application do?", _describe_client_patterns(advice)),
-        ("Can every region keep writing in a partition?", _describe_availability(advice)),
+    """Explain the choice between the designs. A section that has nothing to say is omitted."""
+    return _sections(
         ("What would change the recommendation?", _describe_alternatives(advice)),
         ("What else offers strong consistency?", _describe_unranked(advice)),
-        ("What does it cost?", _describe_cost(advice)),
         ("How reliable is this result?", _describe_confidence(advice)),
     )
-    explained = (ExplanationSection(question, list(answer)) for question, answer in sections)
+
+
+def _sections(*answers: tuple[str, Iterator[str]]) -> list[ExplanationSection]:
+    explained = (ExplanationSection(question, list(answer)) for question, answer in answers)
     return [section for section in explained if section.sentences]
 
 
-def recommended_products(advice: Advice, candidate: Candidate) -> list[Product]:
-    """Return the products of ``candidate`` that best meet the requirements."""
-    return [option.product for option in advice.best_options(candidate) if option.product]
-
-
-def describe_requirements(advice: Advice) -> str:
-    """Name the requirements that the recommended design misses, or else those that it meets."""
-    if advice.missed:
-        return f"It {_describe_misses(advice, advice.advised)}."
-    met = "; ".join(need.description for need in advice.needs if need.is_required)
-    return f"It meets all your requirements: {met}."
-
-
-def describe_runs(advice: Advice) -> Iterator[str]:
-    """Yield the results of the recommended design: no fault, a slow node, and a partition."""
-    work, best = advice.work, advice.advised
+def describe_runs(advice: Advice, best: Candidate) -> Iterator[str]:
+    """Yield the results of the design ``best``: no fault, a slow node, and a partition."""
+    work = advice.work
     trials = advice.trials[best]
     yield _describe_latencies(advice, best)
     if any(trial.name == SLOW for trial in trials):
@@ -161,31 +111,21 @@ def describe_runs(advice: Advice) -> Iterator[str]:
         )
 
 
-def describe_settings(advice: Advice) -> Iterator[str]:
-    """Yield the settings and the caveat of the recommended products, once if they are equal."""
+def describe_settings(advice: Advice, design: Candidate) -> Iterator[str]:
+    """Yield the settings and the caveat of a design's best products, once if they are equal."""
     names: dict[str, list[str]] = {}
-    for product in recommended_products(advice, advice.advised):
-        text = f"{recommended_settings(advice.work, product)}. {product.caveat}"
-        names.setdefault(text.rstrip(), []).append(product.name)
+    for product in recommended_products(advice, design):
+        text = recommended_settings(advice.work, product)
+        if product.when_grown and size_cluster(advice.work, design, product).grown_for:
+            text += f"; {product.when_grown}"
+        names.setdefault(f"{text}. {product.caveat}".rstrip(), []).append(product.name)
     return (f"{join_names(products)}: {text}" for text, products in names.items())
 
 
-def _describe_misses(advice: Advice, candidate: Candidate) -> str:
-    """Name the requirements that a design misses, each with the figure that it was judged by."""
-    option = advice.options[candidate][0]
-    figures = {
-        LOSS_KEY: f" (worst known loss: {option.loss.text}, {option.loss.provenance})",
-        OUTAGE_KEY: f" (worst known outage: {option.outage.text}, {option.outage.provenance})",
-    }
-    missed = advice.missed_by(candidate)
-    texts = "; ".join(need.description + figures.get(need.key, "") for need in missed)
-    return f"misses {'this requirement' if len(missed) == 1 else 'these requirements'}: {texts}"
-
-
-def _describe_figures(advice: Advice) -> Iterator[str]:
-    """Yield the outage and the loss by which each product of the recommended design was judged."""
-    chosen = advice.best_options(advice.advised)
-    for option in advice.options[advice.advised]:
+def _describe_figures(advice: Advice, best: Candidate) -> Iterator[str]:
+    """Yield the outage and the loss by which each product of the design ``best`` was judged."""
+    chosen = advice.best_options(best)
+    for option in advice.options[best]:
         name = option.name
         if option in chosen:
             yield f"{name}, write outage: {_describe_worst(option.outages)}"
@@ -194,10 +134,6 @@ def _describe_figures(advice: Advice) -> Iterator[str]:
             yield f"{name} is ruled out by lost writes: {_describe_worst(option.losses)}"
         else:
             yield f"{name} is ruled out by its write outage: {_describe_worst(option.outages)}"
-    for design in advice.trials:
-        for product in configured_products(advice.work, design):
-            if limit := product.exceeded_limit(advice.work):
-                yield f"{product.name} is ruled out: it is for {limit} ({product.sources[-1]})."
 
 
 def _describe_worst(figures: Sequence[Figure]) -> str:
@@ -210,14 +146,14 @@ def _describe_worst(figures: Sequence[Figure]) -> str:
     return f"{used.description}." + (f" Other figures: {rest}." if rest else "")
 
 
-def _describe_client_patterns(advice: Advice) -> Iterator[str]:
+def _describe_client_patterns(advice: Advice, best: Candidate) -> Iterator[str]:
     """Yield the isolation level or client pattern that the requirements need, for each product."""
-    for product in recommended_products(advice, advice.advised):
+    for product in recommended_products(advice, best):
         if advice.work.together and product.transactions:
             yield f"Transactions with {product.name}: {product.transactions}."
         if advice.work.one_order and product.ordering:
             yield f"Unique names and locks with {product.name}: {product.ordering}."
-    if advice.advised.settings.get("versions") == "dvv":
+    if best.settings.get("versions") == "dvv":
         yield "Read before writing, merge the siblings that the read returns, and write the result."
     else:
         yield (
@@ -226,27 +162,31 @@ def _describe_client_patterns(advice: Advice) -> Iterator[str]:
         )
 
 
-def _describe_availability(advice: Advice) -> Iterator[str]:
+def _describe_availability(advice: Advice, best: Candidate) -> Iterator[str]:
     work = advice.work
     summaries = {
         design: summary
         for design, trials in advice.trials.items()
         if (summary := summarize_partition(work, trials))
     }
-    if advice.advised not in summaries:
+    if best not in summaries:
         return
     available = [
         design
         for design, result in summaries.items()
         if _is_unaffected(result.isolated) and _is_unaffected(result.others)
     ]
-    if advice.advised in available:
+    if best in available:
         yield "Yes. Reads then miss the writes of the other side until the partition heals."
         return
     yield (
         "No. Your outage limit was applied to the side with most of the machines. If every region "
         "must keep writing, you have to accept stale reads and writes that only one region has"
-        + (f", as with {lower_first(available[-1].name)}." if available else ".")
+        + (
+            f", as with {product_names(advice, available)}."
+            if product_names(advice, available)
+            else "."
+        )
     )
 
 
@@ -265,21 +205,6 @@ def describe_side(side: SideAvailability) -> str:
     return f"{format_percentage(side.success_rate)} of writes succeeded"
 
 
-def describe_runner_up(advice: Advice, second: Candidate) -> str:
-    """Name the second-best design, and say why it lost."""
-    work, best = advice.work, advice.advised
-    best_ms, second_ms = (weighted_latency_ms(work, advice.trials, key) for key in (best, second))
-    if advice.missed_by(second):
-        reason = _describe_misses(advice, second)
-    elif recommended_products(advice, best) and not recommended_products(advice, second):
-        reason = "meets your requirements too, but no known product implements it for them"
-    elif second_ms > LATENCY_TOLERANCE * best_ms:
-        reason = f"meets your requirements too, but takes {second_ms / best_ms:.1f} times as long"
-    else:
-        reason = "meets your requirements too, and is about as fast"
-    return f"Runner-up: {_describe_choice(advice, second)}. It {reason}."
-
-
 def _describe_alternatives(advice: Advice) -> Iterator[str]:
     """Yield one sentence for each outcome, with all the changes that lead to it."""
     conditions: dict[str, list[str]] = {}
@@ -290,16 +215,18 @@ def _describe_alternatives(advice: Advice) -> Iterator[str]:
         yield f"If {', or if '.join(causes)}: {outcome}"
     if advice.unchanged:
         tried = "; ".join(change.condition for change in advice.unchanged)
-        yield f"Each of these was tried alone and gave the same design: {tried}."
+        yield f"Each of these was tried alone and gave the same designs: {tried}."
 
 
 def _describe_outcome(alternative: Alternative) -> str:
-    advice, design = alternative.advice, alternative.candidate
-    choice = _describe_choice(advice, design)
+    advice = alternative.advice
+    choice = describe_choice(advice, advice.recommended)
     if advice.missed:
-        misses = _describe_misses(advice, design)
-        return f"no design meets everything. The closest, {choice}, {misses}."
-    return f"{choice}. {_describe_latencies(advice, design)}"
+        misses = describe_misses(advice, advice.recommended)
+        return f"no design meets everything. Closest: {choice}. {misses}"
+    if advice.tied:
+        return f"a tie of {choice}."
+    return f"{choice}. {_describe_latencies(advice, advice.advised)}"
 
 
 def _describe_unranked(advice: Advice) -> Iterator[str]:
@@ -319,25 +246,29 @@ def _describe_unranked(advice: Advice) -> Iterator[str]:
     )
 
 
-def _describe_cost(advice: Advice) -> Iterator[str]:
-    work, best = advice.work, advice.advised
+def _describe_cost(advice: Advice, best: Candidate) -> Iterator[str]:
+    work = advice.work
     for option in advice.best_options(best):
-        if machines := machine_count(work, best, option.product):
-            copies = work.n if best.backend == "dynamo" else machines
+        sizing = option.sizing
+        if sizing and sizing.machines:
             yield (
-                f"{option.name}: {machines} machines. Each value is stored on {copies} of them, "
-                f"{format_bytes(copies * work.keys * work.value_bytes)} in total."
+                f"{option.name}: an estimated {sizing.machines:,} machines. Each value is stored "
+                f"on {sizing.replicas} of them, "
+                f"{format_bytes(sizing.replicas * work.total_bytes)} in total."
             )
-    if advice.traffic is not None and advice.traffic.value is not None:
+    if not any(trial.name == TRAFFIC for trial in advice.trials[best]):
+        return
+    traffic = summarize_metric(advice.trials[best], TRAFFIC, "region-bytes")
+    if traffic.value is not None:
         yield (
             f"Cross-region traffic of the design with {len(node_names(work))} nodes: about "
-            f"{format_bytes(advice.traffic.value * work.rate * MONTH_S)} per month, from "
-            f"{format_with_range(advice.traffic)} per operation."
+            f"{format_bytes(traffic.value * work.rate * MONTH_S)} per month, from "
+            f"{format_with_range(traffic)} per operation."
         )
 
 
 def _describe_confidence(advice: Advice) -> Iterator[str]:
-    work, rate = advice.work, _tested_rate(advice)
+    work, rate = advice.work, tested_rate(advice)
     seeds = sum(trial.name == FAULT_FREE for trial in advice.trials[advice.advised])
     how = (
         f"simulated with {pluralize(seeds, 'seed')}"
@@ -352,7 +283,7 @@ def _describe_confidence(advice: Advice) -> Iterator[str]:
     )
     yield (
         "Outage and loss are judged by the worst known figure. Outages assume the products' "
-        "default timeouts, or those listed below."
+        "default timeouts, or those that the setup names."
     )
     if work.regions and not work.round_trips:
         yield (
@@ -383,26 +314,6 @@ def _describe_latency(advice: Advice, candidate: Candidate, kind: str) -> str:
         return f"between {texts[0]} and {texts[-1]}" if is_long else join_names(texts)
     summary = summarize_metric(trials, FAULT_FREE, metric)
     return format_with_range(summary) if summary.values else "an unknown time"
-
-
-def _describe_choice(advice: Advice, candidate: Candidate) -> str:
-    products, design = _product_names(advice, candidate), lower_first(candidate.name)
-    return f"{design} ({products})" if products else design
-
-
-def _product_names(advice: Advice, candidate: Candidate) -> str:
-    """List the products that implement a design, as in "etcd, CockroachDB or MongoDB"."""
-    names = [product.name for product in recommended_products(advice, candidate)]
-    return join_names(names, None, "or")
-
-
-def is_simulated(advice: Advice) -> bool:
-    """Return whether the trials ran in the simulator, and not on real processes."""
-    return advice.trials[advice.advised][0].side.simulated
-
-
-def _tested_rate(advice: Advice) -> int:
-    return trial_rate(advice.work, real=not is_simulated(advice))
 
 
 def format_with_range(metric: MetricSummary) -> str:

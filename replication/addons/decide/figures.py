@@ -45,6 +45,7 @@ class Figure:
     text: str  # the value for a reader: "32.6 s"
     provenance: Provenance
     basis: str
+    is_typical: bool = False  # a median or a typical time, which a single failure can exceed
 
     @property
     def description(self) -> str:
@@ -91,7 +92,7 @@ def product_outages(needs: Needs, candidate: Candidate, product: Product) -> Ite
     outage_ns = round(model.outage[1] * SECOND_NS)
     provenance = Provenance.DERIVED if model.derived else Provenance.DOCUMENTED
     text = f"{format_outage(outage_ns)} {model.statistic}".rstrip()
-    yield Figure(outage_ns, text, provenance, product.outage_basis)
+    yield Figure(outage_ns, text, provenance, product.outage_basis, bool(model.statistic))
     if product.same_election and candidate.failover_ms * MILLISECOND_NS > outage_ns:
         basis = f"two election timeouts, each ten round trips of {longest_round_trip_ms(needs)} ms"
         yield _outage(candidate.failover_ms * MILLISECOND_NS, Provenance.DERIVED, basis)

@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 
 from replication.addons.decide.candidates import Candidate, candidates
+from replication.addons.decide.conclusion import verdict
 from replication.addons.decide.needs import Needs
 from replication.addons.decide.page import linked_trials, render_page
 from replication.addons.decide.recommend import Advice, advise
@@ -73,10 +74,12 @@ def decide(
         advice = advise(needs, compared, run_alternatives)
         if len(needs.regions) > 1:
             stage = "measuring the traffic between regions"
-            [trials] = runner.run_trials(stage, needs, [advice.advised], [TRAFFIC]).values()
-            advice = replace(advice, traffic=summarize_metric(trials, TRAFFIC, "region-bytes"))
+            extra = runner.run_trials(stage, needs, advice.recommended, [TRAFFIC])
+            trials = {design: [*compared[design], *extra.get(design, ())] for design in designs}
+            traffic = summarize_metric(trials[advice.advised], TRAFFIC, "region-bytes")
+            advice = replace(advice, trials=trials, traffic=traffic)
         runner.save_reports(list(linked_trials(advice)))
-        write_json(folder / run_directory.FINDINGS, {"verdict": "valid"})
+        write_json(folder / run_directory.FINDINGS, {"verdict": str(verdict(advice))})
         return advice, run_directory.write_page(folder, render_page(advice))
 
 

@@ -27,6 +27,14 @@ from replication.protocol import MILLISECOND_NS, VALUE_BYTES_MAX, setting
 
 ROUND_TRIP_MS_MAX = 2_000  # the duration of every trial grows with the longest round trip
 _RATE_BOUND = 1e30  # beyond it or its inverse, arithmetic on the rates could overflow
+_DEFAULT_KEYS = 500
+_CAPACITY_KEYS = (
+    "data_bytes",
+    "machine_disk_bytes",
+    "machine_memory_bytes",
+    "machine_reads_per_s",
+    "machine_writes_per_s",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +52,7 @@ class Needs:
     reads_per_s: float = setting(100, "reads per second")
     writes_per_s: float = setting(50, "writes per second")
     value_bytes: int = setting(256, "value size in bytes")
-    keys: int = setting(500, "number of keys in active use")
+    keys: int = setting(_DEFAULT_KEYS, "number of keys in active use")
     longest_outage_ns: int = setting(5_000_000_000, "longest acceptable write downtime")
     may_lose_writes: bool = setting(
         False, "may an acknowledged write be lost, for example when a machine is destroyed?"
@@ -60,8 +68,29 @@ class Needs:
     r: int | None = setting(
         None, "leaderless: read quorum (R); default: derived from your requirements", 2
     )
+    data_bytes: int | None = setting(
+        None, "size of one copy of all data; default: keys times value_bytes", "500 GB"
+    )
+    machine_disk_bytes: int = setting(2 * 2**40, 'data that one machine holds on disk: "2 TB"')
+    machine_memory_bytes: int = setting(64 * 2**30, 'data that it holds in memory: "64 GB"')
+    machine_reads_per_s: float | None = setting(
+        None, "reads that one machine serves; default: an assumption that the advice states", 50_000
+    )
+    machine_writes_per_s: float | None = setting(None, "writes that it serves instead", 10_000)
 
     def problems(self, members: int) -> Iterator[str]:
+        for name in _CAPACITY_KEYS:
+            value = getattr(self, name)
+            if value is not None and not 1 <= value <= _RATE_BOUND:
+                yield f"{name} is {value}, expected 1 to {_RATE_BOUND:g}"
+        active_bytes = self.keys * self.value_bytes
+        if self.data_bytes and self.keys != _DEFAULT_KEYS and 0 < self.data_bytes < active_bytes:
+            yield (
+                f"data_bytes is {self.data_bytes:,}, expected at least keys times value_bytes, "
+                f"{active_bytes:,}"
+            )
+        if self.keys > _RATE_BOUND:
+            yield f"keys is {self.keys}, expected at most {_RATE_BOUND:g}"
         for name in ("keys", "n", "w", "r"):
             value = getattr(self, name)
             if value is not None and value < 1:
@@ -89,6 +118,16 @@ class Needs:
     def rate(self) -> float:
         """The total number of reads and writes per second."""
         return self.reads_per_s + self.writes_per_s
+
+    @property
+    def total_bytes(self) -> int:
+        """The size of one copy of all data."""
+        return self.data_bytes or self.keys * self.value_bytes
+
+    @property
+    def stored_keys(self) -> int:
+        """The number of all keys, including those that are not in active use."""
+        return max(self.keys, self.total_bytes // max(1, self.value_bytes))
 
     @property
     def distances_ns(self) -> Mapping[tuple[str, str], int]:
@@ -120,7 +159,7 @@ def make_needs(tables: Mapping[str, Any], source: str) -> Needs:
     rows = [row for row in named.values() if isinstance(row, Mapping)]
     known = {*named, *(region for row in rows for region in row)}
     parsed = dict(tables)
-    for key in QUESTIONS:
+    for key in _TYPED_KEYS:
         value = tables.get(key.name)
         try:
             if isinstance(value, str):
@@ -155,16 +194,21 @@ def needs_toml() -> str:
     return "\n".join([hint, "", *lines, ""])
 
 
-# The questions asked interactively; the other keys can only be set in a file.
-QUESTIONS: tuple[ReferenceKey, ...] = tuple(
+# The keys whose values may be written as a user would type them, such as "10k" or "2 TB".
+_TYPED_KEYS = tuple(
     key for key in setting_keys(Needs) if key.name not in ("round_trips", "n", "w", "r")
 )
+# The questions asked interactively; the other keys can only be set in a file.
+QUESTIONS: tuple[ReferenceKey, ...] = tuple(
+    key for key in _TYPED_KEYS if key.name not in _CAPACITY_KEYS
+)
 
-_NUMBER = re.compile(rf"({NUMBER})\s*(k|m|million)?")
+_NUMBER = re.compile(rf"({NUMBER})\s*(k|m|million|billion)?")
 _AMBIGUOUS_DOT = re.compile(r"[1-9]\d{0,2}\.\d{3}")  # it may separate thousands
 _GROUP_SEPARATOR = re.compile(r"(?<=\d)[ '](?=\d)")
-_THOUSANDS = {"k": 1_000, "m": 1_000_000, "million": 1_000_000}
-_BYTES = re.compile(r"(.*?)\s*(k|m)?(?:i?b|bytes?)?", re.IGNORECASE)
+_THOUSANDS = {"k": 1_000, "m": 1_000_000, "million": 1_000_000, "billion": 10**9}
+_BYTES = re.compile(r"(.*?)\s*([kmgtp])?(?:i?b|bytes?)?", re.IGNORECASE | re.DOTALL)
+_BYTE_UNITS = {"k": 2**10, "m": 2**20, "g": 2**30, "t": 2**40, "p": 2**50}
 _TIME = re.compile(rf"({NUMBER}|an?|one)\s*([a-z]+)", re.IGNORECASE)
 _TIME_UNITS = {
     "ms": ("ms", "millisecond", "milliseconds"),
@@ -187,6 +231,11 @@ def parse_typed_answer(key: ReferenceKey, text: str, custom_regions: Collection[
         "value_bytes": _parse_size,
         "reads_per_s": _parse_rate,
         "writes_per_s": _parse_rate,
+        "data_bytes": _parse_size,
+        "machine_disk_bytes": _parse_size,
+        "machine_memory_bytes": _parse_size,
+        "machine_reads_per_s": _parse_rate,
+        "machine_writes_per_s": _parse_rate,
     }
     read = readers.get(key.name, _parse_yes_no if isinstance(key.value, bool) else _parse_count)
     return read(text.strip())
@@ -202,9 +251,9 @@ def _parse_amount(text: str, expected: str, multiple: int = 1) -> Decimal:
     return parse_number(match[1], is_small_unit=multiple == 1) * multiple
 
 
-def _parse_count(text: str, multiple: int = 1) -> int:
+def _parse_count(text: str) -> int:
     expected = "a whole number such as 2000"
-    amount = _parse_amount(text, expected, multiple)
+    amount = _parse_amount(text, expected)
     if amount != int(amount):
         raise ValueError(f'"{text}" is not {expected}')
     return int(amount)
@@ -218,8 +267,12 @@ def _parse_rate(text: str) -> float:
 def _parse_size(text: str) -> int:
     match = _BYTES.fullmatch(text)
     assert match is not None, "the pattern matches any text"
-    multiple = {"k": 1024, "m": 1024 * 1024}.get((match[2] or "").casefold(), 1)
-    return _parse_count(match[1], multiple)
+    multiple = _BYTE_UNITS.get((match[2] or "").casefold(), 1)
+    expected = 'a size such as 256 or "1.5 GB"'
+    amount = _parse_amount(match[1], expected, multiple)
+    if multiple == 1 and amount != int(amount):
+        raise ValueError(f'"{text}" is not {expected}')
+    return round(amount)
 
 
 def _parse_duration(text: str) -> str:

@@ -5,24 +5,31 @@ from dataclasses import replace
 from pathlib import Path
 
 from replication.addons.decide.candidates import Candidate, leader_region
-from replication.addons.decide.explain import (
+from replication.addons.decide.conclusion import (
     cautions,
     describe_requirements,
-    describe_runner_up,
-    describe_runs,
-    describe_settings,
-    describe_side,
+    describe_ruled_out,
+    describe_runners_up,
+    describe_tie,
     describe_workload,
-    explain_advice,
-    format_with_range,
     headline,
     is_simulated,
     recommended_products,
 )
+from replication.addons.decide.explain import (
+    describe_runs,
+    describe_settings,
+    describe_side,
+    explain_advice,
+    explain_design,
+    format_with_range,
+)
 from replication.addons.decide.figures import Figure
 from replication.addons.decide.partition import summarize_partition
-from replication.addons.decide.products import machine_count, product_test_command
+from replication.addons.decide.products import configured_products, product_test_command
 from replication.addons.decide.recommend import Advice
+from replication.addons.decide.requirements import CAPACITY_KEY, Requirement
+from replication.addons.decide.sizing import Sizing, describe_assumptions, size_cluster
 from replication.addons.decide.trials import (
     CRASH,
     CRASH_WRITES,
@@ -69,7 +76,8 @@ ROWS = (
 _DESIGNS_NOTE = (
     "Each linked value leads to a run. A design has the settings that your requirements allow, "
     "such as local reads if reads may be stale. A check mark means that the design guarantees the "
-    "property and that no known figure contradicts it."
+    "property and that no known figure contradicts it. With leases or last-write-wins, fresh "
+    "reads assume accurate clocks. The order of the columns is not a ranking."
 )
 _METHOD = (
     "Latencies were measured without faults, with enough clients that no operation had to queue. "
@@ -80,32 +88,80 @@ _METHOD = (
 
 
 def summary(advice: Advice) -> Iterator[Block]:
-    """Yield what follows the headline, in a terminal and on the page. It fits on one screen."""
-    work, best = advice.work, advice.advised
-    yield Paragraph(f"For {describe_workload(work)}.")
-    yield Paragraph(describe_requirements(advice))
-    yield from (Paragraph(caution, "warning") for caution in cautions(advice))
-    rows = [
-        [
-            option.name,
-            str(machine_count(work, best, option.product) or "serverless"),
-            *(f"{figure.text} ({figure.provenance})" for figure in (option.outage, option.loss)),
-        ]
-        for option in advice.best_options(best)
-    ]
-    yield Table(["Product", "Machines", "Worst known write outage", "Lost writes"], rows)
-    yield from [Bullets(settings)] if (settings := [*describe_settings(advice)]) else []
-    how = "simulated" if is_simulated(advice) else "measured on the built-in protocols"
-    yield from (Heading(f"The design, {how}", 3), Bullets([*describe_runs(advice)]))
-    if advice.runner_up:
-        yield Paragraph(describe_runner_up(advice, advice.runner_up))
+    """Yield what follows the headline, in a terminal and on the page."""
+    yield Paragraph(f"For {describe_workload(advice.work)}.")
+    assumptions = Paragraph(describe_assumptions(advice.work), "warning")
+    if not _has_product(advice):
+        yield assumptions
+    else:
+        yield from map(Paragraph, describe_requirements(advice))
+        yield from (Paragraph(caution, "warning") for caution in cautions(advice))
+        yield from (_products_table(advice), assumptions)
+        if advice.tied:
+            yield Paragraph(f"{describe_tie(advice)} The report has the settings and caveats.")
+            yield Bullets([_describe_products(advice, design) for design in advice.recommended])
+        else:
+            yield from _settings_and_runs(advice, advice.advised)
+    if advice.runners_up:
+        yield Paragraph(describe_runners_up(advice))
+    ruled_out = "; ".join(describe_ruled_out(advice))
+    if ruled_out:
+        yield Paragraph(f"Ruled out: {ruled_out}.")
 
 
 def explanation(advice: Advice) -> Iterator[Block]:
     """Yield what only the page has: the answers, and the sources and tests of the products."""
+    for design in advice.recommended if _has_product(advice) else ():
+        blocks = list(_explain_design(advice, design))
+        if advice.tied:
+            title = _describe_products(advice, design)
+            yield Details(title, [*_settings_and_runs(advice, design), *blocks])
+        else:
+            yield from blocks
     for answer in explain_advice(advice):
         yield from (Heading(answer.question, 3), Bullets(answer.sentences))
-    for product in recommended_products(advice, advice.advised):
+
+
+def _has_product(advice: Advice) -> bool:
+    return bool(recommended_products(advice, advice.advised))
+
+
+def _products_table(advice: Advice) -> Table:
+    rows = []
+    for design in advice.recommended:
+        for option in advice.best_options(design):
+            assert option.product is not None
+            assert option.sizing is not None
+            name = option.name
+            if advice.tied and option.product.mode:
+                name += f", {option.product.mode}"
+            figures = [f"{one.text} ({one.provenance})" for one in (option.outage, option.loss)]
+            rows.append([name, _format_machines(option.sizing), *figures])
+    rows.sort(key=lambda row: row[0].casefold())
+    return Table(["Product", "Machines", "Worst known write outage", "Lost writes"], rows)
+
+
+def _format_machines(sizing: Sizing) -> str:
+    if sizing.grown_for:
+        return f"{sizing.machines:,} for the {sizing.grown_for}"
+    return str(sizing.machines or "serverless")
+
+
+def _describe_products(advice: Advice, design: Candidate) -> str:
+    products = [f"{one.name} ({one.data_model})" for one in recommended_products(advice, design)]
+    return f"{design.name}: {', '.join(products)}"
+
+
+def _settings_and_runs(advice: Advice, design: Candidate) -> Iterator[Block]:
+    yield Bullets([*describe_settings(advice, design)])
+    how = "simulated" if is_simulated(advice) else "measured on the built-in protocols"
+    yield from (Heading(f"The design, {how}", 3), Bullets([*describe_runs(advice, design)]))
+
+
+def _explain_design(advice: Advice, design: Candidate) -> Iterator[Block]:
+    for answer in explain_design(advice, design):
+        yield from (Heading(answer.question, 3), Bullets(answer.sentences))
+    for product in recommended_products(advice, design):
         yield Heading(f"Setting up {product.name}", 3)
         if len(advice.work.regions) > 1:
             yield Paragraph(f"Across regions: {product.far}.")
@@ -120,6 +176,7 @@ def render_page(advice: Advice) -> str:
     details = [
         Details("All compared designs", [_designs_table(advice)]),
         Details("All known figures of the products", [_figures_table(advice)]),
+        Details("Size and rate of all products", [_sizing_table(advice)]),
         Details("Method and reproduction", method),
     ]
     return to_html(Document(headline(advice), [*summary(advice), *explanation(advice), *details]))
@@ -134,9 +191,8 @@ def _designs_table(advice: Advice) -> Table:
     judged = [options[0] for options in advice.options.values()]
     rows: list[list[Cell]] = [["Judged by the product", *(option.name for option in judged)]]
     for need in advice.needs:
-        met, unmet = Span("✔", "held"), Span("✘", "failed" if need.is_required else "")
         label = upper_first(need.description) + ("" if need.is_required else " (not required)")
-        rows.append([label, *(met if need.met_by[design] else unmet for design in advice.trials)])
+        rows.append([label, *(_requirement_mark(advice, need, design) for design in advice.trials)])
     for label, figures in (
         ("Worst known write outage", [option.outage for option in judged]),
         ("Worst known loss of writes", [option.loss for option in judged]),
@@ -149,8 +205,37 @@ def _designs_table(advice: Advice) -> Table:
             link = f"{Path(trial.run.folder or '.').name}/report.html"
             results.setdefault(label, []).append(replace(value, href=link))
     rows += ([label, *cells] for label, cells in results.items())
-    columns = [(d.name, Span("recommended" * (d == advice.advised), "held")) for d in advice.trials]
+    chosen = advice.recommended if _has_product(advice) else []
+    mark = Span("closest") if advice.missed else Span("recommended", "held")
+    columns = [(design.name, mark if design in chosen else Span("")) for design in advice.trials]
     return Table(["", *columns], rows, note=_DESIGNS_NOTE, content="numbers")
+
+
+def _requirement_mark(advice: Advice, need: Requirement, design: Candidate) -> Span:
+    option = advice.options[design][0]
+    if not need.met_by[design]:
+        return Span("✘", "failed" if need.is_required else "")
+    if need.key == CAPACITY_KEY:
+        return Span("estimated")
+    reason = option.unchecked_reason(need.key) if option.product else "no known product"
+    return Span(f"not checked: {reason}") if reason else Span("✔", "held")
+
+
+def _sizing_table(advice: Advice) -> Table:
+    rows: list[list[Cell]] = []
+    for design in advice.trials:
+        for product in configured_products(advice.work, design):
+            sizing = size_cluster(advice.work, design, product)
+            sources = list(product.storage_sources)
+            if product.exceeded_limit(advice.work):
+                sources.append(product.sources[-1])
+            name: list[Text] = [product.name, Span(design.name, "note")]
+            result = (
+                f"ruled out: {sizing.obstacle}" if sizing.obstacle else _format_machines(sizing)
+            )
+            links = [Span(source, "note", f"https://{source}") for source in sources]
+            rows.append([name, product.partitioning, product.memory, result, links])
+    return Table(["Product", "Partitioning", "In memory", "Estimated machines", "Sources"], rows)
 
 
 def _results(advice: Advice, candidate: Candidate) -> Iterator[tuple[str, Span, Trial]]:

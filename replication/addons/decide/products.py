@@ -6,7 +6,7 @@ from functools import cache
 from math import inf
 from pathlib import Path
 from tomllib import loads
-from typing import Any
+from typing import Any, Literal
 
 from replication.addons.decide.candidates import Candidate, node_names, read_quorum, write_quorum
 from replication.addons.decide.needs import Needs
@@ -28,6 +28,14 @@ class Product:
     set: str
     sources: Sequence[str]
     loss: Mapping[str, Any]  # "possible", "provenance" and "basis"
+    data_model: str
+    partitioning: Literal["none", "replica sets", "automatic"]
+    memory: Literal["all data", "keys", "cache"]
+    storage_sources: Sequence[str]
+    when_grown: str = ""
+    config_machines: int = 0
+    read_quorum: int = 1
+    mode: str = ""
     fresh_reads: str = ""
     stale_reads: str = ""
     caveat: str = ""
@@ -36,6 +44,7 @@ class Product:
     far: str = ""
     far_only: bool = False
     data_gib_max: float = inf
+    key_writes_per_s_max: float = inf
     transactions: str = ""
     ordering: str = ""
     real: str = ""
@@ -57,11 +66,13 @@ class Product:
         return not self.model or self.same_election
 
     def exceeded_limit(self, needs: Needs) -> str:
-        """Describe the size limit that the user's data exceeds; return "" if it fits."""
+        """Describe the documented limit that the workload exceeds; return "" if it fits."""
         if needs.value_bytes >= self.value_bytes_max:
             return f"values under {format_bytes(self.value_bytes_max)}"
-        fits = needs.keys * needs.value_bytes <= self.data_gib_max * 2**30
-        return "" if fits else f"up to {self.data_gib_max:g} GiB of data"
+        if needs.writes_per_s > self.key_writes_per_s_max * needs.stored_keys:
+            return f"up to {self.key_writes_per_s_max:,g} writes per second to one key"
+        fits = needs.total_bytes <= self.data_gib_max * 2**30
+        return "" if fits else f"up to {self.data_gib_max:,g} GiB of data"
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,19 +87,19 @@ class UnrankedFeature:
 
 @cache
 def load_products() -> tuple[Product, ...]:
-    """Return all products, in order of recommendation."""
-    return tuple(Product(**table) for table in _read_tables("system"))
+    """Return all products."""
+    tables = _read_file()
+    return tuple(Product(**entry, **tables["storage"][entry["name"]]) for entry in tables["system"])
 
 
 @cache
 def load_unranked_features() -> tuple[UnrankedFeature, ...]:
     """Return the strongly consistent features that no candidate design resembles."""
-    return tuple(UnrankedFeature(**table) for table in _read_tables("unranked"))
+    return tuple(UnrankedFeature(**table) for table in _read_file()["unranked"])
 
 
-def _read_tables(name: str) -> Sequence[Mapping[str, Any]]:
-    tables: Sequence[Mapping[str, Any]] = loads(FILE.read_text(encoding="utf-8"))[name]
-    return tables
+def _read_file() -> Mapping[str, Any]:
+    return loads(FILE.read_text(encoding="utf-8"))
 
 
 def configured_products(needs: Needs, candidate: Candidate) -> list[Product]:
@@ -103,20 +114,6 @@ def configured_products(needs: Needs, candidate: Candidate) -> list[Product]:
         if candidate.key in product.like
         and (product.far if len(needs.regions) > 1 else not product.far_only)
     ]
-
-
-def matching_products(needs: Needs, candidate: Candidate) -> list[Product]:
-    """Return the configured products of ``candidate`` whose size limits the user's data fits."""
-    products = configured_products(needs, candidate)
-    return [product for product in products if not product.exceeded_limit(needs)]
-
-
-def machine_count(needs: Needs, candidate: Candidate, product: Product | None) -> int:
-    """Return how many machines ``product`` needs as ``candidate``; 0 for a serverless one."""
-    if product is None or (rule := product.machines) is None:
-        return len(node_names(needs))
-    spread = rule.get("per_region", 0) * len(needs.regions) + rule.get("extra", 0)
-    return max(rule.get("min", 0), spread, int(candidate.settings.get("n", 0)))
 
 
 def recommended_settings(needs: Needs, system: Product) -> str:

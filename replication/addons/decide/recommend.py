@@ -1,4 +1,4 @@
-"""Selects the design that best meets the user's requirements, and finds what would change that.
+"""Selects the designs that best meet the user's requirements, and finds what would change that.
 
 An alternative is found by trying it: the requirements are changed, the designs that could then win
 are measured with the settings that the change allows, and the choice is made again.
@@ -30,7 +30,11 @@ from replication.addons.decide.trials import (
 )
 from replication.protocol import SECOND_NS
 
-LATENCY_TOLERANCE = 1.1  # latencies within 10 % count as equal
+# Across regions, a design is slower only if it exceeds both margins. The first is the simulator's
+# error: a local write takes 1.7 ms in it, and about twice that on real processes.
+LATENCY_ERROR_MS = 2
+LATENCY_TOLERANCE = 0.1
+RARE_FRACTION = 0.01  # of all operations: a run may have no sample of a rarer kind
 # Each yes/no answer: its key, the value that demands less, and the conditions for that value and
 # for the other one.
 _ANSWERS = (
@@ -70,7 +74,10 @@ class Alternative:
 
 @dataclass(frozen=True, slots=True)
 class Advice:
-    """The recommended design, with its measurements, unmet requirements and alternatives."""
+    """The recommended designs, with their measurements, unmet requirements and alternatives.
+
+    If several tie, ``advised`` is the one with the shortest known outage. It is not preferred.
+    """
 
     work: Needs
     trials: Trials
@@ -78,10 +85,17 @@ class Advice:
     needs: Sequence[Requirement]
     missed: Sequence[Requirement]  # requirements that no candidate meets along with the others
     options: Mapping[Candidate, Sequence[Option]]  # of each design, best first
-    runner_up: Candidate | None  # the best of the other designs
+    runner_up: Candidate | None  # one of ``runners_up``
     others: Sequence[Alternative] = ()
     unchanged: Sequence[Change] = ()  # single changes that were tried and gave the same design
-    traffic: MetricSummary | None = None  # cross-region traffic of the best candidate
+    traffic: MetricSummary | None = None  # cross-region traffic of ``advised``
+    tied: Sequence[Candidate] = ()  # the other designs that are as good as ``advised``
+    runners_up: Sequence[Candidate] = ()  # the best of the designs that are not recommended
+
+    @property
+    def recommended(self) -> list[Candidate]:
+        """All designs that are equally good, in alphabetical order."""
+        return sorted([self.advised, *self.tied], key=lambda design: design.name)
 
     @property
     def write(self) -> MetricSummary:
@@ -91,6 +105,16 @@ class Advice:
     def missed_by(self, candidate: Candidate) -> list[Requirement]:
         """Return the user's requirements that ``candidate`` does not meet."""
         return [need for need in self.needs if need.is_required and not need.met_by[candidate]]
+
+    def unchecked(self, need: Requirement, designs: Sequence[Candidate]) -> dict[str, str]:
+        """Return the best products of ``designs`` for which nothing confirms ``need``, and why."""
+        reasons = {}
+        for design in designs:
+            for option in self.best_options(design):
+                reason = option.unchecked_reason(need.key)
+                if reason and need.met_by[design]:
+                    reasons[option.name] = reason
+        return reasons
 
     def best_options(self, candidate: Candidate) -> list[Option]:
         """Return the options of ``candidate`` that meet the requirements as well as its best."""
@@ -103,6 +127,7 @@ def weighted_latency_ms(needs: Needs, trials: Trials, candidate: Candidate) -> f
     """Return the mean of the median read and write latencies, weighted by their rates.
 
     With regions, each counts equally. The median of all clients would be that of a single region.
+    The result is infinite if it is unknown.
     """
     total = 0.0
     for rate, kind in ((needs.reads_per_s, "read"), (needs.writes_per_s, "write")):
@@ -110,12 +135,29 @@ def weighted_latency_ms(needs: Needs, trials: Trials, candidate: Candidate) -> f
             regional = regional_latencies_ms(needs, trials[candidate], kind)
             overall = summarize_metric(trials[candidate], FAULT_FREE, f"{kind}-p50").value
             value = fmean(regional.values()) if regional else overall
-            total += rate * (inf if value is None else value)
+            if value is not None:
+                total += rate * value
+            elif rate >= RARE_FRACTION * needs.rate:
+                return inf
     return total / needs.rate
 
 
+def _fastest(needs: Needs, trials: Trials, designs: Sequence[Candidate]) -> list[Candidate]:
+    """Return the ``designs`` that are not known to be slower than another of them.
+
+    Only round trips between regions carry over to a product. Within one data centre, a latency
+    consists of the CPU and disk times of our implementation.
+    """
+    if len(needs.regions) < 2:
+        return list(designs)
+    latencies_ms = {design: weighted_latency_ms(needs, trials, design) for design in designs}
+    least_ms = min(latencies_ms.values())
+    limit_ms = least_ms + max(LATENCY_ERROR_MS, LATENCY_TOLERANCE * least_ms)
+    return [design for design in designs if not limit_ms < latencies_ms[design] < inf]
+
+
 def advise(needs: Needs, trials: Trials, source: TrialSource | None = None) -> Advice:
-    """Recommend the fastest design among those that best meet the user's requirements.
+    """Recommend the designs that best meet the user's requirements, except for slower ones.
 
     If no design meets all requirements, the more important requirements take precedence.
     ``source`` measures designs under changed requirements. Without it, only the changes for which
@@ -135,26 +177,25 @@ def _choose(needs: Needs, trials: Trials) -> Advice:
     stated = list(evaluate_requirements(needs, {key: value[0] for key, value in options.items()}))
     required = [need for need in stated if need.is_required]
 
-    def shortfall(candidate: Candidate) -> tuple[list[bool], float, bool]:
+    def shortfall(candidate: Candidate) -> tuple[list[bool], float]:
         # Meeting an earlier requirement outweighs meeting any number of later ones.
         option = options[candidate][0]
         missed = [not need.met_by[candidate] for need in required]
-        return missed, option.shortfall(needs)[1], option.product is None
+        return missed, option.shortfall(needs)[1]
 
-    def best_of(designs: Sequence[Candidate]) -> Candidate:
+    def best_of(designs: Sequence[Candidate]) -> list[Candidate]:
         least = min(map(shortfall, designs))
-        latencies_ms = {
-            design: weighted_latency_ms(needs, trials, design)
-            for design in designs
-            if shortfall(design) == least
-        }
-        limit_ms = LATENCY_TOLERANCE * min(latencies_ms.values())
-        return next(design for design, took_ms in latencies_ms.items() if took_ms <= limit_ms)
+        equal = _fastest(needs, trials, [entry for entry in designs if shortfall(entry) == least])
+        return sorted(equal, key=lambda design: (options[design][0].outage.value, design.name))
 
-    best = best_of(list(trials))
-    rest = [candidate for candidate in trials if candidate != best]
+    best, *tied = best_of(list(trials))
+    rest = [entry for entry in trials if entry not in (best, *tied) and options[entry][0].product]
+    seconds = best_of(rest) if rest else []
+    second = seconds[0] if seconds else None
     missed = [need for need in required if not need.met_by[best]]
-    return Advice(needs, trials, best, stated, missed, options, best_of(rest) if rest else None)
+    return Advice(
+        needs, trials, best, stated, missed, options, second, tied=tied, runners_up=seconds
+    )
 
 
 def _try_changes(needs: Needs, changes: Sequence[Change], source: TrialSource) -> Advice | None:
@@ -166,19 +207,16 @@ def _try_changes(needs: Needs, changes: Sequence[Change], source: TrialSource) -
     changed = replace(needs, **{change.field: change.value for change in changes})
     known = {design: rank_options(changed, design, ())[0] for design in candidates(changed)}
     required = [need for need in evaluate_requirements(changed, known) if need.is_required]
-    at_best = {
-        design: ([not need.met_by[design] for need in required], option.product is None)
-        for design, option in known.items()
-    }
+    at_best = {design: [not need.met_by[design] for need in required] for design in known}
     least = min(at_best.values())
     trials = source(changed, [design for design in known if at_best[design] == least])
     if trials is None:
         return None
     advice = _choose(changed, trials)
-    if not advice.missed and not least[1]:
+    if not advice.missed:
         return advice
     missed = [need.key in {miss.key for miss in advice.missed} for need in required]
-    trials = source(changed, [design for design in known if at_best[design][0] <= missed])
+    trials = source(changed, [design for design in known if at_best[design] <= missed])
     return None if trials is None else _choose(changed, trials)
 
 
@@ -190,8 +228,8 @@ def _with_alternatives(advice: Advice, source: TrialSource) -> Advice:
         result = _try_changes(advice.work, changes, source)
         if result is None:
             return None
-        is_other_design = result.advised.key != advice.advised.key
-        differs = is_other_design or bool(result.missed) != bool(advice.missed)
+        before, after = ([design.key for design in one.recommended] for one in (advice, result))
+        differs = before != after or bool(result.missed) != bool(advice.missed)
         if differs:
             others.append(Alternative(changes, result))
         return differs
@@ -231,8 +269,8 @@ def _longer_outages(advice: Advice) -> Iterator[Change]:
 
 
 def _shorter_outage(advice: Advice) -> Iterator[Change]:
-    """Yield the limit just below the shortest outage of the recommended design, if it has one."""
-    shortest = min(advice.best_options(advice.advised), key=lambda option: option.outage.value)
-    if not advice.missed and shortest.outage.value:
-        condition = f"writes must resume in less than {format_outage(shortest.outage.value)}"
-        yield Change("longest_outage_ns", int(shortest.outage.value) - 1, condition, False)
+    """Yield the limit just below the outage of the recommended design with the longest one."""
+    outage_ns = max(advice.options[design][0].outage.value for design in advice.recommended)
+    if not advice.missed and outage_ns:
+        condition = f"writes must resume in less than {format_outage(outage_ns)}"
+        yield Change("longest_outage_ns", int(outage_ns) - 1, condition, False)

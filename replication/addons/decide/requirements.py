@@ -14,20 +14,23 @@ from replication.addons.decide.figures import (
     worst,
 )
 from replication.addons.decide.needs import Needs
-from replication.addons.decide.products import Product, matching_products
+from replication.addons.decide.products import Product
+from replication.addons.decide.sizing import Sizing, matching_products, size_cluster
 from replication.addons.decide.trials import Trial, candidate_guarantees
 from replication.wording.amounts import format_exact_duration
 
 LOSS_KEY, OUTAGE_KEY = "may_lose_writes", "longest_outage"
+CAPACITY_KEY, FRESH_KEY, ORDER_KEY = "data_bytes", "may_read_stale", "one_order"
 
 
 @dataclass(frozen=True, slots=True)
 class Option:
     """A design as one product implements it, with everything known about its outage and loss."""
 
-    product: Product | None  # None: no listed product implements the design for these regions
+    product: Product | None  # None: no listed product of the design suits the regions and workload
     outages: Sequence[Figure]
     losses: Sequence[Figure]
+    sizing: Sizing | None = None  # None without a product
 
     @property
     def name(self) -> str:
@@ -43,6 +46,21 @@ class Option:
         """The worst known loss of acknowledged writes."""
         return worst(self.losses)
 
+    @property
+    def is_sharded(self) -> bool:
+        """Whether the workload needs more than the one replica group that the trials run."""
+        if self.product is None or self.sizing is None:
+            return False
+        return bool(self.sizing.grown_for) and self.product.partitioning != "none"
+
+    def unchecked_reason(self, key: str) -> str:
+        """Return why nothing confirms the requirement ``key`` for this product, or ""."""
+        if key == OUTAGE_KEY and any(figure.is_typical for figure in self.outages):
+            return "only a typical time is documented"
+        if key == ORDER_KEY and self.is_sharded:
+            return "known only within a shard"
+        return ""
+
     def shortfall(self, needs: Needs) -> tuple[bool, float]:
         """Return whether it loses writes that it must not, and its outage beyond the limit."""
         excess_ns = max(0, self.outage.value - needs.longest_outage_ns)
@@ -56,6 +74,7 @@ class Requirement:
     key: str  # its key in a requirements file
     description: str  # "no acknowledged write is lost"
     is_required: bool  # whether the user requires it
+    # True if nothing known contradicts it. ``Advice.unchecked`` says where that is no proof.
     met_by: Mapping[Candidate, bool]
 
 
@@ -71,17 +90,24 @@ def rank_options(needs: Needs, candidate: Candidate, trials: Sequence[Trial]) ->
     for product in matching_products(needs, candidate):
         known = [*product_outages(needs, candidate, product), *outages]
         known += tried if product.fails_over_like_design else ()
-        options.append(Option(product, known, [*product_losses(product), *losses]))
-    options.sort(key=lambda option: option.shortfall(needs))
+        sizing = size_cluster(needs, candidate, product)
+        options.append(Option(product, known, [*product_losses(product), *losses], sizing))
+    options.sort(key=lambda option: (option.shortfall(needs), option.outage.value, option.name))
     return options or [Option(None, [*outages, *tried], losses)]
 
 
 def evaluate_requirements(needs: Needs, best: Mapping[Candidate, Option]) -> Iterator[Requirement]:
     """Yield each possible requirement, most important first, given each design's best option.
 
-    Durability comes first and outage length last, since a short outage does not make up for data
-    loss.
+    A design is of no use without a product. Then durability comes first and outage length last,
+    since a short outage does not make up for data loss.
     """
+    yield Requirement(
+        CAPACITY_KEY,
+        "a known product suits your regions, size and rate",
+        True,
+        {candidate: option.product is not None for candidate, option in best.items()},
+    )
     guarantees = {candidate: candidate_guarantees(needs, candidate) for candidate in best}
     safe = {candidate: not option.loss.value for candidate, option in best.items()}
     yield Requirement(
@@ -91,7 +117,7 @@ def evaluate_requirements(needs: Needs, best: Mapping[Candidate, Option]) -> Ite
         safe,
     )
     yield Requirement(
-        "may_read_stale",
+        FRESH_KEY,
         "every read returns the latest value",
         not needs.may_read_stale,
         # After a lost write, reads return the previous value. Overlapping quorums with
@@ -110,7 +136,7 @@ def evaluate_requirements(needs: Needs, best: Mapping[Candidate, Option]) -> Ite
         {candidate: not guarantees[candidate].keeps_siblings for candidate in best},
     )
     yield Requirement(
-        "one_order",
+        ORDER_KEY,
         "writes are totally ordered",
         needs.one_order,
         {candidate: guarantees[candidate].one_order and safe[candidate] for candidate in best},
@@ -121,10 +147,12 @@ def evaluate_requirements(needs: Needs, best: Mapping[Candidate, Option]) -> Ite
         needs.together,
         {candidate: guarantees[candidate].transactions for candidate in best},
     )
-    limit_ns = needs.longest_outage_ns
+    limit_ns, when = needs.longest_outage_ns, "after a machine fails"
+    if len(needs.regions) > 1:
+        when += ", and on the larger side of a partition"
     yield Requirement(
         OUTAGE_KEY,
-        f"writes resume within {format_exact_duration(limit_ns)} after a failure",
+        f"writes resume within {format_exact_duration(limit_ns)} {when}",
         True,
         {
             candidate: all(figure.value <= limit_ns for figure in option.outages)

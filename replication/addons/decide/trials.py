@@ -34,6 +34,7 @@ SEEDS = 3  # without faults: the median latencies of different seeds are within 
 FAULT_SEEDS = 3
 RATE_MAX = 3_000  # per second: a simulated node saturates at about twice that
 REAL_RATE_MAX = 250  # per second, with real processes that share the cores of one machine
+REGIONAL_RATE_MIN = 100  # per second: below it, a run has too few samples from each region
 LOCAL_LATENCY_MS = 50  # upper bound on the latency within one data centre
 SAMPLE_SIZE = 100  # target sample size of the rarer operation, if WINDOW_MS_MAX allows
 WINDOW_MS_MAX = 8_000  # longest measurement window
@@ -193,8 +194,9 @@ def _client_placement(needs: Needs) -> list[str] | str:
 
 
 def trial_rate(needs: Needs, *, real: bool = False) -> int:
-    """Return the rate to test with: the user's, rounded up, and capped by load and by volume."""
-    rate = ceil(min(needs.rate, REAL_RATE_MAX if real else RATE_MAX))
+    """Return the rate to test with: the user's, within the limits on samples, load and volume."""
+    wanted = max(needs.rate, REGIONAL_RATE_MIN) if len(needs.regions) > 1 else needs.rate
+    rate = ceil(min(wanted, REAL_RATE_MAX if real else RATE_MAX))
     warmup_ms = _warmup_ms(needs)
     if rate <= _rate_max(needs, warmup_ms + measured_ms(needs, rate)):
         return rate
@@ -207,8 +209,12 @@ def _rate_max(needs: Needs, duration_ms: int) -> int:
 
 
 def trial_keys(needs: Needs) -> int:
-    """Return the number of keys to test with: the user's, capped at the limit of a scenario."""
-    return min(needs.keys, KEYS_MAX)
+    """Return the number of keys to test with: the user's, capped at the limit of a scenario.
+
+    If the rate was raised, so are the keys, so that operations on a key overlap no more often.
+    """
+    factor = max(1, trial_rate(needs) / ceil(needs.rate))
+    return min(ceil(factor * needs.keys), KEYS_MAX)
 
 
 def trial_names(needs: Needs) -> tuple[str, ...]:

@@ -13,7 +13,7 @@ from click.testing import CliRunner
 from replication import api
 from replication.addons.cli import decide
 from replication.addons.decide.candidates import Candidate, candidates, rank_leaders, region_of
-from replication.addons.decide.explain import describe_workload, headline
+from replication.addons.decide.conclusion import describe_workload, headline
 from replication.addons.decide.measure import decide as run_trials
 from replication.addons.decide.needs import (
     QUESTIONS,
@@ -26,11 +26,11 @@ from replication.addons.decide.needs import (
 from replication.addons.decide.page import REGIONAL_ROWS, ROWS, render_page
 from replication.addons.decide.products import (
     load_products,
-    matching_products,
     product_test_command,
     recommended_settings,
 )
 from replication.addons.decide.recommend import Advice
+from replication.addons.decide.sizing import matching_products
 from replication.addons.decide.trials import (
     CRASH,
     FAULT_FREE,
@@ -66,14 +66,20 @@ from tests.support.advice_sample import (
 @pytest.mark.parametrize(
     ("needs", "expected"),
     [
-        (Needs(), "quorum-last"),
+        (Needs(), "consensus quorum-last"),
         (Needs(one_order=True), "consensus"),
-        (Needs(longest_outage_ns=60 * 10**9, one_order=True), "synchronous"),
-        (Needs(longest_outage_ns=60 * 10**9, may_lose_writes=True, together=True), "synchronous"),
-        (Needs(can_merge=True, longest_outage_ns=300_000_000), "quorum-merged"),
+        (Needs(longest_outage_ns=60 * 10**9, one_order=True), "consensus leases synchronous"),
+        (
+            Needs(longest_outage_ns=60 * 10**9, may_lose_writes=True, together=True),
+            "consensus leases synchronous",
+        ),
+        (Needs(can_merge=True, longest_outage_ns=300_000_000), "quorum-merged quorum-last"),
         (Needs(can_merge=True, together=True), "consensus"),
-        (Needs(may_lose_writes=True, may_read_stale=True, can_merge=True), "leaders-merged"),
-        (Needs(may_lose_writes=True, may_read_stale=True), "quorum-last"),
+        (
+            Needs(may_lose_writes=True, may_read_stale=True, can_merge=True),
+            "consensus quorum-merged quorum-last leaders-merged",
+        ),
+        (Needs(may_lose_writes=True, may_read_stale=True), "consensus quorum-last"),
     ],
     ids=[
         "default",
@@ -88,7 +94,7 @@ from tests.support.advice_sample import (
 )
 def test_different_requirements_get_different_recommendations(needs: Needs, expected: str) -> None:
     advice = advice_for(needs)
-    assert advice.advised.key == expected
+    assert {design.key for design in advice.recommended} == set(expected.split())
     assert not advice.missed
     assert headline(advice) in render_page(advice)
 
@@ -100,7 +106,7 @@ def test_advice_names_the_leader_location() -> None:
 
 
 def test_advice_warns_if_one_region_holds_the_majority() -> None:
-    assert "2 of the 3 machines are in Dublin" in output_for(Needs(("Dublin", "Virginia")))
+    assert "2 of the 3 replicas are in Dublin" in output_for(Needs(("Dublin", "Virginia")))
 
 
 def test_regions_keep_the_names_that_the_user_gave_them() -> None:
@@ -116,8 +122,8 @@ def test_scaled_down_rate_and_capped_key_count_are_stated() -> None:
     needs = Needs(reads_per_s=5_000, writes_per_s=1_000, keys=2_000_000_000)
     check_simulatable(needs, candidates(needs)[:1], "needs.toml")
     output = output_for(needs)
-    assert "scaled down to 3,000 of your 6,000 operations per second" in output
-    assert "capped at 1,000,000,000 of your 2,000,000,000" in output
+    assert "scaled down to 3 nodes and 3,000 operations per second" in output
+    assert "on 1,000,000,000 keys" in output
     assert "Note:" not in output_for(Needs(can_merge=True, together=True))
 
 
@@ -129,7 +135,7 @@ def test_no_trial_moves_more_than_a_bounded_volume_of_values(rate: int, size: in
         workload = plan.scenario["workload"]
         assert plan.estimated_operations * workload["value_bytes"] <= RUN_BYTES_MAX
         assert (workload["value_bytes"] == size) == (not plan.faults)
-    assert (trial_rate(needs) == needs.rate) == (rate == 2)
+    assert (trial_rate(needs) >= needs.rate) == (rate == 2)
 
 
 def test_advice_names_the_client_patterns_that_the_requirements_need() -> None:
@@ -147,7 +153,7 @@ def test_unmet_requirements_are_reported() -> None:
     advice = advice_for(Needs(longest_outage_ns=10_000_000, one_order=True))
     assert "No design meets all your requirements" in printed(advice)
     assert [need.description for need in advice.missed] == [
-        "writes resume within 10 ms after a failure"
+        "writes resume within 10 ms after a machine fails"
     ]
 
 
@@ -200,8 +206,10 @@ def test_no_operation_waits_for_its_client(rate: int, regions: tuple[str, ...]) 
     needs = Needs(regions=regions, reads_per_s=rate // 2, writes_per_s=rate // 2, keys=10_000)
     plan = read_scenario(scenario_tables(needs, candidates(needs)[0], FAULT_FREE), "x", "x").plan
     assert not any(note.is_warning for note in plan.notes)
-    assert len(plan.workload.key_names()) == 10_000
-    assert plan.scenario["workload"]["arrival"]["rate"] == f"{min(rate, RATE_MAX)}/s"
+    # Across regions, a low rate is raised to 100 per second, at the same rate for each key.
+    factor = 10 if regions and rate == 10 else 1
+    assert len(plan.workload.key_names()) == factor * 10_000
+    assert plan.scenario["workload"]["arrival"]["rate"] == f"{min(factor * rate, RATE_MAX)}/s"
 
 
 @pytest.mark.long

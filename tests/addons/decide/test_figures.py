@@ -7,8 +7,9 @@ from pathlib import Path
 from replication.addons.decide.candidates import candidates
 from replication.addons.decide.figures import Provenance, product_losses, product_outages
 from replication.addons.decide.needs import Needs
-from replication.addons.decide.products import load_products, matching_products
+from replication.addons.decide.products import load_products
 from replication.addons.decide.requirements import rank_options
+from replication.addons.decide.sizing import matching_products
 from replication.backends import measured
 from tests.support.advice_sample import THREE_CONTINENTS, design_of, fake_trials
 from tests.support.paths import ROOT

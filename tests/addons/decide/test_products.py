@@ -2,15 +2,14 @@
 
 import pytest
 
-from replication.addons.decide.explain import headline
+from replication.addons.decide.conclusion import headline
 from replication.addons.decide.needs import Needs
 from replication.addons.decide.products import (
-    machine_count,
-    matching_products,
     product_test_command,
     recommended_settings,
 )
 from replication.addons.decide.recommend import Advice, advise
+from replication.addons.decide.sizing import matching_products, size_cluster
 from tests.support.advice_sample import THREE_CONTINENTS, design_of, fake_source, printed, screen
 
 SIX_REGIONS = ("Dublin", "Paris", "Frankfurt", "Stockholm", "Virginia", "São Paulo")
@@ -57,7 +56,7 @@ def test_machines_are_those_of_the_product(regions: int, key: str, machines: lis
     needs = Needs(SIX_REGIONS[:regions])
     design = design_of(needs, key)
     products = matching_products(needs, design)
-    assert [machine_count(needs, design, product) for product in products] == machines
+    assert [size_cluster(needs, design, product).machines for product in products] == machines
     assert ("SURVIVE REGION FAILURE" in products[0].set) == (key == "leases" and regions >= 3)
 
 
@@ -105,10 +104,11 @@ def test_caveat_of_a_product_is_on_the_screen(key: str, caveat: str) -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("regions", [0, 2, 6])
-def test_longest_answers_fit_on_one_screen(regions: int) -> None:
+@pytest.mark.parametrize("reads", [10**4, 10**6])
+def test_longest_answers_fit_on_one_screen(regions: int, reads: int) -> None:
     needs = Needs(
         SIX_REGIONS[:regions],
-        reads_per_s=10**6,
+        reads_per_s=reads,
         keys=10**6,
         longest_outage_ns=10**12,
         one_order=True,

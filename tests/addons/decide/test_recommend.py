@@ -6,14 +6,13 @@ from dataclasses import replace
 import pytest
 
 from replication.addons.decide.candidates import Candidate, candidates
-from replication.addons.decide.explain import headline, recommended_products
+from replication.addons.decide.conclusion import headline, recommended_products
 from replication.addons.decide.needs import Needs
 from replication.addons.decide.recommend import Advice, advise
 from replication.addons.decide.trials import Trials
 from replication.backends import measured
 from replication.backends.measured import LOSS, OUTAGE, Measurement
 from tests.support.advice_sample import (
-    MEASURED,
     THREE_CONTINENTS,
     advice_for,
     design_of,
@@ -47,20 +46,18 @@ def test_outage_is_judged_by_the_worst_known_figure_which_is_named(
     """The simulated outage of synchronous standbys, 24 s, would meet the limit of 30 s."""
     values = {("patroni-synchronous", OUTAGE): patroni_s * SECOND_NS}
     advice = advice_with(monkeypatch, ORDERS, values)
-    assert advice.advised.key == "leases"
+    assert [design.key for design in advice.recommended] == ["consensus", "leases"]
     [patroni, _] = advice.options[design_of(ORDERS, "synchronous")]
     assert f"{patroni.outage.text}, {patroni.outage.provenance}" == used
-    assert f"If writes may be unavailable for {limit_s} s: single-leader with synchr" in printed(
-        advice
-    )
+    [longer] = [one for one in advice.others if one.changes[0].value == limit_s * SECOND_NS]
+    assert design_of(ORDERS, "synchronous") in longer.advice.recommended
 
 
 def test_measured_loss_rules_out_a_product_whatever_it_documents(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setitem(MEASURED, "leases", MEASURED["consensus"])
     advice = advice_with(monkeypatch, ORDERS, {("etcd", LOSS): 3})
-    assert headline(advice) == "Use MongoDB: single-leader with consensus."
+    assert headline(advice) == "Use CockroachDB or MongoDB: 2 designs tie."
     expected = "etcd is ruled out by lost writes: 3 writes (measured: worst of 5 runs, version 1.0"
     assert expected in printed(advice)
 

@@ -1,0 +1,230 @@
+"""The conclusion of ``replication decide``: what to use, and what was and was not checked."""
+
+from collections.abc import Iterator, Sequence
+from math import inf
+
+from replication.addons.decide.candidates import Candidate, leader_region, node_names
+from replication.addons.decide.needs import Needs
+from replication.addons.decide.partition import (
+    isolated_nodes,
+)
+from replication.addons.decide.products import (
+    Product,
+    configured_products,
+)
+from replication.addons.decide.recommend import (
+    LATENCY_ERROR_MS,
+    LATENCY_TOLERANCE,
+    Advice,
+    weighted_latency_ms,
+)
+from replication.addons.decide.requirements import CAPACITY_KEY, FRESH_KEY, LOSS_KEY, OUTAGE_KEY
+from replication.addons.decide.sizing import size_cluster
+from replication.addons.decide.trials import (
+    trial_rate,
+)
+from replication.analysis.metrics.lookup import format_metric
+from replication.checker.findings import Verdict
+from replication.wording.amounts import format_bytes
+from replication.wording.phrases import join_names, lower_first, pluralize
+
+HEADLINE_PRODUCTS_MAX = 4
+
+
+def headline(advice: Advice) -> str:
+    """Return the recommendation in one sentence."""
+    names = _sorted_names(advice, advice.recommended)
+    if not names:
+        return "No known product suits your regions, size and rate."
+    choice = join_names(names, None, "or")
+    if len(names) > HEADLINE_PRODUCTS_MAX:
+        choice = f"one of {len(names)} products"
+    if advice.tied:
+        choice += f": {len(advice.recommended)} designs tie"
+    else:
+        choice += f": {lower_first(advice.advised.name)}"
+    if advice.missed:
+        return f"No design meets all your requirements. The closest is {choice}."
+    return f"Use {choice}."
+
+
+def verdict(advice: Advice) -> Verdict:
+    """Return whether the recommended designs miss a requirement, or one was not checked."""
+    if advice.missed:
+        return Verdict.VIOLATED
+    for need in advice.needs:
+        if need.is_required and advice.unchecked(need, advice.recommended):
+            return Verdict.UNKNOWN
+    return Verdict.UNKNOWN if _is_scaled_down(advice) else Verdict.VALID
+
+
+def describe_workload(needs: Needs) -> str:
+    """Return the workload and the regions of ``needs`` as one line."""
+    return (
+        f"{needs.reads_per_s:,.15g} reads and {needs.writes_per_s:,.15g} writes per second, "
+        f"{format_bytes(needs.total_bytes)} in values of {pluralize(needs.value_bytes, 'byte')}, "
+        f"{join_names(needs.regions) or 'one data centre'}"
+    )
+
+
+def describe_requirements(advice: Advice) -> Iterator[str]:
+    """Yield the requirements that are missed, or else those that are met; then the unchecked."""
+    designs = advice.recommended
+    met, unchecked = [], []
+    for need in advice.needs:
+        if not need.is_required or need.key == CAPACITY_KEY:
+            continue
+        reasons = advice.unchecked(need, designs)
+        names = join_names(sorted(reasons), None)
+        text = need.description
+        if reasons:
+            why = ", ".join(sorted(set(reasons.values())))
+            unchecked.append(f"Not checked for {names}: {text} ({why}).")
+            text += f" (except as noted for {names})"
+        if need.key == FRESH_KEY:
+            with_clocks = _sorted_names(advice, [one for one in designs if one.relies_on_clocks])
+            if with_clocks:
+                text += f" ({join_names(with_clocks, None)}: if the clocks are accurate)"
+        if len(reasons) < len(_sorted_names(advice, designs)):
+            met.append(text)
+    if advice.missed:
+        yield describe_misses(advice, designs)
+    elif met:
+        yield f"Met with the advised settings: {'; '.join(met)}."
+    yield from unchecked
+
+
+def describe_misses(advice: Advice, designs: Sequence[Candidate]) -> str:
+    """Name the requirements that equally good ``designs`` miss; for a single one, with figures."""
+    option = advice.options[designs[0]][0]
+    figures = {}
+    if len(designs) == 1:
+        figures = {
+            LOSS_KEY: f" (worst known loss: {option.loss.text}, {option.loss.provenance})",
+            OUTAGE_KEY: f" (worst known outage: {option.outage.text}, {option.outage.provenance})",
+        }
+    texts = [need.description + figures.get(need.key, "") for need in advice.missed_by(designs[0])]
+    return f"Not met: {'; '.join(texts)}."
+
+
+def cautions(advice: Advice) -> Iterator[str]:
+    """Yield what limits the advice: default answers, a reduced workload, a decisive region."""
+    work = advice.work
+    if work == Needs():
+        yield (
+            "This advice is for the default requirements. To state your own, edit the file that "
+            "`replication decide --example` prints."
+        )
+    elif work.data_bytes is None and work.keys == Needs().keys:
+        yield (
+            f"The size is that of {work.keys} keys, the default. More data can rule out products: "
+            'set keys, or data_bytes = "500 GB".'
+        )
+    nodes = len(node_names(work))
+    if _is_scaled_down(advice):
+        yield (
+            f"The runs were scaled down to {nodes} nodes and {tested_rate(advice):,} operations "
+            "per second. Load-test the product before you rely on the estimate."
+        )
+    outside = nodes - isolated_nodes(work)
+    exposed = []
+    for design in advice.recommended:
+        needed = nodes // 2 + 1 if design.has_leader else design.copies
+        if len(work.regions) > 1 and outside < needed < nodes:
+            exposed.append(design)
+    if exposed:
+        whose = "" if exposed == advice.recommended else f" of {product_names(advice, exposed)}"
+        yield (
+            f"{nodes - outside} of the {nodes} replicas{whose} are in {leader_region(work)}. "
+            "If that whole region fails, writes stop, and writes that only it had stored are "
+            "lost. Surviving the loss of any region takes a third region."
+        )
+
+
+def _is_scaled_down(advice: Advice) -> bool:
+    for design in advice.recommended:
+        if any(option.is_sharded for option in advice.best_options(design)):
+            return True
+    return tested_rate(advice) < advice.work.rate
+
+
+def describe_tie(advice: Advice) -> str:
+    """Say why nothing ranks the recommended designs, and how to choose one."""
+    work = advice.work
+    if len(work.regions) < 2:
+        reason = "Within one data centre, our latencies don't predict a product's"
+    elif any(weighted_latency_ms(work, advice.trials, one) == inf for one in advice.recommended):
+        reason = "The runs did not give a latency for every design"
+    else:
+        reason = (
+            "For your mix of reads and writes, the mean latencies are within the error of "
+            f"{LATENCY_ERROR_MS} ms or {100 * LATENCY_TOLERANCE:g} %"
+        )
+    return (
+        f"{reason}, so the order is alphabetical. Choose by outage, by data model, and by what "
+        "your team already operates."
+    )
+
+
+def describe_ruled_out(advice: Advice) -> Iterator[str]:
+    """Yield each reason for which the size or the rate rules out products, with their names."""
+    names: dict[str, set[str]] = {}
+    for design in advice.trials:
+        for product in configured_products(advice.work, design):
+            obstacle = size_cluster(advice.work, design, product).obstacle
+            if obstacle and product.name not in _sorted_names(advice, advice.recommended):
+                names.setdefault(obstacle, set()).add(product.name)
+    for obstacle, products in sorted(names.items()):
+        yield f"{join_names(sorted(products, key=str.casefold), None)} ({obstacle})"
+
+
+def describe_runners_up(advice: Advice) -> str:
+    """Name the best of the designs that are not recommended, and say why they lost."""
+    seconds = advice.runners_up
+    if advice.missed_by(seconds[0]):
+        reason = describe_misses(advice, seconds)
+    else:
+        best, second = (_format_latency(advice, group) for group in (advice.recommended, seconds))
+        reason = f"Slower: a mean of {second} against {best}, for your mix of reads and writes."
+    return f"Runner-up: {describe_choice(advice, seconds)}. {reason}"
+
+
+def _format_latency(advice: Advice, designs: Sequence[Candidate]) -> str:
+    least_ms = min(weighted_latency_ms(advice.work, advice.trials, one) for one in designs)
+    return format_metric("write-p50", least_ms)
+
+
+def describe_choice(advice: Advice, designs: Sequence[Candidate]) -> str:
+    """Name ``designs`` in alphabetical order, each with its best products."""
+    if not _sorted_names(advice, designs):
+        return "no known product"
+    texts = [f"{lower_first(one.name)} ({product_names(advice, [one])})" for one in designs]
+    return join_names(sorted(texts), None)
+
+
+def recommended_products(advice: Advice, candidate: Candidate) -> list[Product]:
+    """Return the products of ``candidate`` that best meet the requirements, alphabetically."""
+    products = [option.product for option in advice.best_options(candidate) if option.product]
+    return sorted(products, key=lambda product: product.name.casefold())
+
+
+def product_names(advice: Advice, designs: Sequence[Candidate]) -> str:
+    """List the best products of ``designs``, as in "CockroachDB, etcd or MongoDB"."""
+    return join_names(_sorted_names(advice, designs), None, "or")
+
+
+def _sorted_names(advice: Advice, designs: Sequence[Candidate]) -> list[str]:
+    names: set[str] = set()
+    for design in designs:
+        names.update(product.name for product in recommended_products(advice, design))
+    return sorted(names, key=str.casefold)
+
+
+def is_simulated(advice: Advice) -> bool:
+    """Return whether the trials ran in the simulator, and not on real processes."""
+    return advice.trials[advice.advised][0].side.simulated
+
+
+def tested_rate(advice: Advice) -> int:
+    """Return the operations per second at which the designs ran."""
+    return trial_rate(advice.work, real=not is_simulated(advice))

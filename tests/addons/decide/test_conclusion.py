@@ -1,0 +1,116 @@
+"""The advice claims only what was checked, and ranks only by what carries over to a product."""
+
+from dataclasses import replace
+
+import pytest
+
+from replication.addons.decide.candidates import candidates
+from replication.addons.decide.conclusion import (
+    describe_requirements,
+    headline,
+    product_names,
+    verdict,
+)
+from replication.addons.decide.needs import Needs
+from replication.addons.decide.page import render_page
+from replication.addons.decide.products import load_products
+from replication.addons.decide.recommend import Advice, advise
+from replication.addons.decide.sizing import describe_assumptions
+from tests.support.advice_sample import MEASURED, fake_source, printed, screen
+
+SECOND_NS = 10**9
+LEASES = Needs(keys=2_000, longest_outage_ns=8 * SECOND_NS, one_order=True)
+CLICKS = Needs(
+    reads_per_s=10_000,
+    writes_per_s=120_000,
+    data_bytes=6 * 2**40,
+    longest_outage_ns=45 * SECOND_NS,
+    may_lose_writes=True,
+    may_read_stale=True,
+)
+
+
+def advice_of(needs: Needs) -> Advice:
+    return advise(needs, fake_source(needs, candidates(needs)), lambda *_: None)
+
+
+def test_large_workload_gets_only_partitioned_products_with_the_assumptions() -> None:
+    advice = advice_of(CLICKS)
+    names = product_names(advice, advice.recommended)
+    assert names == "Cassandra, CockroachDB, MongoDB or ScyllaDB"
+    assert describe_assumptions(CLICKS) in " ".join(screen(advice).split())
+    assert verdict(advice) == "unknown"
+
+
+@pytest.mark.parametrize(
+    ("regions", "etcd_ms", "cockroachdb_ms", "keys"),
+    [
+        ((), 1.3, 0.75, ["consensus", "leases"]),
+        (("Paris",), 9, 1, ["consensus", "leases"]),
+        (("Paris", "Dublin"), 2.5, 1, ["consensus", "leases"]),
+        (("Paris", "Dublin"), 108, 100, ["consensus", "leases"]),
+        (("Paris", "Dublin"), None, 10, ["consensus", "leases"]),
+        (("Paris", "Dublin"), 20, 10, ["leases"]),
+        (("Paris", "Dublin"), 10, 20, ["consensus"]),
+    ],
+)
+def test_latency_ranks_only_across_regions_and_beyond_the_error(
+    monkeypatch: pytest.MonkeyPatch,
+    regions: tuple[str, ...],
+    etcd_ms: float,
+    cockroachdb_ms: float,
+    keys: list[str],
+) -> None:
+    monkeypatch.setitem(MEASURED, "consensus", (1_500, etcd_ms, etcd_ms))
+    monkeypatch.setitem(MEASURED, "leases", (4_000, cockroachdb_ms, cockroachdb_ms))
+    advice = advice_of(replace(LEASES, regions=regions))
+    assert [design.key for design in advice.recommended] == keys
+    assert render_page(advice).count(">recommended<") == len(keys)
+
+
+@pytest.mark.parametrize("needs", [LEASES, CLICKS, Needs(longest_outage_ns=300 * SECOND_NS)])
+def test_order_of_designs_and_products_changes_nothing(
+    monkeypatch: pytest.MonkeyPatch, needs: Needs
+) -> None:
+    forward = advice_of(needs)
+    expected, products = printed(forward), load_products()[::-1]
+    monkeypatch.setattr("replication.addons.decide.products.load_products", lambda: products)
+    backward = advise(needs, fake_source(needs, candidates(needs)[::-1]), lambda *_: None)
+    assert (backward.advised, printed(backward)) == (forward.advised, expected)
+
+
+def test_typical_failover_time_does_not_confirm_an_outage_limit() -> None:
+    assert verdict(advice_of(LEASES)) == "valid"
+    advice = advice_of(replace(LEASES, longest_outage_ns=300 * SECOND_NS))
+    unchecked = advice.unchecked(advice.needs[-1], advice.recommended)
+    assert set(unchecked) == {"MongoDB", "Amazon RDS Multi-AZ"}
+    assert verdict(advice) == "unknown"
+
+
+def test_order_across_shards_is_not_said_to_be_met() -> None:
+    advice = advice_of(replace(LEASES, data_bytes=20 * 2**40))
+    met, unchecked = describe_requirements(advice)
+    assert "totally ordered" in unchecked
+    assert "totally ordered" not in met
+    assert "not checked: known only within a shard" in render_page(advice)
+
+
+def test_design_without_a_product_is_not_recommended() -> None:
+    """Leases meet the limit in the simulator, but the values are too large for CockroachDB."""
+    advice = advice_of(replace(LEASES, value_bytes=2**20, keys=10**6))
+    assert product_names(advice, advice.recommended) == "MongoDB"
+    assert [need.key for need in advice.missed] == ["longest_outage"]
+    assert verdict(advice) == "violated"
+
+
+def test_workload_that_no_product_serves_gets_no_recommendation() -> None:
+    needs = Needs(writes_per_s=10**6, keys=3)
+    advice = advise(needs, fake_source(needs, candidates(needs)), fake_source)
+    assert headline(advice).startswith("No known product")
+    assert ">recommended<" not in render_page(advice)
+    assert verdict(advice) == "violated"
+
+
+def test_default_size_is_pointed_out() -> None:
+    assert "data_bytes" in screen(advice_of(Needs(one_order=True)))
+    assert "data_bytes" not in screen(advice_of(LEASES))

@@ -158,7 +158,7 @@ def describe_tie(advice: Advice) -> str:
     else:
         reason = (
             "For your mix of reads and writes, the mean latencies are within the error of "
-            f"{LATENCY_ERROR_MS} ms or {100 * LATENCY_TOLERANCE:g} %"
+            f"{LATENCY_ERROR_MS} ms or {100 * LATENCY_TOLERANCE:g} % in at least one run"
         )
     return (
         f"{reason}, so the order is alphabetical. Choose by outage, by data model, and by what "
@@ -191,7 +191,7 @@ def describe_runners_up(advice: Advice) -> str:
 
 def _format_latency(advice: Advice, designs: Sequence[Candidate]) -> str:
     least_ms = min(weighted_latency_ms(advice.work, advice.trials, one) for one in designs)
-    return format_metric("write-p50", least_ms)
+    return format_metric("write-p50", least_ms if least_ms < inf else None)
 
 
 def describe_choice(advice: Advice, designs: Sequence[Candidate]) -> str:

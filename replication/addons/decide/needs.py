@@ -164,6 +164,9 @@ def make_needs(tables: Mapping[str, Any], source: str) -> Needs:
         try:
             if isinstance(value, str):
                 parsed[key.name] = parse_typed_answer(key, value, known)
+            elif isinstance(value, float) and key.name.endswith(("keys", "_bytes")):
+                # TOML reads 2e10 as a float.
+                parsed[key.name] = int(value) if value.is_integer() else value
             elif key.name == "regions" and isinstance(value, list):
                 parsed[key.name] = _distinct_regions(map(str, value), known)
         except ValueError as error:
@@ -207,7 +210,9 @@ _NUMBER = re.compile(rf"({NUMBER})\s*(k|m|million|billion)?")
 _AMBIGUOUS_DOT = re.compile(r"[1-9]\d{0,2}\.\d{3}")  # it may separate thousands
 _GROUP_SEPARATOR = re.compile(r"(?<=\d)[ '](?=\d)")
 _THOUSANDS = {"k": 1_000, "m": 1_000_000, "million": 1_000_000, "billion": 10**9}
-_BYTES = re.compile(r"(.*?)\s*([kmgtp])?(?:i?b|bytes?)?", re.IGNORECASE | re.DOTALL)
+_BYTES = re.compile(
+    r"(.*?)\s*(kilo|mega|giga|tera|peta|[kmgtp])?(?:i?b|bytes?)?", re.IGNORECASE | re.DOTALL
+)
 _BYTE_UNITS = {"k": 2**10, "m": 2**20, "g": 2**30, "t": 2**40, "p": 2**50}
 _TIME = re.compile(rf"({NUMBER}|an?|one)\s*([a-z]+)", re.IGNORECASE)
 _TIME_UNITS = {
@@ -267,7 +272,7 @@ def _parse_rate(text: str) -> float:
 def _parse_size(text: str) -> int:
     match = _BYTES.fullmatch(text)
     assert match is not None, "the pattern matches any text"
-    multiple = _BYTE_UNITS.get((match[2] or "").casefold(), 1)
+    multiple = _BYTE_UNITS.get((match[2] or "")[:1].casefold(), 1)
     expected = 'a size such as 256 or "1.5 GB"'
     amount = _parse_amount(match[1], expected, multiple)
     if multiple == 1 and amount != int(amount):

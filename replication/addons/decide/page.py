@@ -90,13 +90,10 @@ _METHOD = (
 def summary(advice: Advice) -> Iterator[Block]:
     """Yield what follows the headline, in a terminal and on the page."""
     yield Paragraph(f"For {describe_workload(advice.work)}.")
-    assumptions = Paragraph(describe_assumptions(advice.work), "warning")
-    if not _has_product(advice):
-        yield assumptions
-    else:
+    if _has_product(advice):
         yield from map(Paragraph, describe_requirements(advice))
         yield from (Paragraph(caution, "warning") for caution in cautions(advice))
-        yield from (_products_table(advice), assumptions)
+        yield _products_table(advice)
         if advice.tied:
             yield Paragraph(f"{describe_tie(advice)} The report has the settings and caveats.")
             yield Bullets([_describe_products(advice, design) for design in advice.recommended])
@@ -104,6 +101,7 @@ def summary(advice: Advice) -> Iterator[Block]:
             yield from _settings_and_runs(advice, advice.advised)
     if advice.runners_up:
         yield Paragraph(describe_runners_up(advice))
+    yield Paragraph(describe_assumptions(advice.work), "warning")
     ruled_out = "; ".join(describe_ruled_out(advice))
     if ruled_out:
         yield Paragraph(f"Ruled out: {ruled_out}.")

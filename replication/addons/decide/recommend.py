@@ -146,14 +146,18 @@ def _fastest(needs: Needs, trials: Trials, designs: Sequence[Candidate]) -> list
     """Return the ``designs`` that are not known to be slower than another of them.
 
     Only round trips between regions carry over to a product. Within one data centre, a latency
-    consists of the CPU and disk times of our implementation.
+    consists of the CPU and disk times of our implementation. A slower design's best run is worse
+    than the other's worst run, by more than the error.
     """
     if len(needs.regions) < 2:
         return list(designs)
-    latencies_ms = {design: weighted_latency_ms(needs, trials, design) for design in designs}
-    least_ms = min(latencies_ms.values())
+    latencies_ms = {}
+    for design in designs:
+        runs = [run for run in trials[design] if run.name == FAULT_FREE]
+        latencies_ms[design] = [weighted_latency_ms(needs, {design: [run]}, design) for run in runs]
+    least_ms = min(max(values) for values in latencies_ms.values())
     limit_ms = least_ms + max(LATENCY_ERROR_MS, LATENCY_TOLERANCE * least_ms)
-    return [design for design in designs if not limit_ms < latencies_ms[design] < inf]
+    return [design for design in designs if not limit_ms < min(latencies_ms[design]) < inf]
 
 
 def advise(needs: Needs, trials: Trials, source: TrialSource | None = None) -> Advice:

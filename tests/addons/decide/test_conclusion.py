@@ -16,7 +16,14 @@ from replication.addons.decide.page import render_page
 from replication.addons.decide.products import load_products
 from replication.addons.decide.recommend import Advice, advise
 from replication.addons.decide.sizing import describe_assumptions
-from tests.support.advice_sample import MEASURED, fake_source, printed, screen
+from tests.support.advice_sample import (
+    MEASURED,
+    design_of,
+    fake_source,
+    fake_trials,
+    printed,
+    screen,
+)
 
 SECOND_NS = 10**9
 LEASES = Needs(keys=2_000, longest_outage_ns=8 * SECOND_NS, one_order=True)
@@ -114,3 +121,14 @@ def test_workload_that_no_product_serves_gets_no_recommendation() -> None:
 def test_default_size_is_pointed_out() -> None:
     assert "data_bytes" in screen(advice_of(Needs(one_order=True)))
     assert "data_bytes" not in screen(advice_of(LEASES))
+
+
+def test_design_that_is_as_fast_with_one_seed_is_not_slower(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    needs = replace(LEASES, regions=("Paris", "Dublin"))
+    trials = dict(fake_source(needs, candidates(needs)))
+    etcd = design_of(needs, "consensus")
+    monkeypatch.setitem(MEASURED, "consensus", (1_500, 30, 30))
+    trials[etcd] = [*trials[etcd], *fake_trials(etcd), *fake_trials(etcd)]
+    assert etcd in advise(needs, trials, lambda *_: None).recommended

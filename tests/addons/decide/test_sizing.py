@@ -81,8 +81,10 @@ def test_every_product_has_its_storage_with_a_source() -> None:
         assert product.storage_sources
 
 
-@pytest.mark.parametrize("text", ["1.5 TB", "1,5TiB", "1536 gb", "1.5T"])
-def test_size_may_have_a_unit(text: str) -> None:
+@pytest.mark.parametrize(
+    "text", ["1.5 TB", "1,5TiB", "1536 gb", "1.5T", "1.5 terabytes", 1.5 * 2**40]
+)
+def test_size_may_have_a_unit(text: str | float) -> None:
     assert make_needs({"data_bytes": text}, "x") == Needs(data_bytes=1536 * 2**30)
 
 

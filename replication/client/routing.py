@@ -140,7 +140,9 @@ class Router:
         """Return whether several nodes can serve an operation, so that a slow one can be left."""
         if not self.follows_leader:
             return True
-        return not self._rotates and (at_home or self.topology.forwards)
+        if self._rotates:
+            return False
+        return self.topology.forwards or (at_home and not self._reads_at_home)
 
     def preferred_node(self, now_ns: int, key: str, *, at_home: bool) -> NodeId | None:
         """Return the leader or the home node if it is suitable, which saves ordering the rest."""
@@ -224,8 +226,10 @@ class Router:
         self._add_members([spare for spare in self._spares if spare in members])
 
     def _should_leave_home(self, now_ns: int) -> bool:
-        """Return whether a read that is meant for the home node should go to a faster one."""
-        return not self._rotates and self.slow_nodes.has_slow_reads(now_ns, self._home)
+        """Return whether a local read should go to a faster node, unless the route names one."""
+        if self._rotates or self._reads_at_home:
+            return False
+        return self.slow_nodes.has_slow_reads(now_ns, self._home)
 
     def _add_members(self, spares: Sequence[NodeId]) -> None:
         self._shared.joined += [spare for spare in spares if spare not in self._shared.joined]

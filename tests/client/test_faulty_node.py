@@ -19,7 +19,6 @@ DELAY_NS = 90 * MILLISECOND_NS  # of the scenario's fault
 PLAIN = "workload.route=plain"
 HANGS = 'fault=[{kind="pause",target="follower",at="500ms"}]'
 CERTIFIED = ["cluster.leader=multi_leader", "leader.multi_leader.mode=certified", "mix={put=1}"]
-FOLLOWER_READS = ["workload.route=reads-at-home", "leader.raft.follower_reads=true"]
 
 
 def plan_with(*overrides: str) -> Plan:
@@ -48,8 +47,8 @@ def test_one_of_three_nodes_affects_a_third_of_a_plain_clients_requests(family, 
 
 @pytest.mark.parametrize(
     ("family", "overrides"),
-    [(Family.LEADERLESS, []), (Family.LEADER, CERTIFIED), (Family.LEADER, FOLLOWER_READS)],
-    ids=["dynamo", "forwarding", "follower-reads"],
+    [(Family.LEADERLESS, []), (Family.LEADER, CERTIFIED)],
+    ids=["dynamo", "forwarding"],
 )
 def test_the_default_client_leaves_a_slow_node(family, overrides):
     history = simulate(plan_with(*overrides), family, load_only=True).history

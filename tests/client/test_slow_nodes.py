@@ -137,10 +137,16 @@ def test_client_returns_to_a_slow_node_if_the_next_one_is_silent(
 
 
 def serve(
-    session: Session, second: int, kind: OperationKind, latency_ms: int, leader: str = ""
+    session: Session,
+    second: int,
+    kind: OperationKind,
+    latency_ms: int,
+    *,
+    leader: str = "",
+    level: str | None = None,
 ) -> str:
     """Serve an operation and return its first node. Other nodes redirect to ``leader``, if any."""
-    planned = PlannedOperation("c1", second + 1, None, kind, "k", value="v")
+    planned = PlannedOperation("c1", second + 1, None, kind, "k", value="v", consistency=level)
     attempt = session.begin(second * SECOND_NS, planned, index=second, phase=Phase.LOAD)
     assert isinstance(attempt, Attempt)
     if leader and attempt.node != leader:
@@ -156,30 +162,35 @@ def make_session(family: Family, route: Route, *, forwards: bool = False) -> Ses
 
 
 @pytest.mark.parametrize(
-    ("family", "route", "forwards", "kind"),
+    ("forwards", "kind", "level"),
     [
-        (Family.LEADER, Route.FOLLOW, True, OperationKind.PUT),
-        (Family.LEADER, Route.FOLLOW, True, OperationKind.GET),
-        (Family.LEADER, Route.READS_AT_HOME, False, OperationKind.GET),
-        (Family.LEADERLESS, Route.READS_AT_HOME, False, OperationKind.GET),
+        (True, OperationKind.PUT, None),
+        (True, OperationKind.GET, None),
+        (False, OperationKind.GET, "local"),
     ],
 )
-def test_requests_that_any_node_serves_move_as_on_dynamo(
-    family: Family, route: Route, forwards: bool, kind: OperationKind
+def test_requests_that_any_follower_serves_move_as_on_dynamo(
+    forwards: bool, kind: OperationKind, level: str | None
 ) -> None:
-    session = make_session(family, route, forwards=forwards)
+    session = make_session(Family.LEADER, Route.FOLLOW, forwards=forwards)
     latencies_ms = [2, 100, 100, *[2] * (AVOID_NS // SECOND_NS + 1)]
-    nodes = [serve(session, second, kind, ms) for second, ms in enumerate(latencies_ms)]
+    nodes = [serve(session, at, kind, ms, level=level) for at, ms in enumerate(latencies_ms)]
     assert nodes == nodes_asked(latencies_ms)
 
 
-@pytest.mark.parametrize("family", Family)
-def test_slow_writes_do_not_move_fast_reads_from_home(family: Family) -> None:
-    session = make_session(family, Route.READS_AT_HOME, forwards=family is Family.LEADER)
+def test_slow_writes_do_not_move_fast_local_reads() -> None:
+    session = make_session(Family.LEADER, Route.FOLLOW, forwards=True)
     for second, latency_ms in enumerate([2, 100, 100]):
         serve(session, second, OperationKind.PUT, latency_ms)
     assert serve(session, 3, OperationKind.PUT, 2) == "n2"
-    assert serve(session, 4, OperationKind.GET, 2) == "n1"
+    assert serve(session, 4, OperationKind.GET, 2, level="local") == "n1"
+
+
+@pytest.mark.parametrize("family", Family)
+def test_reads_at_home_stay_at_a_slow_node_on_both_sides(family: Family) -> None:
+    session = make_session(family, Route.READS_AT_HOME, forwards=family is Family.LEADER)
+    for second, latency_ms in enumerate([2, 100, 100, 100]):
+        assert serve(session, second, OperationKind.GET, latency_ms) == "n1"
 
 
 def test_client_returns_to_a_slow_node_to_which_the_others_redirect() -> None:

@@ -32,7 +32,6 @@ from replication.lab.crash_points import CRASH_HINT
 from replication.lab.diagnosis import PartFailure, diagnose_history
 from replication.lab.legacy.releases import (
     EARLIER_SLOW_REQUEST,
-    FREE_FORWARDING_RELEASE,
     INFERRED_LOSSES_RELEASE,
     UNBOUNDED_TURNS_RELEASE,
     earlier_releases,
@@ -337,7 +336,7 @@ def _simulate(
         tables = default_to_slow_restart(tables)
     starter = starter_backend(lab)
     plan = read_plan(tables, part, source, starter)
-    lab_format = None if release > FREE_FORWARDING_RELEASE else release
+    lab_format = None if release > INFERRED_LOSSES_RELEASE else release
     work = submission.run_seed, source, lab.side, tables, tables["run"]["seed"], lab_format
     with sandbox(*work, course=lab.course_folder, on_printed=on_printed) as process:
         try:

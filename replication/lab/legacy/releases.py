@@ -15,7 +15,8 @@ from replication.errors import OperationError, Overloaded, QuorumUnreachable
 from replication.lab.catalogue import Lab, Task
 from replication.lab.legacy.client import LegacySession
 from replication.lab.legacy.nodes import UnboundedTurnQueue, with_earlier_costs
-from replication.lab.legacy.retries import EarlierSession, earlier_session_factory
+from replication.lab.legacy.retries import EarlierSession
+from replication.lab.legacy.routing import StickySession
 from replication.node.admission import RequestQueue
 from replication.node.forwarded import ForwardedRequest
 from replication.plan.hardware import with_default_costs
@@ -30,7 +31,7 @@ from replication.simulation.network import VirtualLink
 # A release is identified by the format of its ``lab.lock``. The runs of these six are reproduced.
 UNFITTED_RELEASE = 3
 FITTED_RELEASE = 4
-UNBOUNDED_TURNS_RELEASE = 5  # it has today's links, and today's routing in clients and Dynamo nodes
+UNBOUNDED_TURNS_RELEASE = 5  # it has today's links, and today's routing in Dynamo nodes
 FREE_FORWARDING_RELEASE = 6  # it also has today's CPU costs and turns
 STAGGERED_CRASHES_RELEASE = 7  # it differs from the next only in the scenario ``majority-lost``
 INFERRED_LOSSES_RELEASE = 8  # it has slow restarts, and version 6 of the metric definitions
@@ -125,9 +126,9 @@ def workload_overrides_of_release(tables: Mapping[str, Any], release: int) -> li
 
 def as_in_release(plan: Plan, release: int) -> Plan:
     """Return ``plan`` with the clients, the links and the nodes of ``release``."""
-    if release > FREE_FORWARDING_RELEASE:
+    if release > INFERRED_LOSSES_RELEASE:
         return plan
-    if release == FREE_FORWARDING_RELEASE:  # it honoured a scenario's own ``run.lab_format``
+    if release >= FREE_FORWARDING_RELEASE:  # they honoured a scenario's own ``run.lab_format``
         return replace(plan, lab_format=plan.lab_format or release)
     if release == UNBOUNDED_TURNS_RELEASE:
         return replace(plan, lab_format=release)
@@ -136,8 +137,10 @@ def as_in_release(plan: Plan, release: int) -> Plan:
 
 def substitutes(plan: Plan) -> list[tuple[object, object]]:
     """Return today's classes and factories, each with its substitute for ``plan.lab_format``."""
+    if plan.lab_format in (STAGGERED_CRASHES_RELEASE, INFERRED_LOSSES_RELEASE):
+        return [(session_factory, partial(session_factory, session_type=StickySession))]
     requests: list[tuple[object, object]] = [
-        (session_factory, earlier_session_factory),
+        (session_factory, partial(session_factory, session_type=EarlierSession)),
         (Session, EarlierSession),
         (_DynamoCore, _FreeForwardingDynamoCore),
     ]

@@ -1,16 +1,8 @@
 """The retry policy of lock formats 5 and 6, where it differs from today's."""
 
-from collections.abc import Callable
-
-from replication.client.locations import Locations
 from replication.client.retries import Call, NextStep
-from replication.client.routing import Topology
-from replication.client.session import Session
 from replication.errors import OperationError, Overloaded, QuorumUnreachable, TryAgain
-from replication.plan.model import PlannedClient
-from replication.plan.plan import Plan
-from replication.promises import Promises
-from replication.protocol import Family
+from replication.lab.legacy.routing import StickySession
 
 
 class _EarlierCall(Call):
@@ -34,15 +26,7 @@ class _EarlierCall(Call):
         return isinstance(self.error, QuorumUnreachable)
 
 
-class EarlierSession(Session):
-    """Today's session with the earlier retry policy."""
+class EarlierSession(StickySession):
+    """A session with the earlier retry policy."""
 
     call_type = _EarlierCall
-
-
-def earlier_session_factory(
-    plan: Plan, family: Family, promises: Promises
-) -> Callable[[PlannedClient], Session]:
-    topology = Topology.of(family, promises, plan.nodes, plan.spares)
-    locations, timeout_ns = Locations(plan), plan.timing.operation_timeout_ns
-    return lambda client: EarlierSession(client, topology, timeout_ns, locations.state_of(client))

@@ -21,7 +21,7 @@ from replication.addons.engines.transaction import Transaction
 from replication.engines.engine import Engine, Host, Package, StoredValue, SyncPolicy
 from replication.errors import Conflict, InvalidRequest, Unreachable
 from replication.promises import Election, Promises
-from replication.protocol import MILLISECOND_NS, Backend, Family, setting
+from replication.protocol import MILLISECOND_NS, Backend, Family, setting, split_names
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 
 if TYPE_CHECKING:
@@ -68,22 +68,30 @@ DEPLOYMENT_FLAGS = (
 
 @dataclass(frozen=True, slots=True)
 class EtcdSettings:
-    """Election timing settings of an etcd cluster. The defaults are etcd's own."""
+    """Election settings of an etcd cluster. The default timers are etcd's own."""
 
     heartbeat_ns: int = setting(100 * MILLISECOND_NS, "interval between the leader's heartbeats")
     election_timeout_ns: int = setting(
         1000 * MILLISECOND_NS,
         "minimum time without a heartbeat before a follower starts an election",
     )
+    priority: str = setting("", "node or region that gets the leadership before the workload")
+
+    @property
+    def preferred(self) -> tuple[str, ...]:
+        """The names in ``priority``."""
+        return split_names(self.priority)
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield a message for each setting that etcd would reject at startup."""
+        """Yield a message for each setting that etcd cannot run with."""
         if self.heartbeat_ns < MILLISECOND_NS:
             yield f"heartbeat is {self.heartbeat_ns} ns, expected at least 1ms"
         if self.election_timeout_ns < 5 * self.heartbeat_ns:
             yield "election_timeout is too short, expected at least 5 times heartbeat"
         if self.election_timeout_ns > 50_000 * MILLISECOND_NS:
             yield "election_timeout is too long, expected at most 50s"
+        if len(self.preferred) > 1:
+            yield "priority has several names, expected one: etcd cannot prefer a successor"
 
 
 class Etcd(Engine):
@@ -110,6 +118,7 @@ class Etcd(Engine):
         "https://etcd.io/docs/v3.7/learning/api/#transaction",
     )
     accepts = "user", "password_from", "tls"
+    client_settings = ("priority",)
     expiry_note = "Any lease that was not renewed during that time has expired."
 
     def __init__(self, settings: EtcdSettings, hosts: Mapping[str, Host]) -> None:
@@ -402,6 +411,7 @@ def promises(settings: EtcdSettings, members: int) -> Promises:
             timeout_min_ns=settings.election_timeout_ns,
             timeout_max_ns=2 * settings.election_timeout_ns,
             resigns_after_ns=settings.election_timeout_ns,
+            first_leader=next(iter(settings.preferred), ""),
         ),
     )
 
@@ -414,4 +424,5 @@ backend = Backend(
     consistencies=frozenset({storage_pb2.CONSISTENCY_LINEARIZABLE, storage_pb2.CONSISTENCY_LOCAL}),
     promises=promises,
     engine=Etcd,
+    preferred_leaders=lambda settings: settings.preferred,
 )

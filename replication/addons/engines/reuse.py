@@ -38,6 +38,7 @@ class ReusedCluster(DatabaseCluster):
         async with self._startup_deadline():
             await self.wait_until_available()
             await self.engine.reuse(self._choice.settings)
+            await self._place_leader()
 
     async def stop(self) -> None:
         """Cancel the run's pending requests, and remove its delays between regions."""

@@ -212,6 +212,7 @@ class DatabaseCluster:
                 self._start_task(self._watch_node_role(node), f"watching the role of {node}")
             self._tasks.append(asyncio.create_task(self._run_failover_monitor()))
             await self.wait_until_available()
+            await self._place_leader()
             # Setup skips some syncs to save time, so mark its writes as durable.
             await self._disks.mark_synced(self._nodes)
 
@@ -232,6 +233,26 @@ class DatabaseCluster:
         for nodes in self._startup_batches(engine):
             await gather_or_cancel(map(self._start_and_connect, nodes))
         await engine.form()
+
+    async def _place_leader(self) -> None:
+        """Transfer the leadership to the first node of the setting ``priority``, if it has one.
+
+        Return when ``roles`` shows the transfer, so that it is no leader change of the workload.
+        """
+        preferred = self._backend.preferred_leaders
+        names = preferred(self._choice.settings) if preferred else ()
+        if not names:
+            return
+        wanted, hosts = names[0], self.engine.hosts
+        self.not_ready_reason = f"{wanted}, which `priority` names, has not become the leader"
+        while not all(n in self.roles and self.roles[n].leader == wanted for n in self._nodes):
+            for node, status in (await self.statuses(self._nodes)).items():
+                if status.role == event_pb2.ROLE_LEADER and node != wanted:
+                    try:
+                        await self.engine.switch_over(hosts[node], [hosts[wanted]])
+                    except Exception as error:  # any driver error, such as after an election
+                        self.not_ready_reason = f"{node} cannot hand over to {wanted}: {error}"
+            await asyncio.sleep(POLL_S)
 
     @property
     def _start_limit_s(self) -> float:

@@ -80,6 +80,8 @@ def _unused_reason(plan: Plan, path: SettingPath) -> str | None:
     if path.system != backend.name:
         table = _format_table_header(family, backend.name)
         return f"this run uses {choice.name}, which takes its settings from {table}"
+    if path.name == "priority" and backend.engine is not None and backend.engine.site is not None:
+        return "an attached cluster keeps its leader"
     promises = backend.promises(choice.settings, len(plan.nodes))
     overridden = dict(_overridden_by_workload(plan, family, promises))
     return overridden.get(path.name) or backend.unused(choice.settings).get(path.name)

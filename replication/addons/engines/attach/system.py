@@ -58,7 +58,8 @@ def attached(file: str) -> Backend:
     promises = backend.promises
     if engine.durable_with:
         promises = partial(_guarantees_without_durability, promises, engine.durable_with)
-    return replace(backend, title=title, engine=engine, promises=promises)
+    # An attached cluster keeps its leader.
+    return replace(backend, title=title, engine=engine, promises=promises, preferred_leaders=None)
 
 
 def _guarantees_without_durability(

@@ -146,6 +146,7 @@ def plan_cases(suite: Suite, request: Request, place: str = "") -> list[Case]:
             problems += (f"{place}{case_id}: {problem}" for problem in found)
             cases.append(case)
         own = slice(len(cases) - len(experiment.variants), None)
+        cases[own] = _measured_alike(cases[own], experiment, own_request)
         if _needs_no_cpu_shares(cases[own], own_request):
             cases[own] = _without_cpu_shares(cases[own], experiment, own_request)
     cases = [*_without_redundant_runs(cases, request.sides)]
@@ -239,6 +240,19 @@ def _simulated_baselines(suite: Suite, cases: Sequence[Case]) -> set[str]:
     groups += ({r.case_id for r in parse_condition(text).references} for text in suite.conditions)
     compared = {case_id for group in groups if group & only_simulated for case_id in group}
     return {case.id for case in cases if case.simulate and case.measure} & compared
+
+
+def _measured_alike(
+    cases: Sequence[Case], experiment: ExperimentTable, request: Request
+) -> Iterator[Case]:
+    """Yield an experiment's cases. If one can only be measured, the others are measured too."""
+    needs_measurements = any(case.measure and not case.simulate for case in cases)
+    for case, variant in zip(cases, experiment.variants, strict=True):
+        is_only_simulated = case.simulate and not case.measure
+        if needs_measurements and is_only_simulated and case.scenario and variant.real is None:
+            measured = variant.model_copy(update={"real": True})
+            case = _choose_execution(case, case.scenario.plan, experiment, measured, request)
+        yield case
 
 
 def _needs_no_cpu_shares(cases: Sequence[Case], request: Request) -> bool:

@@ -158,10 +158,24 @@ def _row(row: RowTable, chart: ChartTable, results: Results) -> Row:
                 all_series[position] = replace(results.series[case_id], measured=[], simulated=[])
     elif "{leader" in row.label and (is_generic or len(settings) > 1):
         label, note = present[0].system, " or ".join(sorted(settings))
+    note = "; ".join(filter(None, [note, *_leader_notes(row, results)]))
     group = _row_group(row, chart, results, is_generic=is_generic)
     return Row(
         label, all_series, note, group, row.metric, row.draw, row.random_node, row.other_setup
     )
+
+
+def _leader_notes(row: RowTable, results: Results) -> Iterator[str]:
+    """Yield where each leader was that did not stay in the region that its variant needs."""
+    for experiment in results.suite.experiment:
+        for variant in experiment.variants:
+            case_id = f"{experiment.name}.{variant.name}"
+            if not variant.needs.leader or case_id not in row.of:
+                continue
+            series = results.series[case_id]
+            regions = {", then ".join(run.side.leader_regions) for run in series.runs} - {""}
+            if regions - {results.cases[case_id].setup.get("leader-region")}:
+                yield f"{series.system}'s leader was in {' or '.join(sorted(regions))}"
 
 
 def _row_group(row: RowTable, chart: ChartTable, results: Results, *, is_generic: bool) -> str:

@@ -84,6 +84,8 @@ def overrides_for(needs: NeedsTable, backend: Backend, promises: Promises) -> li
     ]
     if needs.reads and "default_read" not in adjustable:
         overrides.append(f"workload.consistency.{side}.get={needs.reads}")
+    if needs.leader and backend.preferred_leaders is not None:
+        overrides.append(f"{side}.{backend.name}.priority={needs.leader}")
     if needs.update:
         overrides.append(f"workload.update.{side}={_UPDATES[needs.update]}")
     return overrides

@@ -42,6 +42,7 @@ class NeedsTable(Section):
     conflicts: Literal["siblings", "last-write-wins"] | None = None
     update: Literal["compare-and-set", "atomic", "crdt"] | None = None
     reads: Literal["linearizable", "lease", "local"] | None = None
+    leader: str = ""  # its node or region; a system that cannot place its leader runs anyway
     design: Design | None = None
     metric: str = ""  # the variant exists only to measure it
 
@@ -266,6 +267,7 @@ class SectionTable(Section):
     claim: list[ClaimTable] = Field(default_factory=list)
     result: list[ResultTable] = Field(default_factory=list)
     chart: list[ChartTable] = Field(default_factory=list)
+    terminal: bool = False  # the terminal shows its charts even if the suite has a figure
 
     @property
     def statements(self) -> list[StatementTable]:

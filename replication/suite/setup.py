@@ -10,7 +10,7 @@ from replication.history import OperationKind
 from replication.plan.configuration import configuration
 from replication.plan.guarantees import effective_quorums
 from replication.plan.keys import KeyDistribution
-from replication.plan.model import FaultKind
+from replication.plan.model import FaultKind, Route
 from replication.plan.model_settings import subtable
 from replication.plan.plan import Plan
 from replication.plan.redundancy import redundancy
@@ -28,7 +28,18 @@ SETUP_NAMES = (
     "fault-duration", "fault-size", "objective", "w", "r", "slice-length", "slice-load",
     "region-1", "region-2", "region-3", "placement", "round-trips", "strategy", "n", "load",
     "update", "slow-request", "cluster", "workload", "settings", "system-and-quorums",
+    "leader-region", "client", "routing",
 )  # fmt: skip
+_AVOIDS_FAULTY_NODES = "avoid a node that hangs or is slow, unlike plain drivers"
+_KEEPS_FAULTY_NODES = "keep using a node that hangs or is slow"
+_ROUTING = {
+    Route.FOLLOW: _AVOIDS_FAULTY_NODES,
+    Route.TOKEN_AWARE: _AVOIDS_FAULTY_NODES,
+    Route.READS_AT_HOME: "read from their own node, but avoid one that hangs",
+    Route.ROUND_ROBIN: "use the nodes in turn, but avoid one that hangs",
+    Route.PINNED: _KEEPS_FAULTY_NODES,
+    Route.PLAIN: _KEEPS_FAULTY_NODES,
+}
 
 
 def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
@@ -39,7 +50,10 @@ def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
     if promises.n and not promises.one_order:
         reads, writes = effective_quorums(plan, family, promises)
         promises = replace(promises, r=reads, w=writes)
+    route = plan.clients[0].route
     facts = {
+        "client": "default client" if route is Route.FOLLOW else f"{route} client",
+        "routing": _ROUTING[route],
         "system": backend.title,
         "system-and-quorums": backend.title,
         "quorums": _quorum_sizes(promises),
@@ -60,6 +74,8 @@ def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
             [promises.election.timeout_min_ns, promises.election.timeout_max_ns]
         )
         facts["election-timeout"] = " to ".join(map(format_exact_duration, ends_ns))
+        if region := plan.placement.get(promises.election.first_leader):
+            facts["leader-region"] = region
     counts = {
         "nodes": len(plan.nodes),
         "copies": redundancy(plan, family).copies,

@@ -177,7 +177,7 @@ def _capacity_limits(results: Results, notes: Sequence[Note]) -> list[Block]:
 
 
 def _findings(results: Results, charts: Sequence[ChartTable]) -> Iterator[Block]:
-    """Yield the conclusions, ``charts``, the claims and the table of a recovery section.
+    """Yield the conclusions, ``charts``, the claims and the tables of some sections.
 
     A suite without a figure has the tables of all its sections instead.
     """
@@ -210,6 +210,8 @@ def _findings(results: Results, charts: Sequence[ChartTable]) -> Iterator[Block]
             yield from _summary(section_blocks(section, results))
         elif section.report == "recovery":
             yield catch_up_table(results.select(section.of))
+        elif section.terminal:
+            yield from _summary(filter(None, (draw_chart(c, results) for c in section.chart)))
 
 
 def _summary(blocks: Iterable[Block]) -> list[Block]:

@@ -77,15 +77,18 @@ def text_grid(
     for (written, _), row in zip(listed, rows, strict=True):
         case_ids = written.case_ids(len(columns))
         waits = [is_waiting if row.covers_column else each in pending for each in case_ids]
-        values, anomalies, causes = [], [], []
+        values, anomalies, causes, refusals = [], [], [], []
         for is_pending, cell in zip(waits, value_cells(columns, row, rows), strict=True):
             values.append(Span(PENDING, "note") if is_pending else _short(cell))
             anomalies.append(None if is_pending else cell.anomaly)
             causes.append(() if is_pending else cell.causes)
+            refusals.append("" if is_pending else cell.refused.strip(" ()"))
             lacks_value |= not is_pending and cell.is_missing
         heading = _wrapped(row.group, width, "note") if row.group != group else []
         first, *rest = _row_lines(row, values, widths)
         rest += _cause_lines(causes, widths)
+        if any(refusals):
+            rest += _row_lines(Row("", ()), [Span(text, "note") for text in refusals], widths)
         if any(anomalies):
             rest += _frequency_lines(anomalies, widths)
             has_worst_runs |= not row.covers_column
@@ -237,7 +240,8 @@ def _short(cell: GridCell) -> Span:
     """Return a value without the explanation that the report gives in its cell."""
     if cell.is_missing:
         return Span(NO_VALUE, "note")
-    return Span(NO_OUTAGE if cell.is_no_outage else cell.value.text, cell.value.style)
+    text = cell.value.text.removesuffix(cell.refused)
+    return Span(NO_OUTAGE if cell.is_no_outage else text, cell.value.style)
 
 
 def _wrap(text: str, width: int) -> list[str]:

@@ -34,6 +34,9 @@ def test_every_cell_has_a_run_with_the_settings_that_its_column_names():
         if row.covers_column:
             continue
         for case_id, (title, note) in zip(row.of, headings(results), strict=True):
+            if not case_id:
+                assert (title, row.label) == ("Raft", "… with siblings")
+                continue
             setup = results.cases[case_id].setup
             assert title == f"{setup['system']} {setup['quorums']}".strip(), case_id
             assert row.other_setup or setup["conflicts"] == note, case_id
@@ -82,7 +85,7 @@ def test_two_slow_cores_measure_the_suite_in_eight_rounds(monkeypatch, tmp_path)
     suite, request = shipped_suite("quick"), Request("", True, {})
     cases = plan_cases(suite, request)
     execution = execute.Execution(start_results(suite, request, cases), cases, tmp_path)
-    assert [len(each.runs) for each in execution._expected_rounds] == [3, 3, 4, 4, 4, 4, 3, 3]
+    assert [len(each.runs) for each in execution._expected_rounds] == [3, 3, 4, 4, 4, 4, 4, 4]
 
 
 def test_the_table_is_published_without_a_run_of_the_comparison(monkeypatch):

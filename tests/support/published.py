@@ -54,7 +54,8 @@ ROWS = (
      "fault-stale-share", "partition.local", "partition.read-one"),
     ("Conflict handling: items lost when concurrent clients overwrite",
      "lost-elements-share", "writers.put", "writers.lww"),
-    ("Failover: disruption per client if the leader or a Dynamo node fails silently",
+    ("Failover: disruption per client if the leader or a Dynamo node fails silently "
+     "(default client)",
      "fault-client-downtime", "pause.leader", "pause.leaderless"),
     ("Complexity: messages per write (simulated)",
      "messages", "traffic.leader", "traffic.leaderless"),

@@ -31,12 +31,14 @@ TIME_MARGIN_MIN = 0.1
 
 COMPARISON, QUICK = "replication compare", "replication compare quick"
 BOTTLENECK = "replication compare --section 'Write bottleneck'"
+CLIENTS = "replication compare --section 'Two clients'"
+LASTING_COST = "fault-lasting-failed-or-slow"
 MINORITY = "windows.during_minority_side.writes.ok_share"
 
 
 @dataclass(frozen=True)
 class Choice:
-    """One line: a requirement, the design that meets it, and a metric of Raft and of Dynamo."""
+    """One line: a requirement, the design that meets it, and a metric of each side."""
 
     need: str
     design: str
@@ -78,21 +80,31 @@ CHOICES = (
     ),
     Choice(
         need="writes on both sides of a partition",
-        design="Dynamo with W=1",
-        label="writes acknowledged on the minority side",
+        design="either, if one copy is enough: multi-leader, or Dynamo with W=1",
+        label="their writes acknowledged on the minority side (Raft and W=2 had none)",
         metric=MINORITY,
-        cases=("partition.leader", "partition.one"),
-        command=QUICK,
-        when=("{raft} = 0", "{dynamo} > 50%"),
+        cases=("partition.multi", "partition.one"),
+        command=f"{COMPARISON} --section 'Use case'",
+        when=(
+            "{raft} > 50%",
+            "{dynamo} > 50%",
+            f"partition.leader.{MINORITY} = 0",
+            f"partition.majority.{MINORITY} = 0",
+        ),
     ),
     Choice(
         need="no stale reads in a partition",
-        design="either, but not Dynamo with W=R=1",
-        label="stale reads; Dynamo with W=R=1 (W=R=2 had none)",
+        design="either, if reads ask a majority",
+        label="stale reads if they ask one copy instead (a majority had none)",
         metric="fault-stale-share",
-        cases=("partition.leader", "partition.one"),
-        command=QUICK,
-        when=("{raft} = 0", "partition.majority.fault-stale-share = 0", "{dynamo} > 0"),
+        cases=("partition.local", "partition.read-one"),
+        command=f"{COMPARISON} --section Consistency",
+        when=(
+            "{raft} > 0",
+            "{dynamo} > 0",
+            "partition.leader.fault-stale-share = 0",
+            "partition.majority.fault-stale-share = 0",
+        ),
     ),
     Choice(
         need="fast writes from every region",
@@ -104,7 +116,7 @@ CHOICES = (
         when=("{dynamo} < 0.9 * {raft}",),
     ),
     Choice(
-        need="no wait for a failover",
+        need="no wait for a failover after a crash",
         design="Dynamo",
         label="disruption per client if the leader or a Dynamo node crashes",
         metric="fault-client-downtime",
@@ -114,21 +126,49 @@ CHOICES = (
     ),
     Choice(
         need="low latency despite a slow node",
-        design="Dynamo",
-        label="requests over 50 ms, in the second half of a slowdown of the leader or one node",
-        metric="fault-lasting-failed-or-slow",
+        design="Dynamo, with a client that leaves that node",
+        label="lasting cost if the leader or a Dynamo node is slow",
+        metric=LASTING_COST,
         cases=("slow.leader", "slow.leaderless"),
-        command=COMPARISON,
+        command=CLIENTS,
         when=("{raft} > 50%", "{dynamo} < 10%"),
     ),
     Choice(
+        need="… with a plain client",
+        design="neither, but a slow leader costs more",
+        label="the same, if the client keeps sending to every node",
+        metric=LASTING_COST,
+        cases=("slow.leader-plain", "slow.leaderless-plain"),
+        command=CLIENTS,
+        when=("{dynamo} > 10%", "{raft} > 1.1 * {dynamo}"),
+    ),
+    Choice(
+        need="few timeouts while a node hangs",
+        design="either, with a client that leaves that node",
+        label="lasting cost with a plain client, if a follower or a Dynamo node hangs",
+        metric=LASTING_COST,
+        cases=("pause.follower-plain", "pause.leaderless-plain"),
+        command=CLIENTS,
+        when=(
+            "{raft} > 10%",
+            "{dynamo} > 10%",
+            f"pause.follower.{LASTING_COST} < 10%",
+            f"pause.leaderless.{LASTING_COST} < 10%",
+        ),
+    ),
+    Choice(
         need="no lost updates, without merging siblings",
-        design="Raft",
-        label="concurrent updates lost; Raft with compare-and-set",
-        metric="lost-elements-share",
-        cases=("writers.cas", "writers.lww"),
-        command=QUICK,
-        when=("{raft} = 0", "{dynamo} > 0"),
+        design="either, with compare-and-set; it adds round trips only in Dynamo",
+        label="latency of such an update across regions, relative to one with a put",
+        metric="ratio.write-p50",
+        cases=("wan-cas.cas", "wan-cas.paxos"),
+        command=f"{COMPARISON} --section 'Cost of compare-and-set'",
+        when=(
+            "writers.cas.lost-elements-share = 0",
+            "writers.paxos.lost-elements-share = 0",
+            "{raft} < 1.2",
+            "{dynamo} > 1.2",
+        ),
     ),
 )
 
@@ -219,4 +259,5 @@ def choices_table(values: Values) -> list[str]:
         references = map(parse_reference, choice.figures)
         figures = [format_figure(choice.metric, _executions(values, each)) for each in references]
         rows.append([choice.need, choice.design, choice.label, *figures, f"`{choice.command}`"])
-    return [*table(("if you need", "choose", "metric", "Raft", "Dynamo", "command"), rows)]
+    headings = "if you need", "choose", "metric", "leader-based", "leaderless", "command"
+    return [*table(headings, rows)]

@@ -8,7 +8,12 @@ from typing import Literal
 from markupsafe import Markup
 
 from replication.analysis.intervals import SAMPLES_MIN
-from replication.analysis.metrics.lookup import find_worst_run, format_metric, metric_value
+from replication.analysis.metrics.lookup import (
+    describe_refused,
+    find_worst_run,
+    format_metric,
+    metric_value,
+)
 from replication.analysis.worst_run import WORST_RUN_NOTE, WorstRun
 from replication.checker.findings import Verdict, worst_verdict
 from replication.plan.metrics import Unit, metric_unit
@@ -103,6 +108,7 @@ class GridCell:
     is_no_outage: bool = False  # ``value`` says so, and goes on to count the failed requests
     anomaly: WorstRun | None = None  # if the value is an anomaly that some of several runs had
     causes: Sequence[str] = ()  # of a violation
+    refused: str = ""  # the end of ``value``, if it says how many requests were refused
 
     @property
     def is_missing(self) -> bool:
@@ -210,6 +216,7 @@ def value_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Ite
                 interval=interval,
                 is_no_outage=figure.is_no_outage,
                 anomaly=worst if figure.frequency else None,
+                refused=describe_refused(value),
             )
 
 

@@ -370,16 +370,22 @@ class CatchUpWatcher:
     async def run(self) -> None:
         """Compare the replicas repeatedly, and return when they have caught up."""
         clock = self._system.clock
+        previous_ns = 0
         while True:
             began_ns = clock.now_ns()
             await self.compare()
             if self._is_complete:
                 return
+            # One slow comparison is no measure of their cost: the first waits for a node that has
+            # just returned. A multiple of that wait would be added to the convergence time.
+            duration_ns = clock.now_ns() - began_ns
+            cost_ns = min(duration_ns, previous_ns)
+            previous_ns = duration_ns
             pause_ns = max(
                 POLL_NS_MIN,
                 POLL_NS_PER_KEY * self._key_count,
                 POLL_SHARE_OF_ELAPSED * (clock.now_ns() - self._start_ns),
-                POLL_PAUSE_PER_COMPARISON * (clock.now_ns() - began_ns),
+                POLL_PAUSE_PER_COMPARISON * cost_ns,
             )
             await asyncio.sleep(pause_ns / 1e9)
 

@@ -14,6 +14,7 @@ from replication.plan.scenario import read_scenario
 from replication.protocol import MILLISECOND_NS as MS
 from replication.protocol import Family
 from replication.replica import Record, Replica, Value, make
+from replication.runner.catch_up import CatchUpWatcher
 from replication.simulation.execute import simulate
 from tests.support.harness import short_runs
 
@@ -206,6 +207,20 @@ def test_a_protocol_without_progress_reports_is_compared_from_the_end_of_the_fau
     assert not report.lower_bounds
     write_history(history, tmp_path)
     assert read_history(tmp_path).catch_up == history.catch_up
+
+
+def test_a_slow_first_comparison_does_not_multiply_the_convergence_time(monkeypatch):
+    """A real node that has just started is slow to answer."""
+    compare, waits_s = CatchUpWatcher.compare, [0.4]
+
+    async def compare_slowly_once(watcher):
+        await compare(watcher)
+        if waits_s:
+            await asyncio.sleep(waits_s.pop())
+
+    monkeypatch.setattr(CatchUpWatcher, "compare", compare_slowly_once)
+    history = simulated("tests.runner.test_catch_up:resends", {}, CRASH)
+    assert 2000 * MS < analyse(history).convergence.converged_ns < 2050 * MS
 
 
 def on_processes(folder, *arguments, **options):

@@ -92,7 +92,7 @@ def test_an_unfinished_replacement_has_no_exact_time(backend, settings):
 
 
 def test_a_catch_up_that_outlasts_its_limit_is_a_lower_bound():
-    side = analyse(simulated("raft", {}, CRASH, SLOW_LINKS | {"for": "1200ms"}))
+    side = analyse(simulated("raft", {}, CRASH, SLOW_LINKS | {"for": "900ms"}))
     assert side.catch_up.start_ns < side.faults[0].healed_ns < side.catch_up.end_ns
     assert is_lower_bound(side, "catch-up-time")
 

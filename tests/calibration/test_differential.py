@@ -28,7 +28,7 @@ SIMULATED = [Figures("valid", {"converged": (ms, ms)}) for ms in (200, 300)]
         (Figures("valid", {"converged": (99, 99)}), ["converged"]),
         (Figures("valid", {"converged": (401, 401)}), ["converged"]),
         (Figures("valid", {"converged": (250, inf)}), ["converged"]),
-        (Figures("valid", {"write-outage": (0, 0)}), ["write-outage", "converged"]),
+        (Figures("valid", {"write-outage": (101, 101)}), ["write-outage", "converged"]),
         (Figures("unknown", {"converged": (250, 250)}), ["verdict"]),
     ],
 )

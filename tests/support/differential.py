@@ -139,7 +139,8 @@ def simulate_seeds(plan: Plan) -> Iterator[Figures]:
 def find_disagreements(real: Figures, simulated: Sequence[Figures]) -> dict[str, str]:
     """Describe, by name, each real figure that the simulated runs do not explain.
 
-    A figure that is absent or a lower bound must be so in a simulated run too.
+    A lower bound needs one in a simulated run too. An absent duration counts as 0, because it
+    ended between two requests, or before the first comparison of the replicas.
     """
     found = {}
     verdicts = sorted({run.verdict for run in simulated})
@@ -147,17 +148,10 @@ def find_disagreements(real: Figures, simulated: Sequence[Figures]) -> dict[str,
         found["verdict"] = f"real {real.verdict}, simulated {' or '.join(verdicts)}"
     for name in (*METRICS, FAULT_LENGTH):
         measured = real.intervals_ms.get(name)
-        intervals = [run.intervals_ms[name] for run in simulated if name in run.intervals_ms]
-        span = None
-        if intervals:
-            span = min(low for low, _ in intervals), max(high for _, high in intervals)
-        if measured is None:
-            agrees = len(intervals) < len(simulated)
-        elif span is None:
-            agrees = False
-        else:
-            agrees = span[0] - TOLERANCE_MS <= measured[1] <= span[1] + TOLERANCE_MS
-        if not agrees:
+        intervals = [run.intervals_ms.get(name, (0, 0)) for run in simulated]
+        span = min(low for low, _ in intervals), max(high for _, high in intervals)
+        longest_ms = measured[1] if measured else 0
+        if not span[0] - TOLERANCE_MS <= longest_ms <= span[1] + TOLERANCE_MS:
             found[name] = f"real {format_interval(measured)}, simulated {format_interval(span)}"
     return found
 

@@ -46,7 +46,6 @@ from replication.lab.scripted import MEMBERS, HintedFailure, ScriptedNode
 from replication.lab.student_toml import parse_student_toml
 from replication.lab.submission import OUT_OF_TIME, PRINTED_MAX, SeedResult, Source
 from replication.plan.files import read_text, read_toml
-from replication.plan.parts import default_to_slow_restart
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.plan.triggers import StepEffects
@@ -333,7 +332,6 @@ def _simulate(
         tables = {**tables, "run": {"lab_format": release, **tables["run"]}}
     if release <= INFERRED_LOSSES_RELEASE:
         tables = {**tables, "run": {"slow_request": EARLIER_SLOW_REQUEST, **tables["run"]}}
-        tables = default_to_slow_restart(tables)
     starter = starter_backend(lab)
     plan = read_plan(tables, part, source, starter)
     lab_format = None if release > INFERRED_LOSSES_RELEASE else release

@@ -6,7 +6,7 @@ from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import metrics_row
 from replication.fuzz.seeds import plan_for_seed
 from replication.host import links
-from replication.lab.legacy.releases import INFERRED_LOSSES_RELEASE, overrides_of_release
+from replication.lab.legacy.releases import INFERRED_LOSSES_RELEASE, as_in_release
 from replication.plan.hardware import ProcessorSettings
 from replication.plan.load import load_scenario, read_plan
 from replication.plan.plan import Plan
@@ -82,7 +82,6 @@ def test_paused_node_loses_messages_as_late_as_a_real_one() -> None:
         (["simulation.processor.reconnect=5ms"], SLOW_MS),
         (["simulation.processor={reconnect='5ms', restart='fast'}"], FAST_MS),
         (["run.lab_format=5"], SLOW_MS),
-        (overrides_of_release("steady", INFERRED_LOSSES_RELEASE), SLOW_MS),
         (["cluster.leader=like:etcd"], SLOW_MS),
         (["cluster.leader=like:etcd", "simulation.processor.restart=fast"], FAST_MS),
         (["cluster.leader=like:etcd", "simulation.processor.start=2s"], 2000),
@@ -91,6 +90,10 @@ def test_paused_node_loses_messages_as_late_as_a_real_one() -> None:
 )
 def test_start_time_follows_the_scenario(overrides: list[str], expected_ms: int) -> None:
     assert start_ms(load_scenario("steady", overrides).plan) == expected_ms
+
+
+def test_hand_in_of_the_last_release_keeps_its_start() -> None:
+    assert start_ms(as_in_release(load_scenario("steady").plan, INFERRED_LOSSES_RELEASE)) == SLOW_MS
 
 
 def test_fuzz_seed_does_not_depend_on_the_fitted_start() -> None:

@@ -37,7 +37,6 @@ STAGGERED_CRASHES_RELEASE = 7  # it differs from the next only in the scenario `
 INFERRED_LOSSES_RELEASE = 8  # it has slow restarts, and version 6 of the metric definitions
 
 EARLIER_SLOW_REQUEST = "50ms"  # up to ``INFERRED_LOSSES_RELEASE``, also between regions
-_SLOW_RESTART = "simulation.processor.restart=slow"  # likewise
 # Stating this cost selects all of ``replication.plan.hardware.UNFITTED_PROCESSOR``.
 _UNFITTED_COSTS = "simulation.processor.turn=100us"
 # By release and scenario: overrides that restore the defaults of that release.
@@ -92,7 +91,7 @@ def overrides_of_release(scenario: str, release: int) -> tuple[str, ...]:
     """Return the overrides that give ``scenario`` the settings that it had in ``release``."""
     overrides = _simulator_overrides(scenario, release)
     if release <= INFERRED_LOSSES_RELEASE:
-        overrides += (f"run.slow_request={EARLIER_SLOW_REQUEST}", _SLOW_RESTART)
+        overrides += (f"run.slow_request={EARLIER_SLOW_REQUEST}",)
     if _is_majority_lost(scenario) and release <= STAGGERED_CRASHES_RELEASE:
         return (*overrides, *_EARLIER_MAJORITY_LOST)
     return overrides

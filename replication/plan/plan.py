@@ -237,12 +237,17 @@ class Plan:
 
         By default, a lab restarts slowly, and so does a model: a database is no forked process.
         """
+        if self.lab_format or self.model(family):
+            return self.with_slow_restart_by_default().room
+        return self.room
+
+    def with_slow_restart_by_default(self) -> "Plan":
+        """Return this plan with slow simulated restarts, unless its scenario has its own."""
         processor = self.room.processor
         stated = subtable(self.scenario, "simulation", "processor")
-        is_default = "restart" not in stated and processor.reconnect_ns is None
-        if is_default and (self.lab_format or self.model(family)):
-            return replace(self.room, processor=with_slow_restart(processor))
-        return self.room
+        if "restart" in stated or processor.reconnect_ns is not None:
+            return self
+        return replace(self, room=replace(self.room, processor=with_slow_restart(processor)))
 
     def arbiters(self, family: Family) -> tuple[NodeId, ...]:
         """Return the voters that the side ``family`` has besides its nodes."""

@@ -205,10 +205,11 @@ def _leader_side_plan(plan: Plan) -> Plan:
 
 
 def adapt_for_viewing(plan: Plan) -> Plan:
-    """Adapt a plan for viewing: a few clients, and messages slow enough to be seen.
+    """Adapt a plan for viewing: a few clients, and messages and restarts slow enough to be seen.
 
     Operations that a scenario lists one by one stay as they are.
     """
+    plan = plan.with_slow_restart_by_default()
     timing = replace(plan.timing, warmup_ns=0, duration_ns=LOAD_DURATION_NS)
     network = replace(plan.room.network, within=NODE_DELAY, clients=CLIENT_DELAY, count_bytes=False)
     plan = replace(plan, timing=timing, room=replace(plan.room, network=network), preload=False)

@@ -22,7 +22,6 @@ from replication.plan.model import (
     Timing,
     Update,
 )
-from replication.plan.model_settings import subtable
 from replication.plan.regions import RoundTrips, assign_regions, region_delay_rules
 from replication.plan.workload import (
     ClosedArrival,
@@ -244,7 +243,7 @@ class Plan:
     def with_slow_restart_by_default(self) -> "Plan":
         """Return this plan with slow simulated restarts, unless its scenario has its own."""
         processor = self.room.processor
-        stated = subtable(self.scenario, "simulation", "processor")
+        stated = self.scenario.get("simulation", {}).get("processor", {})
         if "restart" in stated or processor.reconnect_ns is not None:
             return self
         return replace(self, room=replace(self.room, processor=with_slow_restart(processor)))

@@ -1,6 +1,6 @@
 """Compare our two clients with etcd's Go client and Cassandra's Python driver.
 
-    uv run python -m tests.benchmarks.drivers [--runs 3] [etcd] [cassandra]
+    uv run python -m tests.benchmarks.drivers [--runs 3] [--rate 50] [etcd] [cassandra]
 
 The driver, the plain client and the default client write to one cluster at the same time, so they
 see the same fault. A hanging node is paused; a slow one has a delay on its links to the other
@@ -49,7 +49,6 @@ from replication.v1 import event_pb2
 from tests.support.paths import ROOT
 
 ETCD_CLIENT = "go.etcd.io/etcd/client/v3@v3.7.5"
-RATE_PER_S = 50
 TIMEOUT_S = 1
 WARMUP_S = 1
 COUNTED_S = 6
@@ -90,10 +89,10 @@ class Write:
     is_acknowledged: bool
 
 
-def percentages(writes: Iterable[Write]) -> dict[str, float]:
+def percentages(writes: Iterable[Write], rate: int) -> dict[str, float]:
     """Return the percentages of the counted writes that failed, and that succeeded slowly."""
     counted = [write for write in writes if 0 <= write.start_ns < COUNTED_S * SECOND_NS]
-    if len(counted) < 0.9 * RATE_PER_S * COUNTED_S:
+    if len(counted) < 0.9 * rate * COUNTED_S:
         print(f"A client sent only {len(counted)} writes: the machine is too busy.")
     failed = sum(not write.is_acknowledged for write in counted)
     slow = sum(write.is_acknowledged and write.latency_ns > SLOW_NS for write in counted)
@@ -110,11 +109,13 @@ def writes_of(operations: Iterable[Operation], fault_ns: int) -> list[Write]:
     return writes
 
 
-def plan_for(system: str, route: Route, seed: int, faults: Sequence[object] = ()) -> Plan:
+def plan_for(
+    system: str, route: Route, seed: int, rate: int, faults: Sequence[object] = ()
+) -> Plan:
     family = load_backend(system).family.value
     workload: dict[str, object] = {
         "route": route.value,
-        "arrival": {"kind": "open", "rate": f"{RATE_PER_S}/s", "spacing": "constant"},
+        "arrival": {"kind": "open", "rate": f"{rate}/s", "spacing": "constant"},
         "mix": {"put": 1.0},
         "keys": {"count": 1000, "pick": "uniform"},
         "consistency": {"leaderless": {"put": "quorum"}},
@@ -134,11 +135,11 @@ def plan_for(system: str, route: Route, seed: int, faults: Sequence[object] = ()
     return make_plan(read_scenario(tables, "drivers", "drivers.py"), seed)
 
 
-def simulate_plain_client(database: str, fault: Fault, seed: int) -> list[Write]:
+def simulate_plain_client(database: str, fault: Fault, seed: int, rate: int) -> list[Write]:
     table = {"kind": fault.kind, "target": fault.target, "at": f"{WARMUP_S}s"}
     if fault.kind == "delay":
         table["delay"] = f"{DELAY_MS}ms"
-    plan = plan_for(f"like:{database}", Route.PLAIN, seed, [table] if fault.kind else [])
+    plan = plan_for(f"like:{database}", Route.PLAIN, seed, rate, [table] if fault.kind else [])
     history = simulate(plan, load_backend(database).family, load_only=True).history
     start_ns = min(operation.intended_ns for operation in history.operations)
     return writes_of(history.operations, start_ns + WARMUP_S * SECOND_NS)
@@ -161,13 +162,13 @@ async def run_our_client(cluster: DatabaseCluster, database: str, plan: Plan) ->
 
 @asynccontextmanager
 async def running_driver(
-    cluster: DatabaseCluster, command: Sequence[str]
+    cluster: DatabaseCluster, command: Sequence[str], rate: int
 ) -> AsyncIterator[list[str]]:
     """Yield once the driver writes. After the block, the yielded list has its output."""
     port = cluster.engine.client_ports[0]
     endpoints = [f"{host.binds}:{host.port(port)}" for host in cluster.engine.hosts.values()]
     process = await asyncio.create_subprocess_exec(
-        *command, str(RATE_PER_S), str(TIMEOUT_S), *endpoints, stdout=subprocess.PIPE
+        *command, str(rate), str(TIMEOUT_S), *endpoints, stdout=subprocess.PIPE
     )
     assert process.stdout is not None
     lines: list[str] = []
@@ -207,12 +208,17 @@ async def injected(cluster: DatabaseCluster, kind: str, node: str) -> AsyncItera
 
 
 async def measure(
-    cluster: DatabaseCluster, database: str, command: Sequence[str], fault: Fault, run: int
+    cluster: DatabaseCluster,
+    database: str,
+    command: Sequence[str],
+    fault: Fault,
+    run: int,
+    rate: int,
 ) -> dict[str, list[Write]]:
     """Return the writes of each real client around one fault."""
-    plans = [plan_for(database, route, run) for route in (Route.PLAIN, Route.FOLLOW)]
+    plans = [plan_for(database, route, run, rate) for route in (Route.PLAIN, Route.FOLLOW)]
     await cluster.wait_until_available()
-    async with running_driver(cluster, command) as lines:
+    async with running_driver(cluster, command, rate) as lines:
         loads = asyncio.gather(*(run_our_client(cluster, database, plan) for plan in plans))
         await asyncio.sleep(WARMUP_S)
         async with injected(cluster, fault.kind, await choose_node(cluster, fault.target, run)):
@@ -229,9 +235,9 @@ async def measure(
     }
 
 
-def print_rows(title: str, writes: dict[str, list[Write]]) -> float:
+def print_rows(title: str, writes: dict[str, list[Write]], rate: int) -> float:
     """Print the figures of one fault, and return the plain client's largest difference."""
-    figures = {client: percentages(writes[client]) for client in CLIENTS}
+    figures = {client: percentages(writes[client], rate) for client in CLIENTS}
     largest = 0.0
     for metric in ("failed", "slow"):
         difference = figures["plain"][metric] - figures["driver"][metric]
@@ -246,31 +252,31 @@ def cpu_wait_s() -> float:
     return int(Path("/proc/self/schedstat").read_text(encoding="ascii").split()[1]) / SECOND_NS
 
 
-async def compare(database: str, runs: int, folder: Path) -> float:
+async def compare(database: str, runs: int, rate: int, folder: Path) -> float:
     """Print all runs on one cluster, and return the plain client's largest difference."""
     command = [sys.executable, "-m", "tests.benchmarks.cassandra_writer"]
     if database == "etcd":
         command = [str(folder / "etcd_writer")]
-    plan = plan_for(database, Route.PLAIN, 1)
+    plan = plan_for(database, Route.PLAIN, 1, rate)
     choice = plan.backends[load_backend(database).family]
     cluster = DatabaseCluster(plan.nodes, choice, folder / database, Random(0))
     columns = "".join(f"{client:>10}" for client in CLIENTS)
     largest = 0.0
     try:
         await cluster.start()
-        await measure(cluster, database, command, Fault("warm-up"), 0)
+        await measure(cluster, database, command, Fault("warm-up"), 0, rate)
         for run in range(1, runs + 1):
             heading = f"{database}, run {run} (%)"
             print(f"\n{heading:25}{columns}  plain-driver")
             start_s, waited_s = time.monotonic(), cpu_wait_s()
             for fault in FAULTS[database]:
                 with garbage_collector_disabled():
-                    writes = await measure(cluster, database, command, fault, run)
+                    writes = await measure(cluster, database, command, fault, run, rate)
                 # The simulator runs an event loop of its own.
                 writes["simulated"] = await asyncio.to_thread(
-                    simulate_plain_client, database, fault, run
+                    simulate_plain_client, database, fault, run, rate
                 )
-                largest = max(largest, print_rows(fault.title, writes))
+                largest = max(largest, print_rows(fault.title, writes, rate))
             waiting = (cpu_wait_s() - waited_s) / (time.monotonic() - start_s)
             print(f"Our clients waited for a core {100 * waiting:.0f} % of the time.", flush=True)
     finally:
@@ -295,15 +301,16 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("databases", nargs="*", default=[*FAULTS], help="default: both")
     parser.add_argument("--runs", type=int, default=3)
+    parser.add_argument("--rate", type=int, default=50, help="writes per second of each client")
     parser.add_argument("--folder", type=Path, help=argparse.SUPPRESS)  # set inside the namespaces
     options = parser.parse_args()
-    if options.runs < 1 or not FAULTS.keys() >= {*options.databases}:
-        parser.error(f"expected at least one run, of {' or '.join(FAULTS)}")
+    if min(options.runs, options.rate) < 1 or not FAULTS.keys() >= {*options.databases}:
+        parser.error(f"expected positive numbers, and the database {' or '.join(FAULTS)}")
     if not supports_namespaces():
         raise SystemExit("this benchmark needs user namespaces, which this machine does not allow")
     if options.folder:
         (database,) = options.databases
-        largest = uvloop.run(compare(database, options.runs, options.folder))
+        largest = uvloop.run(compare(database, options.runs, options.rate, options.folder))
         print(f"\nLargest difference on {database}: {largest:.1f} points (limit {DIFFERENCE_MAX})")
         return int(largest > DIFFERENCE_MAX)
     exit_codes = []
@@ -312,7 +319,12 @@ def main() -> int:
             if database == "etcd":
                 build_etcd_writer(Path(folder))
             command = [*isolation_prefix(), sys.executable, "-m", "tests.benchmarks.drivers"]
-            command += [database, f"--runs={options.runs}", f"--folder={folder}"]
+            command += [
+                database,
+                f"--runs={options.runs}",
+                f"--rate={options.rate}",
+                f"--folder={folder}",
+            ]
             exit_codes.append(subprocess.call(command, cwd=ROOT))
     return int(any(exit_codes))
 

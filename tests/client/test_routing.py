@@ -221,6 +221,7 @@ def test_the_clients_of_a_home_node_share_their_state_unless_a_fault_names_one()
     assert [states.index(state) for state in states] == [0, 1, 2, 0, 1, 2, 6, 1, 2, 0]
 
 
-def test_storm_draws_every_route():
+def test_storm_draws_every_route_but_plain():
+    """Another entry would change the scenarios of released seeds."""
     storm = tomllib.loads((ROOT / "scenarios/storm.toml").read_text("utf-8"))
-    assert {*storm["swarm"]["workload"]["route"]} == {*Route}
+    assert {*storm["swarm"]["workload"]["route"]} == {*Route} - {Route.PLAIN}

@@ -1,0 +1,69 @@
+"""The send window, on a model of a link: a queue with a bandwidth, then a delay."""
+
+from collections import deque
+from statistics import median
+
+import pytest
+
+from replication.node.flow_control import BACKOFF_FACTOR_MAX, SendWindow
+
+MS, SECOND = 10**6, 10**9
+
+
+def transfer(window, total, bytes_per_s, round_trip_ns, start_ns=0, size=None):
+    """Return the duration of a transfer, and how long each message waited for the link."""
+    now_ns = free_ns = start_ns
+    sent, acknowledgements, waits_ns = 0, deque(), []
+    window.restart()
+    while sent < total or acknowledgements:
+        while sent < total and window.has_room:
+            length = min(size or window.message_bytes, total - sent)
+            sent += length
+            waits_ns.append(max(0, free_ns - now_ns))
+            free_ns = max(free_ns, now_ns) + length * SECOND // bytes_per_s
+            window.on_sent(now_ns, sent, length)
+            acknowledgements.append((free_ns + round_trip_ns, sent))
+        now_ns, position = acknowledgements.popleft()
+        assert not window.expire(now_ns)
+        window.on_acknowledged(now_ns, position)
+    return now_ns - start_ns, waits_ns
+
+
+@pytest.mark.parametrize("size", [None, 66_000])
+@pytest.mark.parametrize("round_trip_ms", [1, 30, 200])
+@pytest.mark.parametrize("bytes_per_s", [128_000, 1_000_000, 10_000_000])
+def test_a_transfer_fills_the_link_and_keeps_its_queue_short(bytes_per_s, round_trip_ms, size):
+    duration_ns, waits_ns = transfer(
+        SendWindow(300 * MS), 12 * bytes_per_s, bytes_per_s, round_trip_ms * MS, size=size
+    )
+    assert duration_ns < 1.1 * 12 * SECOND
+    queue_ns = 150 * MS + (size or 33_000) * SECOND // bytes_per_s
+    assert median(waits_ns) < queue_ns
+    # A window that opens at once is sent as a burst, without pacing.
+    assert max(waits_ns) < queue_ns + round_trip_ms * MS
+
+
+def test_the_window_follows_a_link_that_changes():
+    window = SendWindow(3 * SECOND)
+    transfer(window, 10**7, 10**7, MS)
+    duration_ns, _ = transfer(window, 5 * 10**7, 10**7, 200 * MS, start_ns=2 * SECOND)
+    assert duration_ns < 5.5 * SECOND
+    _, waits_ns = transfer(window, 2 * 10**7, 10**6, MS, start_ns=8 * SECOND)
+    assert waits_ns[-1] < 200 * MS
+
+
+def test_the_timeout_doubles_until_a_new_message_is_acknowledged():
+    window, now_ns, timeouts_ns = SendWindow(100 * MS), 0, []
+    for _ in range(5):
+        window.on_sent(now_ns, 1, 0)
+        timeouts_ns.append(window.due_ns - now_ns)
+        now_ns = window.due_ns
+        assert not window.expire(now_ns - 1)
+        assert window.expire(now_ns)
+    assert timeouts_ns == [factor * 100 * MS for factor in (1, 2, 4, 8, BACKOFF_FACTOR_MAX)]
+    for position in (1, 2, 3):
+        window.on_sent(now_ns, position, 0)
+    window.on_acknowledged(now_ns, 1)
+    assert window.due_ns == now_ns + timeouts_ns[-1]
+    window.on_acknowledged(now_ns, 2)
+    assert window.due_ns == now_ns + timeouts_ns[0]

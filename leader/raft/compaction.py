@@ -9,7 +9,6 @@ from collections.abc import Iterable
 from leader.raft.log import Index
 from leader.raft.progress import Progress, SnapshotTransfer
 from leader.raft.replica import Replica
-from leader.raft.snapshots import CHUNK_GAP_NS
 from leader.v1 import raft_pb2
 from replication.protocol import NodeId, Persist
 from replication.v1 import event_pb2
@@ -86,9 +85,6 @@ def oldest_needed_index(replica: Replica, followers: Iterable[Progress]) -> Inde
     return min((index for index in indexes if index >= replica.log.start_index), default=None)
 
 
-ENTRIES_DROPPED_PER_STEP = 512
-# A step writes one chunk, or up to this many if the snapshot is late or a follower waits for it.
-CHUNKS_PER_STEP_MAX = 8
 # A snapshot is late if the log has meanwhile grown by more than this fraction of what is written
 # plus ``snapshot_bytes``. That bounds the log, and the writes pace the snapshot without bursts.
 LOG_GROWTH_FRACTION = 0.1
@@ -129,7 +125,7 @@ class Compaction:
             self._begin_snapshot(now_ns)
         if snapshots.due_ns is None or now_ns < snapshots.due_ns:
             return
-        for _ in range(CHUNKS_PER_STEP_MAX):
+        for _ in range(replica.settings.chunks_per_step_max):
             writes = snapshots.next_chunk(now_ns)
             if writes is None:
                 self._finish_snapshot(now_ns, followers)
@@ -179,7 +175,7 @@ class Compaction:
             )
             to_index = min(to_index, kept_index)
         self._to_index = max(to_index, replica.log.start_index)
-        self._step_due_ns = now_ns + CHUNK_GAP_NS
+        self._step_due_ns = now_ns + settings.compaction_gap_ns
         replica.counters.snapshots_taken += 1
         event = event_pb2.SnapshotTaken(
             index=header.index,
@@ -190,7 +186,7 @@ class Compaction:
         replica.emit_event(event_pb2.Event(snapshot_taken=event))
 
     def _drop_entry_batch(self, now_ns: int) -> None:
-        log = self._replica.log
-        to_index = min(self._to_index, log.start_index + ENTRIES_DROPPED_PER_STEP)
+        log, settings = self._replica.log, self._replica.settings
+        to_index = min(self._to_index, log.start_index + settings.entries_dropped_per_step)
         self._replica.effects.append(Persist(log.compact(to_index)))
-        self._step_due_ns = now_ns + CHUNK_GAP_NS
+        self._step_due_ns = now_ns + settings.compaction_gap_ns

@@ -4,6 +4,8 @@ from collections.abc import Iterable
 from dataclasses import KW_ONLY, dataclass
 from enum import StrEnum
 
+from leader.raft.knobs import RaftKnobs
+from replication.node.knobs import knob_problems
 from replication.node.settings import format_ms, values_below_one
 from replication.promises import Election, Promises
 from replication.protocol import setting, split_names
@@ -29,7 +31,7 @@ class DefaultRead(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class RaftSettings:
+class RaftSettings(RaftKnobs):
     """The settings of a Raft cluster, the same on all nodes.
 
     A new random election timeout is chosen for every wait (Raft §5.2). Three settings come from
@@ -105,6 +107,7 @@ class RaftSettings:
 
     def problems(self, members: int) -> Iterable[str]:
         yield from values_below_one(self, *_POSITIVE_SETTINGS)
+        yield from knob_problems(self)
         if self.snapshot_trailing_entries < 0:
             kept = self.snapshot_trailing_entries
             yield f"snapshot_trailing_entries is {kept}, expected at least 0"

@@ -5,12 +5,8 @@ from collections.abc import Sequence
 from leader.raft.settings import RaftSettings
 from replication.protocol import NodeId
 
-# A smaller state is written in about one step, so the nodes may as well do that together.
-STAGGERED_BYTES_MIN = 64 * 1024
 # Of a large snapshot's size: the log that causes the next one. Less memory costs more writing.
 LARGE_LOG_FRACTION = 0.55
-# Deletes that free less than this cause no snapshot.
-FREED_BYTES_MIN = 256 * 1024
 
 
 class SnapshotSchedule:
@@ -36,7 +32,7 @@ class SnapshotSchedule:
         self._period_factor = (self._phase - _phase_of(sender, members)) % 1 or 1
 
     def on_begun(self, state_bytes: int) -> None:
-        if state_bytes >= STAGGERED_BYTES_MIN:
+        if state_bytes >= self._settings.staggered_bytes_min:
             self._period_factor = 1
 
     def is_log_long(self, entries: int, log_bytes: int, last_bytes: int, state_bytes: int) -> bool:
@@ -46,7 +42,7 @@ class SnapshotSchedule:
         the log. The log is in memory too, so for a large snapshot a fraction of its size is enough.
         """
         settings = self._settings
-        factor = self._period_factor if state_bytes >= STAGGERED_BYTES_MIN else 1
+        factor = self._period_factor if state_bytes >= self._settings.staggered_bytes_min else 1
         entries_min = factor * settings.snapshot_entries
         if entries < entries_min and log_bytes < factor * settings.snapshot_bytes:
             return False
@@ -59,7 +55,10 @@ class SnapshotSchedule:
         Deletes are small entries, so the size of the log does not show that.
         """
         freed_bytes = peak_bytes - state_bytes
-        return freed_bytes >= FREED_BYTES_MIN and 2 * freed_bytes >= (1 + self._phase) * state_bytes
+        return (
+            freed_bytes >= self._settings.freed_bytes_min
+            and 2 * freed_bytes >= (1 + self._phase) * state_bytes
+        )
 
 
 def _phase_of(node: NodeId, members: Sequence[NodeId]) -> float:

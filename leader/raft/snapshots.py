@@ -29,11 +29,9 @@ SPACE = "snapshot"
 SNAPSHOT = b"snapshot"
 INCOMING = b"incoming"
 
-CHUNK_GAP_NS = 5_000_000  # between two chunks, to leave time for other work
 # A snapshot is released once the versions overwritten since exceed this fraction of its size, and
 # of the setting ``snapshot_bytes``.
 STALE_FRACTION = 0.2
-CHUNKS_FREED_PER_STEP = 16
 
 
 def chunk_key(index: Index, number: int) -> bytes:
@@ -158,7 +156,7 @@ class Snapshots:
         A transfer that has begun keeps its own reference to the chunks.
         """
         if self._unused_parts:
-            del self._unused_parts[-CHUNKS_FREED_PER_STEP:]
+            del self._unused_parts[-self._settings.chunks_freed_per_step :]
         complete = self.complete
         if complete is None or complete.is_released:
             return
@@ -190,7 +188,7 @@ class Snapshots:
         taking.header.bytes += len(data)
         taking.header.checksum = taking.chunks.checksum
         taking.header.chunks = number + 1
-        self.due_ns = now_ns + CHUNK_GAP_NS
+        self.due_ns = now_ns + self._settings.compaction_gap_ns
         return [Put(SPACE, chunk_key(taking.header.index, number), data)]
 
     def finish(self) -> tuple[raft_pb2.Snapshot, int, list[Write]]:

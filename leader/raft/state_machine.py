@@ -54,7 +54,6 @@ ChunkParts: TypeAlias = tuple[bytes, ...]
 # What a key or a session counts toward the size of a chunk, in addition to its record or its name.
 KEY_OVERHEAD_BYTES = 48
 SESSION_OVERHEAD_BYTES = 64
-SESSIONS_PER_CHUNK_MAX = 128  # unlike keys, they have to be encoded
 
 
 @dataclass(slots=True)
@@ -87,6 +86,7 @@ class StateMachine:
         self._deduplicates = settings.sessions
         self._timeout_ms = settings.session_timeout_ns // 1_000_000
         self._sessions_max = settings.sessions_max
+        self._sessions_per_chunk_max = settings.sessions_per_chunk_max
         self._expiry_due_ms = self._timeout_ms  # no session expires before
         # During a restore: the key of each write, by its client and its sequence.
         self._restored_keys: dict[str, dict[int, str]] = {}
@@ -148,9 +148,8 @@ class StateMachine:
         """
         return self._split_into_chunks(self._versions.freeze(), self._sessions.copy(), chunk_bytes)
 
-    @staticmethod
     def _split_into_chunks(
-        all_records: Iterator[bytes], sessions: Mapping[str, Session], chunk_bytes: int
+        self, all_records: Iterator[bytes], sessions: Mapping[str, Session], chunk_bytes: int
     ) -> Iterator[ChunkParts]:
         records, size = [], 0
         for record in all_records:
@@ -173,7 +172,7 @@ class StateMachine:
                 refusal=None if outcome.refusal is None else outcome.refusal.message,
             )
             size += SESSION_OVERHEAD_BYTES + len(client_id)
-            if size >= chunk_bytes or len(chunk.sessions) >= SESSIONS_PER_CHUNK_MAX:
+            if size >= chunk_bytes or len(chunk.sessions) >= self._sessions_per_chunk_max:
                 yield (*records, chunk.SerializeToString())
                 records, chunk, size = [], raft_pb2.SnapshotChunk(), 0
         yield (*records, chunk.SerializeToString())

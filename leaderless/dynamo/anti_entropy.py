@@ -25,7 +25,7 @@ from typing import Final, NamedTuple
 from leaderless.dynamo.hints import HintedHandoff
 from leaderless.dynamo.merkle import FIRST_LEAF, Digest, MerkleForest, child_nodes
 from leaderless.dynamo.node import Node
-from leaderless.dynamo.repair_queue import MESSAGE_PARTS, Part, RepairQueue
+from leaderless.dynamo.repair_queue import Part, RepairQueue
 from leaderless.v1 import dynamo_pb2
 from replication.protocol import SECOND_NS, Instant, NodeId
 from replication.v1 import event_pb2
@@ -38,10 +38,6 @@ from replication.values.versions import (
 
 CONFIRM_AFTER_NS: Final = 200_000_000  # a write in flight has usually arrived by then
 POSTPONED_RETRY_NS: Final = 50_000_000  # retry delay of an exchange that load has postponed
-# A larger difference is unlikely to consist of writes in flight.
-BULK_BYTES: Final = 256 * 1024
-# Smaller versions are sent even if the peer probably has later ones, which may save an exchange.
-SMALL_VERSIONS_BYTES: Final = 512
 # A source has stopped when it is silent for this long, plus the time to send that many messages.
 SOURCE_TIMEOUT_NS: Final = 500_000_000
 SOURCE_TIMEOUT_MESSAGES: Final = 3
@@ -155,7 +151,9 @@ class AntiEntropy:
             return True
         settings = self._node.settings
         is_slower = 0 < settings.hint_bytes_per_s < settings.anti_entropy_bytes_per_s
-        return not is_slower and self._handoff.bytes_to_replay(peer) > BULK_BYTES
+        return (
+            not is_slower and self._handoff.bytes_to_replay(peer) > self._node.settings.bulk_bytes
+        )
 
     def _recheck_suspect_keys(self, suspects: _KeysToRecheck) -> Iterator[Part]:
         replica = self._node.replica
@@ -167,7 +165,7 @@ class AntiEntropy:
             doubt = dynamo_pb2.KeyDoubt(
                 key=key, digest=mine, expected=theirs, unchanged=mine == before
             )
-            is_large = len(replica.encoded_versions(key)) > SMALL_VERSIONS_BYTES
+            is_large = len(replica.encoded_versions(key)) > self._node.settings.small_versions_bytes
             if is_large or self._node.settings.versions is Versions.DVV:
                 copy_vector_to_message(doubt.vector, replica.siblings(key).vector)
             yield doubt
@@ -264,7 +262,7 @@ class AntiEntropy:
         """Yield the next level of each subtree, or its versions if the peer lacks much data."""
         replica = self._node.replica
         sizes = (len(replica.encoded_versions(key)) for key in self._keys_lacked(differing))
-        is_bulk = any(total > BULK_BYTES for total in accumulate(sizes))
+        is_bulk = any(total > self._node.settings.bulk_bytes for total in accumulate(sizes))
         if is_bulk:
             for key in self._keys_lacked(differing):
                 self._node.counters["merkle_keys_differing"] += 1
@@ -301,7 +299,7 @@ class AntiEntropy:
                 digests = mine.get(key, 0), theirs.get(key, 0)
                 if digests[0] == digests[1] or key in batches[-1].keys:
                     continue
-                if len(batches[-1].keys) == MESSAGE_PARTS:
+                if len(batches[-1].keys) == self._node.settings.repair_message_parts:
                     batches.append(_KeysToRecheck(due_ns, {}))
                 batches[-1].keys[key] = digests
                 added += 1

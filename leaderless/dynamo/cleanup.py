@@ -23,12 +23,7 @@ from leaderless.v1 import dynamo_pb2
 from replication.protocol import MILLISECOND_NS, Instant, NodeId
 from replication.values.versions import decode
 
-CHECKS_IN_FLIGHT_MAX: Final = 256  # keys at a time
-# All former owners clean up at the same time, so each one handles only so many keys in an interval.
-KEYS_PER_INTERVAL: Final = 256
 INTERVAL_NS: Final = 50 * MILLISECOND_NS
-# Queued keys that one step looks at, including those that stay.
-KEYS_PER_STEP: Final = 1024
 
 
 class UnownedKeyCleanup:
@@ -36,6 +31,7 @@ class UnownedKeyCleanup:
 
     def __init__(self, node: Node, handoff: HintedHandoff) -> None:
         self._node = node
+        self._knobs = node.settings
         self._handoff = handoff
         # With eager ring changes others may still fetch them.
         self._retains_leftovers = node.settings.ring_changes is RingChanges.EAGER
@@ -44,7 +40,7 @@ class UnownedKeyCleanup:
         # Partitions of other nodes whose keys are not queued yet.
         self._unowned_partitions: list[int] = []
         self._interval_end_ns = 0
-        self._keys_left_in_interval = KEYS_PER_INTERVAL
+        self._keys_left_in_interval = self._knobs.cleanup_keys_per_interval
 
     def queue_unowned_keys(self) -> None:
         """Queue the stored keys that this node does not own, so that ``wake`` cleans them up."""
@@ -67,7 +63,7 @@ class UnownedKeyCleanup:
 
         An old copy in a partition that the node gains cannot wait: it would pass for a current one.
         """
-        node, room = self._node, KEYS_PER_INTERVAL
+        node, room = self._node, self._knobs.cleanup_keys_per_interval
         for partition, primaries in enumerate(node.ring.preferences):
             if node.name in primaries:
                 continue
@@ -89,7 +85,7 @@ class UnownedKeyCleanup:
     def wake_at(self) -> int | None:
         """Return when the next queued key can be checked, or None if that depends on a reply."""
         has_work = self._node.cleanup_queue or self._unowned_partitions
-        if not has_work or self._checks_in_flight >= CHECKS_IN_FLIGHT_MAX:
+        if not has_work or self._checks_in_flight >= self._knobs.cleanup_checks_max:
             return None
         return 0 if self._keys_left_in_interval else self._interval_end_ns
 
@@ -102,12 +98,17 @@ class UnownedKeyCleanup:
         node, unwritten = self._node, []
         if now.monotonic_ns >= self._interval_end_ns:
             self._interval_end_ns = now.monotonic_ns + INTERVAL_NS
-            self._keys_left_in_interval = KEYS_PER_INTERVAL
-        while self._unowned_partitions and len(node.cleanup_queue) < KEYS_PER_STEP:
+            self._keys_left_in_interval = self._knobs.cleanup_keys_per_interval
+        while (
+            self._unowned_partitions and len(node.cleanup_queue) < self._knobs.cleanup_keys_per_step
+        ):
             keys = node.replica.index.keys(self._unowned_partitions.pop())
             node.cleanup_queue |= dict.fromkeys(keys)
-        for _ in range(min(KEYS_PER_STEP, len(node.cleanup_queue))):
-            if not self._keys_left_in_interval or self._checks_in_flight >= CHECKS_IN_FLIGHT_MAX:
+        for _ in range(min(self._knobs.cleanup_keys_per_step, len(node.cleanup_queue))):
+            if (
+                not self._keys_left_in_interval
+                or self._checks_in_flight >= self._knobs.cleanup_checks_max
+            ):
                 break
             key, _ = node.cleanup_queue.popitem()
             if key in node.fallback_store and not self._handoff.has_hint(key):

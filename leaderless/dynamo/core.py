@@ -125,7 +125,7 @@ class DynamoCore:
         name, settings = self._membership.node, self._settings
         rules = make_versioning(settings.versions)
         self._peers = [peer for peer in sorted(self._membership.members) if peer != name]
-        forest = MerkleForest(settings.partitions) if settings.anti_entropy_ns else None
+        forest = MerkleForest(settings) if settings.anti_entropy_ns else None
         self._node = Node(
             name=name,
             actor=actor,
@@ -138,8 +138,8 @@ class DynamoCore:
                 settings.spread_regions,
             ),
             versioning=rules,
-            replica=ReplicaStore(rules, settings.partitions, forest=forest),
-            fallback_store=ReplicaStore(rules, settings.partitions, FALLBACK_SPACE),
+            replica=ReplicaStore(rules, settings, forest=forest),
+            fallback_store=ReplicaStore(rules, settings, FALLBACK_SPACE),
             pending=PendingRequestTable(life.numbers),
             outbox=Outbox(life.number),
             lifetime_id=life.number,

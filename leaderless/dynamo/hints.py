@@ -29,10 +29,7 @@ SPACE: Final = "hints"
 PAGE_BYTES: Final = 64 * 1024
 # A page takes at most this long at the set rate, because client traffic waits for it.
 PAGE_DURATION_NS: Final = 50_000_000
-PAGE_HINTS: Final = 128
 CHECK_INTERVAL_NS: Final = 200_000_000
-# The most hints that one step redirects, expires or takes from the buffer.
-HINTS_PER_STEP: Final = 256
 
 
 @dataclass(slots=True)
@@ -207,7 +204,7 @@ class HintedHandoff:
 
     def _redirect_next_keys(self, now: Instant) -> None:
         keys = self._keys_to_redirect
-        for _ in range(min(HINTS_PER_STEP, len(keys))):
+        for _ in range(min(self._node.settings.hints_per_step, len(keys))):
             self._redirect_key(now, keys.pop())
         if keys:
             self.schedule_check(now.monotonic_ns)
@@ -263,7 +260,7 @@ class HintedHandoff:
                 self.schedule_check(now.monotonic_ns)
 
     def _flush_buffered_hints(self, now: Instant) -> None:
-        for hint in list(islice(self._buffered, HINTS_PER_STEP)):
+        for hint in list(islice(self._buffered, self._node.settings.hints_per_step)):
             del self._buffered[hint]
             self._unwritten_hints[hint] = None
         if self._buffered:
@@ -300,7 +297,7 @@ class HintedHandoff:
             )
             size += len(siblings)
             target.in_flight += 1
-            if size >= page_bytes_max or target.in_flight >= PAGE_HINTS:
+            if size >= page_bytes_max or target.in_flight >= self._node.settings.hints_per_page:
                 break
         target.unsent_bytes = (len(target.hints) - target.in_flight) * size // target.in_flight
         if bytes_per_s:
@@ -344,7 +341,7 @@ class HintedHandoff:
 
     def _drop_expired_hints(self, now: Instant, name: NodeId, target: HintsForNode) -> bool:
         """Drop the oldest hints if they have expired; return False if more may have."""
-        for _ in range(HINTS_PER_STEP):
+        for _ in range(self._node.settings.hints_per_step):
             if not target.hints:
                 return True
             key, hint = next(iter(target.hints.items()))

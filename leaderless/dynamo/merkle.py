@@ -24,6 +24,7 @@ from hashlib import blake2b
 from operator import xor
 from typing import Final
 
+from leaderless.dynamo.settings import DynamoSettings
 from replication.values.tokens import HASH_BITS, cached_position, hash_position
 
 FANOUT_BITS: Final = 3
@@ -33,8 +34,7 @@ LEAF_COUNT: Final = FANOUT**LEVELS
 FIRST_LEAF: Final = (LEAF_COUNT - 1) // (FANOUT - 1)
 NODE_COUNT: Final = FIRST_LEAF + LEAF_COUNT
 
-# These bound the step in which buffered changes are hashed.
-BUFFERED_KEYS_MAX: Final = 1024
+# This bounds the step in which buffered changes are hashed.
 BUFFERED_BYTES_MAX: Final = 2 * 1024 * 1024
 
 Digest = int  # 64 bits; 0: no data
@@ -134,8 +134,9 @@ class MerkleForest:
     After a ring change these may include partitions of other nodes, which are never compared.
     """
 
-    def __init__(self, partitions: int) -> None:
-        self._partitions = partitions
+    def __init__(self, settings: DynamoSettings) -> None:
+        self._partitions = settings.partitions
+        self._buffered_keys_max = settings.merkle_buffered_keys_max
         self._trees: defaultdict[int, MerkleTree] = defaultdict(MerkleTree)
         self._buffered: dict[str, bytes] = {}
         self._buffered_bytes = 0
@@ -155,7 +156,7 @@ class MerkleForest:
         if key not in buffered:
             self._buffered_bytes += len(encoded)
         buffered[key] = encoded
-        if len(buffered) >= BUFFERED_KEYS_MAX or self._buffered_bytes >= BUFFERED_BYTES_MAX:
+        if len(buffered) >= self._buffered_keys_max or self._buffered_bytes >= BUFFERED_BYTES_MAX:
             self._apply_buffered()
 
     def _apply_buffered(self) -> None:

@@ -12,16 +12,11 @@ from dataclasses import dataclass, field
 from itertools import islice
 from typing import Final, TypeAlias
 
+from leaderless.dynamo.knobs import DynamoKnobs
 from leaderless.dynamo.node import Node
 from leaderless.v1 import dynamo_pb2
 from replication.protocol import SECOND_NS, NodeId
 
-# A message is full when it reaches either limit.
-MESSAGE_BYTES: Final = 64 * 1024
-MESSAGE_PARTS: Final = 512
-MESSAGES_PER_STEP_MAX: Final = 4
-# Per peer; further replies are dropped.
-REPLIES_MAX: Final = 4096
 # A node that was idle may send at once what the rate allows in this time.
 BURST_NS: Final = SECOND_NS // 10
 
@@ -44,10 +39,10 @@ class _Backlog:
     sent_keys: set[str] = field(default_factory=set)
     has_filled_message: bool = False
 
-    def take_message(self) -> dynamo_pb2.AntiEntropy:
+    def take_message(self, knobs: DynamoKnobs) -> dynamo_pb2.AntiEntropy:
         """Return the next message of the latest reply, which is empty if that has no more parts."""
         message, size, count = dynamo_pb2.AntiEntropy(), 0, 0
-        for part in islice(self.replies[-1], MESSAGE_PARTS):
+        for part in islice(self.replies[-1], knobs.repair_message_parts):
             count += 1
             if isinstance(part, dynamo_pb2.KeySync) and part.siblings:
                 if part.key in self.sent_keys:
@@ -55,9 +50,9 @@ class _Backlog:
                 self.sent_keys.add(part.key)
             _add_part(message, part)
             size += part.ByteSize()
-            if size >= MESSAGE_BYTES:
+            if size >= knobs.repair_message_bytes:
                 break
-        if size >= MESSAGE_BYTES or count == MESSAGE_PARTS:
+        if size >= knobs.repair_message_bytes or count == knobs.repair_message_parts:
             message.full = self.has_filled_message = True
         else:
             self.replies.pop()
@@ -96,7 +91,7 @@ class RepairQueue:
 
     def send(self, now_ns: int, peer: NodeId, parts: Iterator[Part]) -> None:
         replies = self._backlogs.setdefault(peer, _Backlog()).replies
-        if len(replies) < REPLIES_MAX:
+        if len(replies) < self._node.settings.repair_replies_max:
             replies.append(parts)
         self.wake(now_ns)
 
@@ -111,14 +106,14 @@ class RepairQueue:
 
     def wake(self, now_ns: int) -> None:
         """Send the messages that the throttle allows, up to the first full one."""
-        for _ in range(MESSAGES_PER_STEP_MAX):
+        for _ in range(self._node.settings.repair_messages_per_step):
             if not self._backlogs or now_ns < self._next_send_ns:
                 return
             peer = next(iter(self._backlogs))
             backlog = self._backlogs.pop(peer)
             if backlog.has_filled_message and not self._node.is_alive(peer):
                 continue
-            message = backlog.take_message()
+            message = backlog.take_message(self._node.settings)
             if backlog.replies:
                 self._backlogs[peer] = backlog
             self._send_message(now_ns, peer, message)

@@ -11,6 +11,7 @@ from typing import Final
 from leaderless.dynamo.key_index import KeyIndex
 from leaderless.dynamo.merkle import MerkleForest
 from leaderless.dynamo.ring import Ring
+from leaderless.dynamo.settings import DynamoSettings
 from replication.node.version_changes import (
     Merged,
     Superseded,
@@ -34,16 +35,6 @@ from replication.values.versions import (
 SPACE: Final = "kv"
 FALLBACK_SPACE: Final = "stand-in"  # keys held for their primaries, see ``hints``
 
-# A decoded key takes about 2 KiB more than its bytes; 20,000 of them are 40 MiB.
-DECODED_MAX: Final = 20_000
-# In a larger store, a new key is cached only at its next use. Otherwise a bulk load would evict the
-# keys that are in use, and the garbage collector would scan each of its keys twice.
-SMALL_STORE_KEYS_MAX: Final = 4_096
-# Evicted at a time, since freeing them all would stall requests.
-EVICTED_KEYS: Final = 256
-# Replicas are compared many times a second, and in a small store most keys are unchanged.
-CONTENTS_CACHE_SIZE: Final = 4_096
-
 
 class ReplicaStore:
     """A node's local store of the versions of each key. Writes are merged, never overwritten."""
@@ -51,11 +42,12 @@ class ReplicaStore:
     def __init__(
         self,
         versioning: Versioning,
-        partitions: int,
+        settings: DynamoSettings,
         space: str = SPACE,
         forest: MerkleForest | None = None,
     ) -> None:
-        self.index = KeyIndex(partitions)
+        self.index = KeyIndex(settings.partitions)
+        self._settings = settings
         self._versioning = versioning
         self._space = space
         self._version_changes: VersionChanges | None = None
@@ -103,7 +95,7 @@ class ReplicaStore:
             encoded = self._encoded.get(key)
             if encoded is None:
                 return EMPTY_SIBLINGS
-            if len(self._decoded) >= DECODED_MAX:
+            if len(self._decoded) >= self._settings.decoded_keys_max:
                 self._evict_decoded()
             siblings = self._decoded[key] = decode(encoded)
         return siblings
@@ -132,7 +124,11 @@ class ReplicaStore:
             if is_new:
                 self.index.add(key)
             self._encoded[key] = encoded if merged is incoming else None
-            if not is_new or merged is not incoming or len(self._encoded) <= SMALL_STORE_KEYS_MAX:
+            if (
+                not is_new
+                or merged is not incoming
+                or len(self._encoded) <= self._settings.small_store_keys_max
+            ):
                 self._decoded[key] = merged
             self.changed[key] = None
             self._contents_cache.pop(key, None)
@@ -169,13 +165,13 @@ class ReplicaStore:
                 writes.append(Put(self._space, name, encoded))
         self._dropped.clear()
         self.changed = {}
-        if len(self._decoded) > DECODED_MAX:
+        if len(self._decoded) > self._settings.decoded_keys_max:
             self._evict_decoded()
         return writes
 
     def _evict_decoded(self) -> None:
-        excess = len(self._decoded) - DECODED_MAX
-        for key in list(islice(self._decoded, excess + EVICTED_KEYS)):
+        excess = len(self._decoded) - self._settings.decoded_keys_max
+        for key in list(islice(self._decoded, excess + self._settings.evicted_keys_per_step)):
             if key in self.changed:
                 self.encoded_versions(key)
             del self._decoded[key]
@@ -203,6 +199,6 @@ class ReplicaStore:
                 )
                 # Another listing may have begun with a newer ring.
                 is_current = ring is self._contents_cache_ring
-                if is_current and len(self._contents_cache) < CONTENTS_CACHE_SIZE:
+                if is_current and len(self._contents_cache) < self._settings.contents_cache_keys:
                     self._contents_cache[key] = entry
             yield entry

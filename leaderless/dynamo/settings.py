@@ -4,6 +4,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass, fields
 from enum import StrEnum
 
+from leaderless.dynamo.knobs import DynamoKnobs
+from replication.node.knobs import knob_problems
 from replication.promises import Promises
 from replication.protocol import MILLISECOND_NS, SECOND_NS, setting
 from replication.values.placement import Regions, parse_regions, spread_problems
@@ -125,7 +127,7 @@ class RingChanges(StrEnum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class DynamoSettings:
+class DynamoSettings(DynamoKnobs):
     """The settings of a cluster, the same on all nodes.
 
     A request may override R or W. A SWIM suspicion lasts up to six times as long as
@@ -290,6 +292,7 @@ class DynamoSettings:
                 f"partitions is {self.partitions}, expected {members} (the number of members) "
                 f"to {PARTITIONS_MAX}"
             )
+        yield from knob_problems(self)
         for field in fields(self):
             name, value = field.name.removesuffix("_ns"), getattr(self, field.name)
             if isinstance(field.default, StrEnum):

@@ -23,8 +23,6 @@ from replication.v1 import event_pb2
 from replication.values.versions import EMPTY_VECTOR, Siblings
 
 RETRY_DELAY_NS: Final = 500 * MILLISECOND_NS  # until the next attempt
-PURGE_VOTES_MAX: Final = 64  # keys at a time
-KEYS_PER_STEP: Final = 256  # further keys that are due wait for the next step
 PURGED_MAX: Final = 10_000  # purged keys remembered to detect zombies
 
 
@@ -64,7 +62,7 @@ class TombstoneCollector:
         for key in node.new_tombstone_keys:
             self._schedule_if_deleted(now, key)
         node.new_tombstone_keys.clear()
-        for _ in range(KEYS_PER_STEP):
+        for _ in range(self._node.settings.purge_keys_per_step):
             if not self._due_heap or self._due_heap[0][0] > now.monotonic_ns:
                 break
             _, key = heappop(self._due_heap)
@@ -118,7 +116,11 @@ class TombstoneCollector:
     def _start_purge_vote(self, now: Instant, key: str) -> None:
         node = self._node
         alive = all(map(node.is_alive, node.peers))
-        if not alive or self._votes_in_flight >= PURGE_VOTES_MAX or not node.has_spare_capacity():
+        if (
+            not alive
+            or self._votes_in_flight >= self._node.settings.purge_votes_max
+            or not node.has_spare_capacity()
+        ):
             self._schedule_check(now.monotonic_ns + RETRY_DELAY_NS, key)
             return
         self._votes_in_flight += 1

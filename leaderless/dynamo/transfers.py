@@ -14,12 +14,8 @@ from replication.protocol import SECOND_NS, Instant, NodeId
 from replication.values.tokens import hash_position
 from replication.values.versions import decode
 
-CHUNK_BYTES: Final = 64 * 1024
-# These bound what both nodes hash for one request.
-KNOWN_KEYS_MAX: Final = 512
+# This bounds what both nodes hash for one request.
 KNOWN_BYTES_MAX: Final = 1024 * 1024
-# A larger store is listed one partition at a time.
-LISTED_AT_ONCE_MAX: Final = 4096
 RESEND_INTERVAL_NS: Final = 500_000_000
 UNANSWERED_MAX: Final = 3  # unanswered requests to an owner before it is skipped, if not needed
 
@@ -45,8 +41,8 @@ class PartitionTransfers:
     epoch. Meanwhile new writes go to both old and new owners (``QuorumRequirement``).
 
     Each key is sent about once: owners take turns on a partition, and a request has the digests of
-    the keys that the new owner has already. This starts after the first ``CHUNK_BYTES``, since a
-    smaller transfer is limited by round trips, not by bytes.
+    the keys that the new owner has already. This starts after the first ``transfer_chunk_bytes``,
+    since a smaller transfer is limited by round trips, not by bytes.
 
     Requests and merges are idempotent, so an interrupted transfer resumes where it stopped. Each
     old owner is asked separately: a dead one does not delay the others.
@@ -127,7 +123,7 @@ class PartitionTransfers:
 
     def _request_chunk(self, now_ns: int, fetches: list[_FetchProgress]) -> None:
         """Continue the first of one owner's ``fetches`` that no other owner is answering."""
-        avoids_duplicates = self._bytes_received > CHUNK_BYTES
+        avoids_duplicates = self._bytes_received > self._node.settings.transfer_chunk_bytes
         busy = set()
         for owner, other in self._in_flight.items():
             # An owner that has missed a request may be dead, so the others do not wait for it.
@@ -153,7 +149,7 @@ class PartitionTransfers:
             encoded = replica.encoded_versions(key)
             pull.known.append(key_digest(hash_position(key), encoded))
             size += len(encoded)
-            if count == KNOWN_KEYS_MAX or size >= KNOWN_BYTES_MAX:
+            if count == self._node.settings.transfer_known_keys_max or size >= KNOWN_BYTES_MAX:
                 pull.until = key
                 return
 
@@ -217,7 +213,7 @@ class PartitionTransfers:
         chunk = dynamo_pb2.Chunk(number=pull.number)
         size = 0
         for position in range(bisect_right(keys, pull.after), end):
-            if size > CHUNK_BYTES:
+            if size > self._node.settings.transfer_chunk_bytes:
                 return chunk
             key = keys[position]
             encoded = self._node.replica.encoded_versions(key)
@@ -242,7 +238,7 @@ class PartitionTransfers:
         partitions: Iterable[int] = [partition]
         if epoch != self._listed_epoch:
             self._listed_epoch, self._listed_keys = epoch, {}
-            if len(replica) <= LISTED_AT_ONCE_MAX:
+            if len(replica) <= self._node.settings.transfer_listed_keys_max:
                 partitions = range(self._node.settings.partitions)
         for each in partitions:
             if each not in self._listed_keys:

@@ -6,8 +6,6 @@ from leaderless.epaxos.replica import Backoff, Replica
 from leaderless.v1 import epaxos_pb2
 from leaderless.v1.epaxos_pb2 import EPaxosMessage
 
-FETCHED_PER_COORDINATOR_MAX = 256  # instances in one request
-
 
 class CatchUp:
     """Both ends of the exchange. A replica has one request outstanding at a time."""
@@ -24,7 +22,7 @@ class CatchUp:
             instance_id
             for coordinator, last in enumerate(peer.committed)
             for instance_id in replica.log.committed.missing(
-                coordinator, last, FETCHED_PER_COORDINATOR_MAX
+                coordinator, last, replica.settings.fetched_instances_max
             )
         ]
         if not missing or not replica.peers.answers_fetches(source):

@@ -36,7 +36,6 @@ from replication.protocol import (
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 from replication.values.contents import items_in_key_order, key_contents
 
-CHECKPOINT_SLOTS_MAX: Final = 4096  # bounds the pause that one checkpoint causes
 # The messages that are accepted from a peer that has lost its disk.
 FETCHES: Final = ("fetch_commits", "fetch_state")
 # The messages that a replica handles while its own disk is not admitted: none asks for a vote.
@@ -268,7 +267,7 @@ class EPaxosCore:
             self._checkpoint_due |= (
                 self._commands_since_checkpoint >= self._settings.checkpoint_commands
                 or self._bytes_since_checkpoint >= self._settings.log_bytes_max // 2
-                or replica.machine.changed_slots >= CHECKPOINT_SLOTS_MAX
+                or replica.machine.changed_slots >= self._settings.checkpoint_slots_max
             )
 
     def _take_checkpoint(self) -> None:

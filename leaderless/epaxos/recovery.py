@@ -32,8 +32,6 @@ from leaderless.epaxos.replica import BACKOFF_FACTOR_MAX, Replica
 from leaderless.v1 import epaxos_pb2
 from leaderless.v1.epaxos_pb2 import EPaxosMessage
 
-RECOVERIES_PER_COORDINATOR_MAX = 256  # at a time
-
 
 @dataclass(slots=True)
 class _Validation:
@@ -81,7 +79,7 @@ class Recovery:
         for index in filter(peers.is_responsible_for, range(replica.quorums.n)):
             # A replica knows at once which of its own instances a restart has interrupted.
             last = log.highest[index] if index == replica.index else self._overdue[index]
-            for instance_id in log.committed.missing(index, last, RECOVERIES_PER_COORDINATOR_MAX):
+            for instance_id in log.committed.missing(index, last, replica.settings.recoveries_max):
                 instance = log.open(instance_id)
                 assert instance is not None, "an uncommitted instance is not truncated"
                 if not includes(fetchable, instance_id) and self._is_due(instance):

@@ -4,6 +4,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, fields
 
 from leaderless.epaxos.quorums import Quorums
+from replication.node.knobs import knob
 from replication.node.settings import values_below_one
 from replication.promises import Promises
 from replication.protocol import format_exact_duration, setting
@@ -43,6 +44,9 @@ class EPaxosSettings:
     )
     log_bytes_max: int = setting(16 * 1024 * 1024, "log bytes kept for a lagging replica")
     chunk_bytes: int = setting(256 * 1024, "size of a message that catches up a lagging replica")
+    fetched_instances_max: int = knob(256)  # per coordinator, in one request
+    recoveries_max: int = knob(256)  # per coordinator, at a time
+    checkpoint_slots_max: int = knob(4096)  # bounds the pause that one checkpoint causes
 
     def problems(self, members: int) -> Iterable[str]:
         yield from values_below_one(self, *(field.name for field in fields(self)))

@@ -2,13 +2,14 @@
 
 import pickle
 from collections.abc import Hashable
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from functools import cached_property
 from math import inf
 
 from replication.backends.registry import backend_path, load_backend
 from replication.batch.capacity import Resources, estimate_demand
 from replication.batch.runs import PlannedRun
+from replication.node.knobs import stated_settings
 from replication.plan.faults import parse_target
 from replication.plan.model import FaultKind, PlannedFault
 from replication.plan.plan import Plan
@@ -83,7 +84,7 @@ class Side:
         has_disk_faults = any(fault.disk for fault in (*self.faults, *(plan.omitted_faults or ())))
         if self.needs_this_process or has_disk_faults or family in plan.transacting:
             return None
-        settings = asdict(choice.settings)
+        settings = stated_settings(choice.settings)
         if engine := self.backend.engine:
             servers = {key: settings[key] for key in settings if key not in engine.client_settings}
             return choice.path, plan.nodes, repr(servers)

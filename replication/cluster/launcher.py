@@ -7,7 +7,7 @@ even while a node is down.
 import asyncio
 import secrets
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Self
 
@@ -18,6 +18,7 @@ from replication.cluster.ports import ClientAccess
 from replication.cluster.process import describe_exit_code
 from replication.cluster.timeouts import recovery_allowance_s
 from replication.host.config import EXIT_DATA_LOSS, EXIT_OK, EXIT_SYSTEM, SYNC_ALWAYS, NodeConfig
+from replication.node.knobs import stated_settings
 from replication.plan.model import BackendChoice
 from replication.protocol import Family, NodeId
 from replication.system import NO_MAJORITY_LEFT, Evidence, NodeFailed, not_serving_reason
@@ -163,7 +164,7 @@ class Cluster:
             folder="",  # the machine chooses it
             secret=self.secret,
             cluster_nonce=self._nonce,
-            settings=asdict(spec.backend.settings),
+            settings=stated_settings(spec.backend.settings),
             sync=spec.sync,
             seed=spec.seed,
             probes=spec.probes,

@@ -10,6 +10,7 @@ from replication.backends.registry import LIKE, load_backend, model_of
 from replication.compat import with_old_keywords, with_old_members
 from replication.errors import ConfigError
 from replication.history import OperationKind
+from replication.node.knobs import stated_settings
 from replication.plan.hardware import UNFITTED_PROCESSOR, SimulationSettings, with_slow_restart
 from replication.plan.model import (
     BackendChoice,
@@ -376,7 +377,10 @@ class Plan:
             "name": self.name,
             "seed": self.seed,
             "scenario": dict(self.scenario),
-            "backends": {family.value: asdict(choice) for family, choice in self.backends.items()},
+            "backends": {
+                family.value: asdict(choice) | {"settings": stated_settings(choice.settings)}
+                for family, choice in self.backends.items()
+            },
             "versions": dict(versions or {}),
         }
 

@@ -8,6 +8,7 @@ from typing import Any, TypeAlias
 from replication.backends.registry import LIKE, add_side_to_program_name, backend_path
 from replication.errors import ConfigError
 from replication.history import OperationKind
+from replication.node.knobs import is_knob
 from replication.plan.model import BackendChoice
 from replication.plan.placement import add_region_placement_settings, add_spread_settings
 from replication.plan.priority import with_resolved_priority
@@ -120,7 +121,7 @@ def _slowed_timers(backend: Backend, cpu_share: float, problems: Problems) -> di
         setting.name.removesuffix("_ns"): duration_text(setting.default * factor)
         for setting in fields(backend.settings_type)
         if setting.name.endswith("_ns") and isinstance(setting.default, int)
-        if setting.default <= TIMER_NS_MAX and not backend.model
+        if setting.default <= TIMER_NS_MAX and not backend.model and not is_knob(setting)
     }
 
 

@@ -7,7 +7,7 @@ faults.
 import asyncio
 from collections.abc import Callable, Coroutine, Iterator, Mapping
 from contextlib import AsyncExitStack, contextmanager
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from enum import StrEnum
 from functools import partial
 from itertools import chain, islice
@@ -23,6 +23,7 @@ from replication.errors import ReplicationError
 from replication.history import History, Outcome, Phase, faults_end_ns
 from replication.history.delays import delays_outside_windows, excluded_windows
 from replication.history.load_steps import LoadStep
+from replication.node.knobs import stated_settings
 from replication.plan.client_policy import client_policy
 from replication.plan.configuration import configuration
 from replication.plan.fault_kinds import fault_spec
@@ -196,7 +197,7 @@ class SideRun:
             excess_drift=describe_excess_drift(plan, family, promises),
             slow_request_ns=plan.timing.slow_request_ns,
             wall_start_ns=system.clock.unix_ns(),
-            settings=asdict(choice.settings),
+            settings=stated_settings(choice.settings),
             configuration=configuration(plan, family, backend),
             client_policy=client_policy(plan, family, promises),
         )

@@ -85,7 +85,7 @@ def start_us(folder: Path) -> tuple[float, float]:
     read = time.process_time()
     stored = {key.decode(): value for key, value in store.scan(SPACE)}
     listed = time.process_time()
-    MerkleForest(DynamoSettings().partitions).load(stored)
+    MerkleForest(DynamoSettings()).load(stored)
     built = time.process_time()
     store.close()
     return (read - started) * 1e6 / STORED, (built - listed) * 1e6 / STORED

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any
 
 from replication.errors import ConfigError, check_format
 from replication.host.procfs import has_exited, process_stat
+from replication.node.knobs import stated_settings
 from replication.promises import Family
 from replication.testing.daemon import PROTOCOL_VERSION
 
@@ -138,7 +139,7 @@ def write_spec(name: str, spec: "ClusterSpec") -> None:
         "format": SPEC_FORMAT,
         "name": name,
         "family": spec.family.value,
-        "backend": asdict(spec.backend),
+        "backend": asdict(spec.backend) | {"settings": stated_settings(spec.backend.settings)},
         "nodes": list(spec.nodes),
         "sync": spec.sync,
         "seed": spec.seed,

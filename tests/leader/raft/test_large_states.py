@@ -7,9 +7,9 @@ from random import Random
 import pytest
 
 from leader.raft import RaftSettings
-from leader.raft.compaction import CHUNKS_PER_STEP_MAX, LOG_GROWTH_FRACTION
+from leader.raft.compaction import LOG_GROWTH_FRACTION
+from leader.raft.knobs import RaftKnobs
 from leader.raft.snapshot_schedule import LARGE_LOG_FRACTION
-from leader.raft.snapshots import CHUNK_GAP_NS
 from leader.raft.state_machine import StateMachine
 from leader.raft.version_map import VersionMap, decode_record, split_chunk
 from leader.v1 import raft_pb2
@@ -34,7 +34,7 @@ def write(cluster, numbers, value_bytes=VALUE_BYTES, away=""):
 
 def finish_compactions(cluster, away=""):
     while busy := [n for n, core in cluster.cores.items() if core._compaction.due_ns is not None]:
-        cluster.pass_time(CHUNK_GAP_NS)
+        cluster.pass_time(RaftKnobs().compaction_gap_ns)
         for node in {"n1": None, **dict.fromkeys(busy)}:
             cluster.wake(node)
         cluster.settle(addressed_to(away))
@@ -179,11 +179,11 @@ def test_a_snapshot_speeds_up_when_the_log_grows_fast():
     cluster = start_cluster(1, replace(SETTINGS, snapshot_chunk_bytes=VALUE_BYTES))
     replica = cluster.cores["n1"].replica
     for number in range(2 * KEYS):
-        cluster.pass_time(CHUNK_GAP_NS)
+        cluster.pass_time(RaftKnobs().compaction_gap_ns)
         written_bytes = replica.snapshots.written_bytes
         cluster.answer("n1", put(f"k{number % KEYS}", bytes(VALUE_BYTES // 2), sequence=number + 1))
         step_bytes = replica.snapshots.written_bytes - written_bytes
-        assert step_bytes <= CHUNKS_PER_STEP_MAX * 1.1 * VALUE_BYTES
+        assert step_bytes <= RaftKnobs().chunks_per_step_max * 1.1 * VALUE_BYTES
         if replica.snapshots.due_ns is not None:
             reference_bytes = replica.snapshots.written_bytes + SETTINGS.snapshot_bytes
             assert replica.applied_bytes <= LOG_GROWTH_FRACTION * reference_bytes + VALUE_BYTES

@@ -6,9 +6,10 @@ from itertools import pairwise
 import pytest
 
 from leader.raft import RaftSettings
+from leader.raft.knobs import RaftKnobs
 from leader.raft.log import log_key
 from leader.raft.progress import State
-from leader.raft.snapshots import CHUNK_GAP_NS, chunk_key
+from leader.raft.snapshots import chunk_key
 from replication.errors import CorruptStore
 from replication.protocol import Erase
 from replication.v1 import storage_pb2
@@ -34,7 +35,7 @@ def write(cluster: Cluster, count: int, leader: str = "n1", drop: str = "") -> N
 def finish_compaction(cluster: Cluster, *nodes: str, drop: str = "") -> None:
     """Let the steps of compaction that are due happen, and nothing else."""
     for _ in range(100):
-        cluster.pass_time(CHUNK_GAP_NS)
+        cluster.pass_time(RaftKnobs().compaction_gap_ns)
         cluster.effects.clear()
         for node in nodes:
             cluster.wake(node)
@@ -168,7 +169,7 @@ def test_the_previous_snapshot_stays_valid_until_the_next_is_complete() -> None:
     write(cluster, 30)
     core = cluster.cores["n1"]
     assert core.replica.snapshots.due_ns is not None, "the next one is being taken"
-    cluster.pass_time(CHUNK_GAP_NS)
+    cluster.pass_time(RaftKnobs().compaction_gap_ns)
     cluster.wake("n1")
     keys = cluster.applied_state("n1")
     assert {key[:8] for key, _ in cluster.disks["n1"].scan("snapshot")} > {chunk_key(first, 0)[:8]}

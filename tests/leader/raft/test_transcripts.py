@@ -6,7 +6,7 @@
 import pytest
 
 from leader.raft import RaftSettings
-from leader.raft.snapshots import CHUNK_GAP_NS
+from leader.raft.knobs import RaftKnobs
 from replication.v1 import control_pb2, storage_pb2
 from tests.support.harness.raft_cluster import MS, addressed_to, put
 from tests.support.harness.raft_transcript import Transcript, compare_with_recording
@@ -113,7 +113,7 @@ def test_snapshot_install(rerecord: bool) -> None:
         cluster.submit("n1", put(f"k{number}", b"v" * 30, sequence=number))
         cluster.settle(addressed_to("n3"))
     for _ in range(8):
-        cluster.pass_time(CHUNK_GAP_NS)
+        cluster.pass_time(RaftKnobs().compaction_gap_ns)
         cluster.wake("n1")
         cluster.settle(addressed_to("n3"))
     cluster.lines.clear()

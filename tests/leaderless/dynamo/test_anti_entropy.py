@@ -31,12 +31,12 @@ SETTINGS = DynamoSettings(
 
 def test_incrementally_updated_tree_equals_a_rebuilt_tree() -> None:
     rng = Random(5)
-    incremental, stored = MerkleForest(4), {}
+    incremental, stored = MerkleForest(DynamoSettings(partitions=4)), {}
     for _ in range(3000):
         key = f"k{rng.randrange(400)}"
         stored[key] = rng.randbytes(rng.choice((0, 8)))
         incremental.update(key, stored[key])
-    built = MerkleForest(4)
+    built = MerkleForest(DynamoSettings(partitions=4))
     built.load({key: encoded for key, encoded in stored.items() if encoded})
     for partition in range(4):
         one, two = incremental.tree(partition), built.tree(partition)

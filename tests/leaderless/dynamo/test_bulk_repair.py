@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from leaderless.dynamo import DynamoSettings, cleanup, hints, repair_queue, transfers
+from leaderless.dynamo import DynamoSettings
 from leaderless.dynamo.settings import Hints, Purge, Quorum, ReadRepair
 from replication.client.command import add_member_request, remove_member_request
 from replication.client.command import replace_member_request as replace_member
@@ -100,7 +100,7 @@ def test_step_of_a_rebuild_sends_a_bounded_number_of_keys_at_any_rate() -> None:
         cluster.run(10 * MS)
         stored, before = len(cluster.cores["n3"].node_state.replica), stored
         # Each peer has a step for its timer, and one for each message of the descent.
-        assert stored - before <= 4 * repair_queue.MESSAGE_PARTS
+        assert stored - before <= 4 * ONLY_MERKLE.repair_message_parts
         assert cluster.now_ns < 2 * SECOND
 
 
@@ -145,11 +145,10 @@ def change_ring(cluster: Cluster, body: control_pb2.CommandRequest) -> None:
 
 
 @pytest.mark.long
-def test_new_owner_gets_what_only_one_old_owner_has_among_keys_that_it_knows(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr(transfers, "KNOWN_KEYS_MAX", 7)
-    cluster = Cluster(replace(NO_REPAIR, partitions=4), THREE, spares=("n4",))
+def test_new_owner_gets_what_only_one_old_owner_has_among_keys_that_it_knows() -> None:
+    cluster = Cluster(
+        replace(NO_REPAIR, partitions=4, transfer_known_keys_max=7), THREE, spares=("n4",)
+    )
     keys = numbered_keys(200)
     preload(cluster, keys, 5000)
     for number, key in enumerate(keys[:40], 1):
@@ -191,11 +190,8 @@ def test_transfer_continues_from_other_owners_when_one_dies_midway() -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("purge", [Purge.NEVER, Purge.AFTER_REPAIR])
-def test_former_owner_drops_its_keys_in_steps(
-    purge: Purge, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(cleanup, "KEYS_PER_INTERVAL", 10)
-    cluster = Cluster(replace(NO_REPAIR, purge=purge), (*THREE, "n4"))
+def test_former_owner_drops_its_keys_in_steps(purge: Purge) -> None:
+    cluster = Cluster(replace(NO_REPAIR, purge=purge, cleanup_keys_per_interval=10), (*THREE, "n4"))
     preload(cluster, numbered_keys(200), 10)
     change_ring(cluster, remove_member_request("n4"))
     assert len(cluster.cores["n4"].node_state.replica) > 100
@@ -218,10 +214,9 @@ def cluster_with_hints_for_n3(settings: DynamoSettings, count: int) -> Cluster:
     return cluster
 
 
-def test_hints_are_flushed_and_expire_in_steps(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(hints, "HINTS_PER_STEP", 4)
+def test_hints_are_flushed_and_expire_in_steps() -> None:
     settings = DynamoSettings(
-        hints=Hints.BUFFERED, hint_flush_ns=100 * MS, hint_expiry_ns=2 * SECOND
+        hints=Hints.BUFFERED, hint_flush_ns=100 * MS, hint_expiry_ns=2 * SECOND, hints_per_step=4
     )
     cluster = cluster_with_hints_for_n3(settings, 30)
     assert len(cluster.disks["n1"].spaces["hints"]) == 30
@@ -232,11 +227,8 @@ def test_hints_are_flushed_and_expire_in_steps(monkeypatch: pytest.MonkeyPatch) 
 
 @pytest.mark.long
 @pytest.mark.parametrize("restarts", [False, True])
-def test_hints_are_redirected_in_steps_and_after_a_restart(
-    restarts: bool, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(hints, "HINTS_PER_STEP", 1)
-    cluster = cluster_with_hints_for_n3(DynamoSettings(quorum=Quorum.SLOPPY), 30)
+def test_hints_are_redirected_in_steps_and_after_a_restart(restarts: bool) -> None:
+    cluster = cluster_with_hints_for_n3(DynamoSettings(quorum=Quorum.SLOPPY, hints_per_step=1), 30)
     change_ring(cluster, replace_member("n3", "n4"))
     assert any(name.startswith(b"n3") for name in cluster.disks["n1"].spaces["hints"])
     if restarts:

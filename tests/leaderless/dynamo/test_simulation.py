@@ -10,7 +10,6 @@ from typing import Any
 
 import pytest
 
-from leaderless.dynamo import replica
 from leaderless.dynamo.settings import Fanout, ReadRepair
 from replication.values.versions import Versions
 from tests.support.harness.dynamo_simulation import SeedResult, simulate
@@ -32,12 +31,10 @@ def test_guarantees_hold_in_every_seed() -> None:
 
 
 @pytest.mark.long
-def test_guarantees_hold_while_decoded_keys_are_evicted(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_guarantees_hold_while_decoded_keys_are_evicted() -> None:
     """With two keys and a cache for one, every access evicts, as in a large store."""
-    monkeypatch.setattr(replica, "DECODED_MAX", 1)
-    monkeypatch.setattr(replica, "SMALL_STORE_KEYS_MAX", 0)
     for seed in range(500, 510):
-        simulate(seed)
+        simulate(seed, decoded_keys_max=[1], small_store_keys_max=[0])
 
 
 @pytest.mark.parametrize(

@@ -47,9 +47,8 @@ def test_purging_by_time_resurrects_a_deleted_key() -> None:
     assert cluster.counters("n1")["deletes_undone"] == 1
 
 
-def test_many_tombstones_are_purged_in_several_steps(monkeypatch) -> None:
-    monkeypatch.setattr("leaderless.dynamo.tombstones.KEYS_PER_STEP", 2)
-    cluster = Cluster(replace(TIME, n=5))
+def test_many_tombstones_are_purged_in_several_steps() -> None:
+    cluster = Cluster(replace(TIME, n=5, purge_keys_per_step=2))
     for number in range(5):
         cluster.result("n1", delete(f"k{number}", f"a{number + 1}", b""))
     cluster.run(100 * MS)

@@ -34,13 +34,12 @@ from replication.host.config import MESSAGE_BYTES_MAX, split_address
 from replication.host.effects import EffectExecutor
 from replication.host.forwarding_queue import ForwardingQueue
 from replication.host.framing import FramedConnection, OutboundConnection
-from replication.node.link_faults import LinkFaultInjector, MessageFault
+from replication.node.link_faults import QUEUE_BYTES_MAX, LinkFaultInjector, MessageFault, SendQueue
 from replication.v1 import control_pb2, peer_pb2
 
 log = logging.getLogger("replication.host")
 
 FRAME_BYTES = 1024 * 1024  # size limit of a frame; a larger message is sent alone
-QUEUE_BYTES_MAX = 16 * 1024 * 1024
 HELLO_SECONDS = 5.0  # a connection that sends no hello within this time is closed
 PROBES_MAX = 10_000
 PROBE_INTERVAL_S = 0.02  # mean interval between a node's probes
@@ -124,6 +123,8 @@ class Link:
         self.probes: deque[peer_pb2.Probe] = deque(maxlen=PROBES_MAX)  # the latest received
         self.outbound = LinkFaultInjector(rng)
         self.inbound = LinkFaultInjector(rng)
+        self._outbound_queue = SendQueue(self.outbound, time.monotonic_ns, _call_at)
+        self._inbound_queue = SendQueue(self.inbound, time.monotonic_ns, _call_at)
         self.forwarding = ForwardingQueue()
         self._tickets = itertools.count()
         self._queue: list[bytes] = []
@@ -191,7 +192,9 @@ class Link:
         if self.outbound.fault is None:
             self._enqueue(message)
         else:
-            _apply_link_fault(self.outbound, self._enqueue, message, len(message))
+            _apply_link_fault(self._outbound_queue, self._enqueue, message, len(message))
+            if self._unreachable:
+                self.queue_dropped += self._outbound_queue.clear()
 
     def flush(self) -> None:
         """Write the queued messages to the connection now, as far as it accepts them."""
@@ -249,7 +252,7 @@ class Link:
                 self._receive(self.peer, message)
             else:
                 deliver = partial(self._receive, self.peer)
-                _apply_link_fault(self.inbound, deliver, message, len(data))
+                _apply_link_fault(self._inbound_queue, deliver, message, len(data))
 
     def set_faults(self, outbound: MessageFault | None, inbound: MessageFault | None) -> None:
         """Replace the link's faults, from the next message on; None means no fault.
@@ -438,7 +441,7 @@ class Link:
         self._unreachable = True
         self.connected = False
         # Queued messages would be stale by then.
-        self.queue_dropped += len(self._queue)
+        self.queue_dropped += len(self._queue) + self._outbound_queue.clear()
         self._clear_queues()
 
 
@@ -465,7 +468,20 @@ def _send_probe(link: Link, probe: peer_pb2.Probe) -> None:
     link.send_probe(probe)
 
 
+def _call_at(when_ns: int, call: Callable[[], None]) -> None:
+    asyncio.get_running_loop().call_at(when_ns / 1e9, call)
+
+
 def _apply_link_fault(
+    queue: SendQueue, deliver: Callable[[_T], None], message: _T, size: int
+) -> None:
+    if queue.must_wait(size, time.monotonic_ns()):
+        queue.add(size, partial(_transmit, queue.injector, deliver, message, 0))
+    else:
+        _transmit(queue.injector, deliver, message, size)
+
+
+def _transmit(
     injector: LinkFaultInjector, deliver: Callable[[_T], None], message: _T, size: int
 ) -> None:
     """Pass ``message`` to ``deliver`` as the link's fault dictates: late, twice or never."""

@@ -2,20 +2,24 @@
 
 Each delayed message has its own due time, so many can be in flight and latency does not limit
 bandwidth; with jitter they overtake each other, as packets do. A bandwidth limit is a queue: each
-message waits until the earlier ones are sent.
+message waits until the earlier ones are sent, as on a TCP connection.
 """
 
-from collections.abc import Iterable
+from collections import deque
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, fields
 from functools import reduce
 from random import Random
-from typing import Any
+from typing import Any, NamedTuple
 
 from replication.v1 import event_pb2
 
 FAULT_NS_MAX = 3650 * 86_400 * 10**9  # of any injected delay or clock offset: ten years
 DELAYED_MAX = 100_000  # per link direction; beyond it a message counts as lost
-BACKLOG_NS_MAX = 2_000_000_000  # of a throttled link; a message that would wait longer is dropped
+QUEUE_BYTES_MAX = 16 * 1024 * 1024  # that wait at the sender of a link, with or without a fault
+# A message leaves that queue this long before its transmission ends, as if into a socket's buffer.
+BUFFER_NS = 2_000_000_000
+QUEUE_CHECK_INTERVAL_NS = 50_000_000
 
 _NO_DELAY = (0,)
 _LOST = ()
@@ -62,13 +66,13 @@ class LinkFaultInjector:
     """Decides whether each message in one direction of a link is lost, delayed or duplicated."""
 
     __slots__ = (
-        *("_busy_until_ns", "_rng", "delayed", "dropped", "duplicated", "fault", "in_flight"),
+        *("_rng", "busy_until_ns", "delayed", "dropped", "duplicated", "fault", "in_flight"),
         *("reordered", "throttled"),
     )
 
     def __init__(self, rng: Random) -> None:
         self._rng = rng
-        self._busy_until_ns = 0  # when a throttled link will have sent its backlog
+        self.busy_until_ns = 0  # when a throttled link will have sent its backlog
         self.fault: MessageFault | None = None  # None: no fault, the common case
         self.dropped = 0
         self.delayed = 0
@@ -100,7 +104,7 @@ class LinkFaultInjector:
         """Return the delivery delays in ns for the next message, which has ``size`` bytes.
 
         The tuple is empty if the message is lost, and has two delays if it is duplicated. The fault
-        counters are updated.
+        counters are updated. Check ``SendQueue.must_wait`` first.
         """
         fault = self.fault
         if fault is None:
@@ -109,13 +113,9 @@ class LinkFaultInjector:
         if delay_ns is None:
             return _LOST
         if fault.bytes_per_s:
-            free_ns = max(self._busy_until_ns, now_ns) + size * 1_000_000_000 // fault.bytes_per_s
-            if free_ns - now_ns > BACKLOG_NS_MAX:
-                self.dropped += 1
-                return _LOST
-            self._busy_until_ns = free_ns
+            self.busy_until_ns = self.transmitted_ns(size, now_ns)
             self.throttled += 1
-            delay_ns += free_ns - now_ns
+            delay_ns += self.busy_until_ns - now_ns
         random = self._rng.random
         if fault.reorder and random() < fault.reorder:
             self.reordered += 1
@@ -124,6 +124,87 @@ class LinkFaultInjector:
             self.duplicated += 1
             return (delay_ns, delay_ns + int(random() * fault.hold_ns))
         return (delay_ns,)
+
+    def transmitted_ns(self, size: int, ready_ns: int) -> int:
+        """Return when the link will have transmitted a message that is ready at ``ready_ns``."""
+        fault = self.fault
+        if fault is None or not fault.bytes_per_s or fault.loss >= 1:
+            return ready_ns
+        return max(self.busy_until_ns, ready_ns) + size * 1_000_000_000 // fault.bytes_per_s
+
+
+class _Waiting(NamedTuple):
+    size: int
+    queued_ns: int
+    send: Callable[[], object]
+
+
+class SendQueue:
+    """The messages that a throttled link will not have transmitted within ``BUFFER_NS``.
+
+    They have no due time yet, because the limit or the connection may end before their turn.
+    """
+
+    def __init__(
+        self,
+        injector: LinkFaultInjector,
+        now_ns: Callable[[], int],
+        call_at: Callable[[int, Callable[[], None]], object],
+    ) -> None:
+        self.injector = injector
+        self._now_ns = now_ns
+        self._call_at = call_at
+        self._waiting: deque[_Waiting] = deque()
+        self._waiting_bytes = 0
+        self._is_check_scheduled = False
+
+    def must_wait(self, size: int, now_ns: int) -> bool:
+        if self._waiting:
+            return True
+        return self.injector.transmitted_ns(size, now_ns) - now_ns > BUFFER_NS
+
+    def add(self, size: int, send: Callable[[], object]) -> bool:
+        """Queue a message; return False if the queue is full.
+
+        At its turn, ``send`` must ask for its ``delays_ns`` with the size 0: the queue has then
+        accounted for its transmission.
+        """
+        if self._waiting_bytes + size > QUEUE_BYTES_MAX:
+            self.injector.dropped += 1
+            return False
+        self._waiting.append(_Waiting(size, self._now_ns(), send))
+        self._waiting_bytes += size
+        self.injector.throttled += 1
+        self._schedule_check()
+        return True
+
+    def clear(self) -> int:
+        """Discard the messages, because their connection has ended; return their number."""
+        count = len(self._waiting)
+        self._waiting.clear()
+        self._waiting_bytes = 0
+        return count
+
+    def _schedule_check(self) -> None:
+        if self._waiting and not self._is_check_scheduled:
+            self._is_check_scheduled = True
+            self._call_at(self._now_ns() + QUEUE_CHECK_INTERVAL_NS, self._send_due_messages)
+
+    def _send_due_messages(self) -> None:
+        self._is_check_scheduled = False
+        injector, now_ns = self.injector, self._now_ns()
+        throttled = injector.throttled
+        while self._waiting:
+            size, queued_ns, send = self._waiting[0]
+            transmitted_ns = injector.transmitted_ns(size, queued_ns)
+            if transmitted_ns - now_ns > BUFFER_NS:
+                break
+            self._waiting.popleft()
+            self._waiting_bytes -= size
+            injector.busy_until_ns = max(injector.busy_until_ns, transmitted_ns)
+            send()
+        injector.throttled = throttled  # ``add`` has counted them
+        self._schedule_check()
 
 
 def group_faults_by_link(

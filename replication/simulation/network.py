@@ -15,13 +15,18 @@ from google.protobuf.message import Message
 
 from replication.history import LinkTotals, planned_client
 from replication.node.invariants import Frame
-from replication.node.link_faults import LinkFaultInjector, MessageFault, group_faults_by_link
+from replication.node.link_faults import (
+    LinkFaultInjector,
+    MessageFault,
+    SendQueue,
+    group_faults_by_link,
+)
 from replication.node.message_kinds import MessageTest
 from replication.plan.hardware import ConstantDelay, Delay, NetworkSettings
 from replication.plan.model import LinkRule
 from replication.plan.workload import named_rng
 from replication.protocol import NodeId
-from replication.simulation.loop import Timeline
+from replication.simulation.loop import Timeline, VirtualClock
 
 Deliver = Callable[[Frame], None]
 # It gets the messages and their arrival time, or None if they are lost.
@@ -105,6 +110,7 @@ class VirtualLink(NetworkRoute):
         self._free_ns = 0  # when the next frame may leave
         self.down_until_ns = 0  # reconnecting until then; messages sent earlier are lost
         self._last_arrival_ns = 0
+        self._queue: SendQueue | None = None  # from the first bandwidth fault on
 
     def send_frame(self, leave_ns: int) -> None:
         """Send the messages in ``waiting`` as one frame (batch) at ``leave_ns``.
@@ -176,12 +182,20 @@ class VirtualLink(NetworkRoute):
         """Discard the unsent messages on this link, because its sender has crashed."""
         self.waiting.clear()
         self._free_ns = 0
+        self.clear_queue()
+
+    def clear_queue(self) -> None:
+        """Discard the messages that wait for a bandwidth fault: their connection has ended."""
+        if self._queue is not None:
+            self._totals.dropped += self._queue.clear()
 
     def _send_next_frame(self, _: None) -> None:
         if self.waiting:
             self.send_frame(self._timeline.now_ns)
 
-    def _apply_faults(self, messages: Sequence[Message], arrival_ns: int) -> list[Message]:
+    def _apply_faults(
+        self, messages: Sequence[Message], arrival_ns: int, *, has_waited: bool = False
+    ) -> list[Message]:
         """Apply loss, delay and duplication to ``messages``, and return those that arrive on time.
 
         Delayed messages and duplicates are scheduled for separate delivery.
@@ -193,7 +207,10 @@ class VirtualLink(NetworkRoute):
             late_ns = 0
             copies: Sequence[int] = ()
             if gate is not None:
-                delays_ns = gate.delays_ns(_throttled_size(message, gate), arrival_ns)
+                size = 0 if has_waited else _throttled_size(message, gate)
+                if size and self._queue_if_busy(gate, message, size, arrival_ns):
+                    continue
+                delays_ns = gate.delays_ns(size, arrival_ns)
                 if not delays_ns:
                     self._drop_message(message)
                     continue
@@ -212,6 +229,24 @@ class VirtualLink(NetworkRoute):
             if settings.duplicate and draw() < settings.duplicate:
                 self._deliver_separately(message, arrival_ns + late_ns + self.draw_delay_ns())
         return steady
+
+    def _queue_if_busy(
+        self, gate: LinkFaultInjector, message: Message, size: int, arrival_ns: int
+    ) -> bool:
+        """Return whether ``message`` has to wait for a bandwidth fault, and if so queue it."""
+        if self._queue is None:
+            clock = VirtualClock(self._timeline, 0)
+            self._queue = SendQueue(gate, clock.now_ns, clock.at)
+        if not self._queue.must_wait(size, arrival_ns):
+            return False
+        if not self._queue.add(size, partial(self._send_queued, message, arrival_ns)):
+            self._drop_message(message)
+        return True
+
+    def _send_queued(self, message: Message, earliest_ns: int) -> None:
+        arrival_ns = max(earliest_ns, self._timeline.now_ns)
+        if self._apply_faults([message], arrival_ns, has_waited=True):
+            self._deliver_separately(message, arrival_ns)
 
     def _apply_kind_faults(self, messages: Sequence[Message], arrival_ns: int) -> list[Message]:
         """Apply the faults that select a kind of message; return the messages that stay on time."""
@@ -336,6 +371,8 @@ class Network:
         way = self._routes.get((source, destination))
         if way is None:
             return
+        if way.gate is not None:
+            way.gate.fault = None  # its queue may still have messages
         way.gate, way.kind_gates = None, ()
         for kind, fault in self._faults.get((source, destination), {}).items():
             gates = self._gates.setdefault((source, destination), {})

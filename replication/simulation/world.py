@@ -256,6 +256,9 @@ class World:
         self._start_node(name, self.settings.processor.first_connect_ns)
 
     def _start_node(self, name: NodeId, connect_ns: int) -> None:
+        for peer in self.nodes.values():
+            if name in peer.links:
+                peer.links[name].clear_queue()
         self.nodes[name].start()
         self._reconnect(name, connect_ns)
         self._replay_old_messages(name)

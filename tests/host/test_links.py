@@ -416,15 +416,30 @@ def test_duplicated_and_reordered_messages_arrive_within_the_hold_time() -> None
     assert gate.delayed == gate.dropped == 0
 
 
-def test_throttled_link_sends_sequentially_with_a_bounded_backlog() -> None:
+def test_throttled_link_sends_sequentially() -> None:
     gate = LinkFaultInjector(Random(1))
     gate.fault = MessageFault(bytes_per_s=1000)
     assert gate.delays_ns(500, 0) == (500_000_000,)
     assert gate.delays_ns(500, 0) == (1_000_000_000,)
     assert gate.delays_ns(500, 400_000_000) == (1_100_000_000,), "it waits for those before it"
-    assert gate.delays_ns(2000, 400_000_000) == (), "the queue is full"
+    assert gate.delays_ns(2000, 400_000_000) == (3_100_000_000,)
     assert gate.delays_ns(500, 5_000_000_000) == (500_000_000,), "it was idle meanwhile"
-    assert (gate.throttled, gate.dropped) == (4, 1)
+    assert (gate.throttled, gate.dropped) == (5, 0)
+
+
+@pytest.mark.long
+def test_messages_that_outlast_a_bandwidth_limit_arrive_when_it_ends(tmp_path: Path) -> None:
+    async def run() -> None:
+        async with asyncio.timeout(60), nodes_in_process(tmp_path, 2) as nodes:
+            n1 = nodes.clients["n1"]
+            await set_faults(n1, event_pb2.LinkFault(peer="n2", bytes_per_s=1))
+            for number in range(3):
+                await n1.put(f"{number:0200}")
+            assert received_count(nodes, "n2", "n1") == 0
+            await set_faults(n1)
+            await eventually(lambda: received_count(nodes, "n2", "n1") == 3, "all arrive")
+
+    asyncio.run(run())
 
 
 def test_faults_of_one_direction_add_up() -> None:

@@ -6,7 +6,7 @@ from functools import partial
 from random import Random
 
 from replication.history import LinkTotals
-from replication.node.link_faults import LinkFaultInjector, group_faults_by_link
+from replication.node.link_faults import LinkFaultInjector, SendQueue, group_faults_by_link
 from replication.plan.model import LinkRule
 from replication.protocol import NodeId
 from replication.system import Clock, Link
@@ -21,6 +21,7 @@ class EmulatedNetwork:
         self._rng = rng
         self._deliver = deliver
         self.gates: dict[Link, LinkFaultInjector] = {}  # only for links that have had a fault
+        self._queues: dict[Link, SendQueue] = {}
         self.totals = LinkTotals()
         self.bytes: Counter[Link] = Counter()
 
@@ -28,7 +29,8 @@ class EmulatedNetwork:
         """Replace the active rules with ``rules``."""
         faults = group_faults_by_link(rules, "source", "destination")
         for link in faults:
-            self.gates.setdefault(link, LinkFaultInjector(self._rng))
+            gate = self.gates.setdefault(link, LinkFaultInjector(self._rng))
+            self._queues.setdefault(link, SendQueue(gate, self._clock.now_ns, self._clock.at))
         for link, gate in self.gates.items():
             gate.fault = faults.get(link)
 
@@ -45,8 +47,18 @@ class EmulatedNetwork:
         if gate is None:
             self._deliver(destination, line)
             return True
+        queue = self._queues[link]
+        if not queue.must_wait(len(line), self._clock.now_ns()):
+            return self._transmit(gate, destination, line, len(line))
+        is_queued = queue.add(len(line), partial(self._transmit, gate, destination, line, 0))
+        self.totals.dropped += not is_queued
+        return is_queued
+
+    def _transmit(
+        self, gate: LinkFaultInjector, destination: NodeId, line: bytes, size: int
+    ) -> bool:
         now_ns = self._clock.now_ns()
-        delays_ns = gate.delays_ns(len(line), now_ns)
+        delays_ns = gate.delays_ns(size, now_ns)
         self.totals.dropped += not delays_ns
         for delay_ns in delays_ns:
             if delay_ns:

@@ -156,7 +156,7 @@ class DiskThread:
         self._requests: SimpleQueue[object] = SimpleQueue()
         self.syncs = 0
         self.syncing_ns = 0  # their total duration
-        self.compactions = 0
+        self.compactions = 0  # completed or abandoned
         self._compactions_requested = 0
         self._last_sync_ns = 0
         self._thread = Thread(target=self._run, name="disk", daemon=True)

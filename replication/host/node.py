@@ -73,10 +73,15 @@ class EventLog:
     ``{"t": 123, "node": "n1", "event": "role_changed", "role": "leader", "term": 7, ...}``, where
     ``t`` is the node's monotonic clock in nanoseconds (on one machine all nodes share it) and the
     other fields are those of ``replication.node.events``.
+
+    Events that cannot be written are dropped, unless the log ``is_required``: a measured run must
+    fail rather than compute its metrics from a part of them.
     """
 
-    def __init__(self, path: Path, node: str) -> None:
+    def __init__(self, path: Path, node: str, *, is_required: bool) -> None:
         self._node = node
+        self._is_required = is_required
+        self._is_failing = False
         flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC
         self._fd = os.open(path, flags, 0o644)
         self._lines: list[bytes] = []
@@ -90,9 +95,21 @@ class EventLog:
 
     def flush(self) -> None:
         """Write the buffered events, so that they survive a kill of the process."""
-        if self._lines:
-            lines, self._lines = self._lines, []
-            os.write(self._fd, b"\n".join(lines) + b"\n")
+        if not self._lines:
+            return
+        data, self._lines = b"\n".join(self._lines) + b"\n", []
+        if self._is_failing:
+            # The file may end in the middle of a line.
+            data = b"\n" + data
+        try:
+            while data:
+                data = data[os.write(self._fd, data) :]
+        except OSError as error:
+            if self._is_required:
+                raise
+            if not self._is_failing:
+                log.warning("events=dropped detail=%r", str(error))
+        self._is_failing = bool(data)
 
     def close(self) -> None:
         self.flush()
@@ -467,8 +484,8 @@ class HostNode:
         if store.appended != self._polled_batch:
             self._polled_batch, self._polls_without_write = store.appended, 0
         is_idle = self._polls_without_write >= IDLE_POLLS
-        if store.compaction_due or (is_idle and store.idle_compaction_due):
-            store.begin_compaction()
+        is_due = store.compaction_due or (is_idle and store.idle_compaction_due)
+        if is_due and store.begin_compaction():
             self.disk.request_compaction()
 
     # ---- called by the effect executor -----------------------------------------------------

@@ -88,7 +88,7 @@ class HostProcess:
         synced = config.sync == SYNC_ALWAYS
         self._store = Store(data_folder / STORE_FILE, config.sync)
         may_be_behind = (folder / EVENTS_FILE).exists() or config.node not in config.members
-        self._events = EventLog(folder / EVENTS_FILE, config.node)
+        self._events = EventLog(folder / EVENTS_FILE, config.node, is_required=config.progress)
         fault_rng = Random(f"{config.seed}/{config.node}/links")
         power_rng = Random(f"{config.seed}/{config.node}/power")
         parse = backend.message_type.FromString

@@ -9,17 +9,24 @@ file, so a snapshot on disk takes no memory. ``store_format`` describes the file
 """
 
 import fcntl
+import logging
 import os
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from random import Random
 from threading import Lock, Thread
+from time import monotonic
 
-from replication.errors import ConfigError, CorruptStore
+from replication.errors import ConfigError, CorruptStore, is_disk_full
 from replication.host.config import STORE_MARKER_FILE, SYNC_ALWAYS
 from replication.host.disk_fault import DiskFault
 from replication.host.sorted_map import Extent, SortedMap, StoredValue
-from replication.host.store_compaction import COMPACTION_UNSYNCED_BYTES_MAX, Compaction, free_file
+from replication.host.store_compaction import (
+    COMPACTION_UNSYNCED_BYTES_MAX,
+    Compaction,
+    free_file,
+    require_free_space,
+)
 from replication.host.store_format import (
     EXTENT_BYTES_MIN,
     FRAME_HEADER_BYTES,
@@ -38,6 +45,8 @@ from replication.host.store_format import (
 )
 from replication.protocol import Put, Write
 
+log = logging.getLogger("replication.host")
+
 COMPACTION_BYTES_MIN = 4 * 1024 * 1024  # below this a log is read in milliseconds anyway
 # A log is compacted at a multiple of its live data, so rewriting it copies less than it frees. Each
 # file draws its multiple from this range, because replicas of the same data grow at the same rate.
@@ -45,6 +54,9 @@ COMPACTION_GROWTH_RANGE = (2.25, 3.25)
 # Without clients, compaction delays no request, so it is worthwhile for less garbage.
 IDLE_GARBAGE_BYTES_MIN = 256 * 1024
 IDLE_GARBAGE_FRACTION = 0.25
+# The wait after a failed compaction doubles from the first of these to the second.
+COMPACTION_RETRY_S_MIN = 5
+COMPACTION_RETRY_S_MAX = 300
 
 
 class Store:
@@ -54,7 +66,8 @@ class Store:
 
     ``append``, reads and ``begin_compaction`` run on the thread that owns the core; ``sync`` and
     ``compact_step`` on one other thread, or on the same one. An OSError from any of them makes the
-    store unusable: after a failed sync the state of the disk is unknown.
+    store unusable: after a failed sync the state of the disk is unknown. A compaction that cannot
+    write its copy raises nothing, because the log is intact. It is abandoned, and due again later.
     """
 
     def __init__(
@@ -73,6 +86,8 @@ class Store:
         self._pending_lock = Lock()  # guards _pending and appended against the syncing thread
         self._file_lock = Lock()  # guards the file's end; held while writing, not while syncing
         self._compaction: Compaction | None = None
+        self._compaction_retry_s = COMPACTION_RETRY_S_MIN
+        self._next_compaction_s = 0.0  # on the monotonic clock
         self._has_lost_power = False  # after a simulated power loss: nothing reaches the file
         self.fault = DiskFault()  # the injected disk fault, normally inactive
         self.appended = 0  # batches, since the store was opened
@@ -206,7 +221,15 @@ class Store:
 
     def _write_commit(self, payload: Payload) -> None:
         frame_offset = self.stored_bytes
-        self.stored_bytes += write_frame(self._fd, self._salt, frame_offset, payload.data)
+        try:
+            size = write_frame(self._fd, self._salt, frame_offset, payload.data)
+        except OSError as error:
+            if self._compaction is None or not is_disk_full(error):
+                raise
+            # The copy may have taken the last space. Unlike a sync, a write can be repeated.
+            self._compaction.cancel()
+            size = write_frame(self._fd, self._salt, frame_offset, payload.data)
+        self.stored_bytes += size
         for extent, offset in payload.extents:
             extent.mark_written(frame_offset + FRAME_HEADER_BYTES + offset)
         if self._compaction is not None:
@@ -217,8 +240,12 @@ class Store:
         return sum(space.live_bytes for space in self._spaces.values())
 
     @property
+    def _may_compact(self) -> bool:
+        return self._compaction is None and monotonic() >= self._next_compaction_s
+
+    @property
     def compaction_due(self) -> bool:
-        if self._compaction is not None or self.stored_bytes < self._compaction_bytes_min:
+        if not self._may_compact or self.stored_bytes < self._compaction_bytes_min:
             return False
         low, high = COMPACTION_GROWTH_RANGE
         growth = low + (high - low) * self._salt[0] / 255
@@ -229,26 +256,53 @@ class Store:
         """Whether a node that has stopped writing should compact its log."""
         garbage_bytes_min = max(IDLE_GARBAGE_BYTES_MIN, IDLE_GARBAGE_FRACTION * self.stored_bytes)
         garbage_bytes = self.stored_bytes - self._live_bytes
-        return self._compaction is None and garbage_bytes >= garbage_bytes_min
+        return self._may_compact and garbage_bytes >= garbage_bytes_min
 
     @property
     def is_compaction_behind(self) -> bool:
         return self._compaction is not None and self._compaction.is_behind
 
-    def begin_compaction(self) -> None:
-        """Create a new log, which ``compact_step`` fills while commits continue."""
+    def begin_compaction(self) -> bool:
+        """Create a new log, which ``compact_step`` fills while commits continue.
+
+        Returns False if it cannot be created.
+        """
         assert self._compaction is None, "one compaction at a time"
         new_log = self._path.with_suffix(".new")
-        self._compaction = Compaction(new_log, self._fd, self._space_numbers, self._spaces)
+        try:
+            require_free_space(self._folder_fd, self._live_bytes)
+            self._compaction = Compaction(new_log, self._fd, self._space_numbers, self._spaces)
+        except OSError as error:
+            self._postpone_compaction(error)
+            return False
+        return True
+
+    def _postpone_compaction(self, error: OSError) -> None:
+        wait_s = self._compaction_retry_s
+        log.warning("compaction=abandoned retry_s=%d detail=%r", wait_s, str(error))
+        self._next_compaction_s = monotonic() + wait_s
+        self._compaction_retry_s = min(2 * wait_s, COMPACTION_RETRY_S_MAX)
 
     def compact_step(self) -> bool:
-        """Do a few milliseconds of the compaction; return True when it is complete.
+        """Do a few milliseconds of the compaction; return True when it is complete or abandoned.
 
         It cannot complete until the batches that were appended meanwhile are synced. Raises
         CorruptStore if a large value in the old log is damaged.
         """
         rewrite = self._compaction
         assert rewrite is not None, "begin_compaction comes first"
+        try:
+            return self._advance_compaction(rewrite)
+        except OSError as error:
+            if rewrite.may_be_renamed:
+                raise
+            self._postpone_compaction(error)
+            with self._file_lock:
+                rewrite.abandon()
+                self._compaction = None
+            return True
+
+    def _advance_compaction(self, rewrite: Compaction) -> bool:
         try:
             has_caught_up = rewrite.copy_step()
         except CorruptStore:
@@ -270,7 +324,7 @@ class Store:
             rewrite.copy_remaining_commits()
             if self._fsync:
                 rewrite.sync()
-            os.rename(rewrite.path, self._path)
+            rewrite.rename(self._path)
             old_fd = self._fd
             self._fd, self._salt, self.stored_bytes = rewrite.fd, rewrite.salt, rewrite.end
             self.synced_bytes = rewrite.synced_bytes
@@ -278,7 +332,12 @@ class Store:
                 extent.offset = offset
             self._compaction = None
         os.fsync(self._folder_fd)
-        Thread(target=free_file, args=(old_fd,), name="free", daemon=True).start()
+        self._compaction_retry_s = COMPACTION_RETRY_S_MIN
+        try:
+            Thread(target=free_file, args=(old_fd,), name="free", daemon=True).start()
+        except RuntimeError:
+            # The process has reached its limit of threads.
+            os.close(old_fd)
         return True
 
     def lose_power(self, torn: Random | None) -> tuple[int, int]:

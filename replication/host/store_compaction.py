@@ -1,5 +1,6 @@
 """Rewrites a store's log with only its live data, in steps that delay no commit for long."""
 
+import errno
 import fcntl
 import os
 import sys
@@ -8,6 +9,7 @@ from collections import deque
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
+from threading import Lock
 
 from replication.host.sorted_map import Extent, SortedMap
 from replication.host.store_format import (
@@ -19,6 +21,7 @@ from replication.host.store_format import (
     encode_space_record,
     join_parts,
     read_value,
+    write_all,
     write_frame,
 )
 
@@ -47,6 +50,7 @@ class Compaction:
     ) -> None:
         self.path = path
         self.last_batch: int | None = None  # that the finished copy of the live pairs may include
+        self.may_be_renamed = False  # from then on it cannot be abandoned
         self.salt = os.urandom(8)
         self.end = HEADER_BYTES
         self.synced_bytes = 0
@@ -56,8 +60,15 @@ class Compaction:
         self._backlog_bytes = 0
         live = [(name, numbers[name], space) for name, space in spaces.items()]
         self._payloads = _chunk_live_pairs(old_fd, live)
+        # With sync off, commits are written by the other thread, and one may cancel the copy.
+        self._write_lock = Lock()
+        self._is_cancelled = False
         self.fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o644)
-        os.pwrite(self.fd, encode_file_header(self.salt), 0)
+        try:
+            write_all(self.fd, encode_file_header(self.salt), 0)
+        except OSError:
+            self.abandon()
+            raise
 
     @property
     def is_behind(self) -> bool:
@@ -84,13 +95,16 @@ class Compaction:
         return not self._tail
 
     def copy_remaining_commits(self) -> None:
+        self._raise_if_cancelled()
         while self._tail:
             self._write(self._tail.popleft())
 
     def _write(self, payload: Payload) -> None:
         for extent, offset in payload.extents:
             self.moved_extents.append((extent, self.end + FRAME_HEADER_BYTES + offset))
-        self.end += write_frame(self.fd, self.salt, self.end, payload.data)
+        with self._write_lock:
+            self._raise_if_cancelled()
+            self.end += write_frame(self.fd, self.salt, self.end, payload.data)
         self._backlog_bytes = max(0, self._backlog_bytes - len(payload.data))
 
     def sync(self) -> None:
@@ -98,9 +112,41 @@ class Compaction:
             os.fsync(self.fd)
             self.synced_bytes = self.end
 
+    def rename(self, log_path: Path) -> None:
+        """Replace the old log by the copy."""
+        try:
+            os.rename(self.path, log_path)
+        except OSError as error:
+            # After any other error, POSIX guarantees that the old log is unaffected.
+            self.may_be_renamed = error.errno == errno.EIO
+            raise
+        self.may_be_renamed = True
+
+    def cancel(self) -> None:
+        """Free the space of the copy at once. Any further attempt to write it raises OSError."""
+        with self._write_lock:
+            self._is_cancelled = True
+            os.ftruncate(self.fd, 0)
+
+    def _raise_if_cancelled(self) -> None:
+        if self._is_cancelled:
+            raise OSError(errno.ENOSPC, "a commit needed the space of the copy")
+
     def abandon(self) -> None:
-        os.close(self.fd)
-        self.path.unlink(missing_ok=True)
+        """Delete the copy. If that fails, the next compaction or start does it."""
+        with suppress(OSError):
+            os.close(self.fd)
+        with suppress(OSError):
+            self.path.unlink()
+
+
+def require_free_space(folder_fd: int, size: int) -> None:
+    """Raise OSError if a copy of ``size`` bytes would fill the disk, which nodes may share."""
+    status = os.fstatvfs(folder_fd)
+    free = status.f_bavail * status.f_frsize
+    # Some file systems report no sizes at all.
+    if status.f_blocks and free < size:
+        raise OSError(errno.ENOSPC, f"the copy needs {size} bytes, and {free} are free")
 
 
 def _chunk_live_pairs(old_fd: int, live: list[tuple[str, int, SortedMap]]) -> Iterator[Payload]:

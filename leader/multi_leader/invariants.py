@@ -132,7 +132,7 @@ class CertifiedInvariants(RaftInvariants):
     def _check_first_committer_wins(
         self, body: storage_pb2.PutRequest | storage_pb2.DeleteRequest
     ) -> None:
-        if not (self._checks_reads and body.context):
+        if self._disk_wiped or not (self._checks_reads and body.context):
             return
         first = self._winners.setdefault((body.key, body.context), body.write_id)
         assert first == body.write_id, (

@@ -210,7 +210,7 @@ class ShardedInvariants(Invariants[ShardedCore]):
         # Keyed by node and ``id()`` of a read. The read is retained so that its id is not reused.
         self._pending_reads: dict[tuple[NodeId, int], tuple[RaftInvariants, RequestBody]] = {}
         self._clock_ppm: dict[NodeId, int] = {}
-        self._disk_wiped = False
+        self._wiped: list[NodeId] = []
         names, outcomes = settings.first_keys, CommitOutcomes()
         for name, end in zip(names, [*names[1:], None], strict=True):
             machine = RangeMachine(settings, KeyRange(name, end), raft_pb2.Configuration())
@@ -222,6 +222,8 @@ class ShardedInvariants(Invariants[ShardedCore]):
             checker = self._checkers[name] = RaftInvariants(self._settings, self._nodes)
             for node, ppm in self._clock_ppm.items():
                 checker.clock_runs(node, ppm)
+            for node in self._wiped:
+                checker.stopped(node, wiped=True)
         return checker
 
     def _register_range(
@@ -302,7 +304,7 @@ class ShardedInvariants(Invariants[ShardedCore]):
 
         That group's own checker then verifies that a write was committed, or a read not stale.
         """
-        if self._disk_wiped or isinstance(result, OperationError | control_pb2.CommandResponse):
+        if self._wiped or isinstance(result, OperationError | control_pb2.CommandResponse):
             return
         assert not isinstance(body, control_pb2.CommandRequest), "a command needs a CommandResponse"
         name, index = result.served.first_key, result.served.log_index
@@ -317,7 +319,8 @@ class ShardedInvariants(Invariants[ShardedCore]):
 
     def stopped(self, node: NodeId, wiped: bool) -> None:
         """Stop checking after a disk is wiped, which is outside Raft's fault model."""
-        self._disk_wiped = self._disk_wiped or wiped
+        if wiped:
+            self._wiped.append(node)
         for checker in self._checkers.values():
             checker.stopped(node, wiped)
 

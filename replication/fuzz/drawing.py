@@ -37,13 +37,16 @@ from replication.plan.schema.tables import normalize_level_name
 from replication.plan.settings import FindBackend
 from replication.plan.triggers import message_kind_problem
 from replication.plan.units import duration_text, parse_duration_ns
-from replication.plan.validation.problems import Problems
+from replication.plan.validation.problems import Problems, did_you_mean
 from replication.plan.workload import named_rng
 from replication.protocol import Backend, Family, level_name
 
 Seed: TypeAlias = int | str  # "7+301" is variation 301 of seed 7, and "7+301+355" one of that
 
 MOVED_FRACTION = 0.3  # fraction of the faults that a variation moves to another time
+# In a seed that draws knobs, each keeps its default with this probability. One small value can hide
+# the path behind another.
+DEFAULT_KNOB_FRACTION = 0.25
 RUN_SEED_MAX = 2**31  # upper bound of a variation's run seed
 
 
@@ -66,9 +69,9 @@ def draw_scenario(
     operations) is copied from ``raw``. With ``faults = [0, 0]``, the faults are copied too. Raises
     ConfigError if ``raw`` is invalid.
 
-    Profiles, triggered faults and wipes depend on the system, so a scenario with any of them is
-    drawn for the side ``family`` only, by default the first side that ``raw`` runs. ``find`` loads
-    its backend.
+    Profiles, triggered faults, knobs and lost disks depend on the system, so a scenario with any of
+    them is drawn for the side ``family`` only, by default the first side that ``raw`` runs.
+    ``find`` loads its backend.
     """
     document = _read_limits(json.dumps(dict(raw), default=str), name)
     if document.workload.kind == "explicit":
@@ -79,13 +82,20 @@ def draw_scenario(
     system: str = getattr(document.cluster, family)
     limits, profile = choose_profile(document.swarm, system, named_rng(first, "swarm", "profile"))
     drawn = _draw_base_scenario(raw, document, limits, first)
-    if profile or limits.triggered_faults[1] or limits.message_faults[1] or limits.wipes[1]:
+    has_protocol_faults = limits.triggered_faults[1] or limits.message_faults[1] or limits.wipes[1]
+    if profile or has_protocol_faults or limits.knobs or limits.disk_loss:
         drawn["run"]["side"] = family.value
         backend = find(system)
         settings = {side: drawn.pop(side.value, {}) for side in Family}[family]
         unused = installed_backends().keys() - {backend.name}  # a misspelled name stays an error
         drawn[family.value] = {key: table for key, table in settings.items() if key not in unused}
         drawn["fault"] += _draw_protocol_faults(drawn, limits, backend, first)
+        if knobs := _draw_knobs(limits, system, first):
+            tables = drawn[family.value]
+            tables[backend.name] = knobs | tables.get(backend.name, {})
+            if count := random_int_between(named_rng(first, "swarm", "keys"), limits.knob_keys):
+                drawn["workload"]["keys"] = {"count": count}
+        _add_disk_loss(drawn["simulation"], limits, system, first)
     for number in variations:
         _mutate_scenario(drawn, limits, named_rng(first, "swarm", "vary", number))
     changes = [fault for fault in drawn["fault"] if fault_spec(fault["kind"]).changes_members]
@@ -110,7 +120,19 @@ def _read_limits(tables_json: str, name: str) -> ScenarioDocument:
     problems = Problems(name)
     document = read_document(json.loads(tables_json), problems)
     problems.raise_if_any()
+    _check_system_names(document, problems)
+    problems.raise_if_any()
     return document
+
+
+def _check_system_names(document: ScenarioDocument, problems: Problems) -> None:
+    """Report the unknown systems in ``knobs`` and ``disk_loss``, which would never be drawn."""
+    known = {*installed_backends(), document.cluster.leader, document.cluster.leaderless}
+    for limits in (document.swarm, *document.swarm.profile):
+        for key in ("knobs", "disk_loss"):
+            for system in sorted(getattr(limits, key).keys() - known):
+                advice = did_you_mean(system, sorted(known))
+                problems.add(("swarm", key), f'"{system}" is not a system{advice}')
 
 
 def _draw_protocol_faults(
@@ -127,6 +149,27 @@ def _draw_protocol_faults(
     rng = partial(named_rng, seed, "swarm")
     triggered = draw_triggered_faults(drawn, limits, kinds, has_elections, rng("triggers"))
     return triggered + draw_message_faults(drawn, limits, kinds, rng("messages"))
+
+
+def _draw_knobs(limits: SwarmLimits, system: str, seed: int) -> Tables:
+    """Return small thresholds and step sizes for ``system``, or none in some of the seeds.
+
+    Each knob has its own random stream, so a new one changes no other draw.
+    """
+    if named_rng(seed, "swarm", "knobs").random() >= limits.knob_fraction:
+        return {}
+    knobs = {}
+    for key, values in limits.knobs.get(system, {}).items():
+        rng = named_rng(seed, "swarm", "knobs", key)
+        if rng.random() >= DEFAULT_KNOB_FRACTION:
+            knobs[key] = choose(rng, values)
+    return knobs
+
+
+def _add_disk_loss(simulation: Tables, limits: SwarmLimits, system: str, seed: int) -> None:
+    loss = choose(named_rng(seed, "swarm", "disk loss"), limits.disk_loss.get(system, ["off"]))
+    if loss != "off":
+        simulation["checks"] = {"disk_loss": loss, **simulation.get("checks", {})}
 
 
 def _draw_base_scenario(

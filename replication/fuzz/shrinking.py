@@ -18,6 +18,7 @@ from replication.errors import ConfigError
 from replication.fuzz.seeds import Failure, Seed, Tables, draw_scenario, find_failure
 from replication.fuzz.timeline import format_timeline
 from replication.history import FaultRecord, History, Operation, Phase
+from replication.node.knobs import knob_names
 from replication.plan.scenario import read_scenario
 from replication.plan.units import duration_text, parse_duration_ns, parse_rate, rate_text, to_toml
 from replication.protocol import MILLISECOND_NS, Family
@@ -176,6 +177,15 @@ def without_simulation_setting(tables: Tables, table: str, key: str | None = Non
     return changed
 
 
+def without_backend_settings(tables: Tables, family: Family, keys: Sequence[str]) -> Tables:
+    """Return the scenario with the default values for the settings ``keys`` of one side."""
+    changed = deepcopy(tables)
+    for settings in changed[family.value].values():
+        for key in keys:
+            settings.pop(key, None)
+    return changed
+
+
 def split_evenly(parts: Sequence[T], pieces: int) -> list[Sequence[T]]:
     """Split ``parts`` into at most ``pieces`` non-empty slices of about equal length."""
     bounds = [round(number * len(parts) / pieces) for number in range(pieces + 1)]
@@ -324,6 +334,7 @@ class _ScenarioShrinker:
             self._delta_debug(operations_of, with_operations)
         self._shorten_load()
         self._simplify_environment()
+        self._remove_knobs(self._drawn_knobs())
         self._merge_faults()
         self._remove_single_parts(faults_of, with_faults, FAULT_TRIES_FACTOR)
         if self._has_explicit_workload:
@@ -505,10 +516,28 @@ class _ScenarioShrinker:
         for kind in ("loss", "duplicate", "reorder"):
             if self.best.get("simulation", {}).get("network", {}).get(kind):
                 self._accept_if_failing(without_simulation_setting(self.best, "network", kind))
+        if "disk_loss" in self.best.get("simulation", {}).get("checks", {}):
+            self._accept_if_failing(without_simulation_setting(self.best, "checks", "disk_loss"))
         if self.best["cluster"].get("nodes", 5) > 3:
             candidate = deepcopy(self.best)
             candidate["cluster"]["nodes"] = 3
             self._accept_if_failing(candidate)
+
+    def _drawn_knobs(self) -> list[str]:
+        choice = read_scenario(self.best, self.name, self.name).plan.backends[self.family]
+        knobs, drawn = knob_names(type(choice.settings)), []
+        for settings in self.best.get(self.family.value, {}).values():
+            drawn += [key for key in settings if key in knobs]
+        return drawn
+
+    def _remove_knobs(self, knobs: Sequence[str]) -> None:
+        """Remove those of ``knobs`` that the failure does not need, by bisection."""
+        if not knobs:
+            return
+        candidate = without_backend_settings(self.best, self.family, knobs)
+        if not self._accept_if_failing(candidate) and len(knobs) > 1:
+            for half in split_evenly(knobs, 2):
+                self._remove_knobs(half)
 
     def _shorten_settling(self) -> None:
         """Shorten the cluster's settling time after the workload, if the scenario still fails."""

@@ -21,6 +21,11 @@ def is_knob(setting: Field[Any]) -> bool:
     return "knob_min" in setting.metadata
 
 
+def knob_names(kind: type[Settings]) -> set[str]:
+    """Return the names that the knobs of the class ``kind`` have in a scenario file."""
+    return {setting.name.removesuffix("_ns") for setting in fields(kind) if is_knob(setting)}
+
+
 def knob_problems(settings: Settings) -> Iterator[str]:
     """Yield an error message for each knob that is too small."""
     for setting in filter(is_knob, fields(settings)):

@@ -232,12 +232,21 @@ class Liveness(StrEnum):
     FAILOVER = "failover"  # the leader is down, and has to be replaced in time
 
 
+class DiskLoss(StrEnum):
+    """How a node loses data after a run, which it must then get back."""
+
+    OFF = "off"
+    WIPE = "wipe"
+    RESTORE = "restore"  # from a backup that was taken during the run
+
+
 @dataclass(frozen=True, slots=True)
 class CheckSettings:
     """The checks that a simulation makes in addition to the protocol's invariants."""
 
     auxiliary_invariants: bool = False
     liveness: Liveness = Liveness.OFF
+    disk_loss: DiskLoss = DiskLoss.OFF
 
 
 @dataclass(frozen=True, slots=True)

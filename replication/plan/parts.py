@@ -17,6 +17,7 @@ from replication.plan.hardware import (
     ClockSettings,
     ConstantDelay,
     Delay,
+    DiskLoss,
     ExponentialDelay,
     Liveness,
     LognormalDelay,
@@ -535,7 +536,11 @@ def build_simulation_settings(table: SimulationTable) -> SimulationSettings:
         disk=replace(default.disk, commit=_build_delay(table.disk.commit, default.disk.commit)),
         processor=replace(processor, requests_first=table.processor.requests_first, **given),
         clock=ClockSettings(table.clock.offset, table.clock.drift_ppm),
-        checks=CheckSettings(table.checks.auxiliary_invariants, Liveness(table.checks.liveness)),
+        checks=CheckSettings(
+            table.checks.auxiliary_invariants,
+            Liveness(table.checks.liveness),
+            DiskLoss(table.checks.disk_loss),
+        ),
     )
 
 

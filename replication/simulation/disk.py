@@ -7,6 +7,8 @@ from random import Random
 from replication.plan.hardware import DiskSettings, Sampler
 from replication.protocol import Persist, Put
 
+DiskImage = dict[str, dict[bytes, bytes]]  # the pairs of each space
+
 
 class DiskFull(Exception):
     """Raised by a write to a full simulated disk. The node's process then exits."""
@@ -114,6 +116,16 @@ class Disk:
         self._unsynced.clear()
         self._in_flight = ()
         return records
+
+    def back_up(self) -> DiskImage:
+        """Return a copy of what would survive a power loss now."""
+        return {name: dict(space) for name, space in self._spaces.items()}
+
+    def restore(self, backup: DiskImage) -> None:
+        """Replace the contents of the disk with ``backup``."""
+        self.wipe()
+        for name, space in backup.items():
+            self._spaces[name] = dict(space)
 
     def _apply(self, persist: Persist) -> None:
         for write in persist.writes:

@@ -10,13 +10,14 @@ from replication.history import History
 from replication.memory import gc_paused
 from replication.node.admission import RequestQueue
 from replication.node.invariants import Invariants
-from replication.plan.hardware import Liveness, SimulationSettings, with_default_costs
+from replication.plan.hardware import DiskLoss, Liveness, SimulationSettings, with_default_costs
 from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
 from replication.protocol import Family, NodeId
 from replication.runner.execute import ProgressCallback, SideRun
 from replication.runner.substitutes import implementation
 from replication.simulation.cluster import VirtualCluster
+from replication.simulation.disk_loss import then_check_disk_loss
 from replication.simulation.invariants import TrafficObserver, find_invariants
 from replication.simulation.isolation import isolate_backend
 from replication.simulation.liveness import then_check_liveness
@@ -110,6 +111,8 @@ def simulate(
             report(side.resolved_faults)
 
     run = run_side()
+    if world.settings.checks.disk_loss is not DiskLoss.OFF and not load_only:
+        run = then_check_disk_loss(run, plan, cluster)
     if world.settings.checks.liveness is not Liveness.OFF and not load_only:
         run = then_check_liveness(run, plan, cluster)
     execution = VirtualLoop(world.timeline).run(run, cluster.fail, world.end, report_resolved)

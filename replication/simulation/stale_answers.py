@@ -43,6 +43,10 @@ class StaleAnswers:
         # When each number was last sent: the node's incarnation, and the length of ``_received``.
         self._last_sent: dict[Number, tuple[int, int]] = {}
 
+    def clear(self) -> None:
+        self._received.clear()
+        self._last_sent.clear()
+
     def on_received(self, frame: Frame) -> None:
         self._received += frame[1]
 

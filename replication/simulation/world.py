@@ -275,6 +275,12 @@ class World:
             if rng.random() < self.settings.network.replay:
                 self.timeline.schedule_after(rng.randrange(REPLAY_NS), deliver, (sender, [message]))
 
+    def forget_messages_to(self, name: NodeId) -> None:
+        """Never redeliver the messages that the node ``name`` has received so far."""
+        self._recent_messages[name].clear()
+        for peer in self.nodes:
+            self._stale_answers(name, peer).clear()
+
     def _reconnect(self, name: NodeId, reconnect_ns: int) -> None:
         """Take each link to and from the node ``name`` down for up to ``reconnect_ns``."""
         if not reconnect_ns and name not in self._late_pair:

@@ -14,7 +14,7 @@ from typing import Annotated, Any, Literal, get_args, get_origin, get_type_hints
 from pydantic import BeforeValidator, create_model
 from pydantic.fields import FieldInfo
 
-from replication.node.knobs import is_knob
+from replication.node.knobs import knob_names
 from replication.plan.schema.simulation import ScenarioDocument, SwarmLimits, SwarmProfile
 from replication.plan.schema.tables import Duration, Section, schema_field
 from replication.plan.units import parse_fraction, parse_percentile, toml_value
@@ -140,7 +140,7 @@ def backend_reference_table(backend: Backend) -> ReferenceTable:
 
 def setting_keys(kind: type[Settings]) -> tuple[ReferenceKey, ...]:
     """Return the documented settings of the class ``kind``, which are all but its knobs."""
-    knobs = {setting.name.removesuffix("_ns") for setting in fields(kind) if is_knob(setting)}
+    knobs = knob_names(kind)
     tables = _reference_tables(settings_schema(kind), "", is_list=False)
     keys = next((table.keys for table in tables), ())
     return tuple(key for key in keys if key.name not in knobs)

@@ -156,6 +156,9 @@ class ClockTable(Section):
     drift_ppm: int = schema_field(0, "maximum drift in parts per million", ge=0, le=DRIFT_PPM_MAX)
 
 
+DiskLossName: TypeAlias = Literal["off", "wipe", "restore"]
+
+
 class ChecksTable(Section):
     """``simulation.checks``: further checks, which ``fuzz`` enables for ``storm``."""
 
@@ -164,6 +167,9 @@ class ChecksTable(Section):
     )
     liveness: Literal["off", "all-up", "one-down", "failover"] = schema_field(
         "off", "require new writes and reads to succeed after the run, perhaps after one more crash"
+    )
+    disk_loss: DiskLossName = schema_field(
+        "off", "after the run, wipe a follower or restore it from a backup; it must catch up"
     )
 
 
@@ -316,12 +322,24 @@ class SwarmLimits(Section):
     leaderless: dict[str, Choices] = schema_field(
         {}, "values to draw from, for leaderless backends", {"dynamo": {"w": [1, 2]}}
     )
+    knobs: dict[str, Choices] = schema_field(
+        {},
+        "small thresholds and step sizes to draw from, by system",
+        {"raft": {"snapshot_bytes": [200, 1000]}},
+    )
+    knob_fraction: Fraction = schema_field(0.5, "fraction of the seeds that draw knobs")
+    knob_keys: KeyCountRange = schema_field([0, 0], "number of keys in those; 0: as in the others")
+    disk_loss: dict[str, Annotated[list[DiskLossName], Field(min_length=1)]] = schema_field(
+        {},
+        "values of simulation.checks.disk_loss to draw from, by system",
+        {"raft": ["off", "wipe", "restore"]},
+    )
 
     @model_validator(mode="after")
     def _check_ranges(self) -> "SwarmLimits":
         counts = ("clients", "keys", "faults", "triggered_faults", "message_faults", "wipes")
         times = ("duration", "operation_timeout", "fault_length", "round_trip")
-        for name in (*counts, "regions", "rate", *times):
+        for name in (*counts, "knob_keys", "regions", "rate", *times):
             low, high = getattr(self, name) or (0, 0)
             if low > high:
                 raise ValueError(f"{name}: the lower bound is greater than the upper bound")

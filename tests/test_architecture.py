@@ -147,6 +147,7 @@ def test_protocols_import_only_the_backend_interface(family: str, other: str) ->
     helpers = ("client.grpc_calls", *(f"addons.engines.{module}" for module in modules))
     databases = ("engines", *helpers)
     node = ("node.messages", "node.progress", "node.forwarded", "node.invariants", "node.settings")
+    node += ("node.knobs", "node.flow_control")
     node += ("node.version_changes", "node.arrivals")
     interface = ("protocol", "promises", "errors", "compat", *databases, "v1", *node, "values")
     allowed = tuple(f"replication.{target}" for target in interface)

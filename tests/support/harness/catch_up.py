@@ -163,13 +163,14 @@ def _plan(case: Case) -> Plan:
 
 
 class _Writer:
-    """Writes new keys to n1 or n2, each until it is acknowledged."""
+    """Writes new keys to ``nodes``, each until it is acknowledged."""
 
     def __init__(self, system: System, value_bytes: int) -> None:
         self._clock = system.clock
         self._connection = system.connect("c1", self)
         self._value = bytes(value_bytes)
-        self._node = "n1"
+        self.nodes = ["n1", "n2", "n3"]
+        self._node = "n1"  # it acknowledged the last write
         self.started = 0
         self.acknowledged_ns: dict[str, int] = {}
 
@@ -177,19 +178,21 @@ class _Writer:
         self.started += 1
         key = f"k{self.started}"
         write_id = storage_pb2.WriteId(client_id=key, sequence=1)
-        self._submit(storage_pb2.PutRequest(key=key, value=self._value, write_id=write_id))
+        request = storage_pb2.PutRequest(key=key, value=self._value, write_id=write_id)
+        self._submit(self._node if self._node in self.nodes else "n1", request)
 
-    def _submit(self, request: storage_pb2.PutRequest) -> None:
-        attempt = Attempt(self._node, request, SECOND_NS, self._clock.now_ns() + SECOND_NS)
+    def _submit(self, node: str, request: storage_pb2.PutRequest) -> None:
+        attempt = Attempt(node, request, SECOND_NS, self._clock.now_ns() + SECOND_NS)
         is_sent = self._connection.submit(attempt)
-        assert is_sent, f"{self._node} is not connected"
+        assert is_sent, f"{node} is not connected"
 
     def on_result(self, attempt: Attempt, result: StorageResponse | OperationError) -> None:
         now_ns = self._clock.now_ns()
         if isinstance(result, OperationError):
-            self._node = "n2" if attempt.node == "n1" else "n1"
-            self._clock.at(now_ns + SECOND_NS // 10, lambda: self._submit(attempt.request))
+            node = self.nodes[(self.nodes.index(attempt.node) + 1) % len(self.nodes)]
+            self._clock.at(now_ns + SECOND_NS // 10, lambda: self._submit(node, attempt.request))
         else:
+            self._node = attempt.node
             self.acknowledged_ns[attempt.request.key] = now_ns
 
     async def write_keys(self, keys: int) -> None:
@@ -228,6 +231,7 @@ async def _miss_data(case: Case, system: System, writer: _Writer) -> None:
     keys = case.data_bytes // case.value_bytes
     await writer.write_keys(1 if case.absence in _KEPT else keys)
     await asyncio.sleep(LAG_S)
+    writer.nodes.remove("n3")
     if case.absence == "partition":
         await system.set_links(_rules("n3", loss=1))
     else:

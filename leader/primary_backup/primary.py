@@ -2,7 +2,7 @@
 
 from collections import deque
 
-from leader.primary_backup.progress import INFLIGHT_MESSAGES_MAX, ResyncTransfer, Standby
+from leader.primary_backup.progress import Standby
 from leader.primary_backup.replica import Replica
 from leader.primary_backup.settings import (
     ARBITER,
@@ -59,7 +59,7 @@ class Primary:
         settings = replica.settings
         next_index = replica.log.last_index + 1
         self.standbys = {
-            peer: Standby(peer, next_index, now_ns, settings.lease_ns) for peer in replica.peers
+            peer: Standby(peer, next_index, now_ns, settings) for peer in replica.peers
         }
         self._data_standbys = [peer for peer in self.standbys.values() if peer.node != ARBITER]
         self._arbiter_index: Index = 0  # the position that was last sent to the arbiter
@@ -195,7 +195,9 @@ class Primary:
             self._replicate(standby, now_ns, heartbeat)
         # Without standbys to wait for, this disk write itself commits the records.
         last_index = replica.log.last_index
-        replica.persist_log(last_index if self._required_standbys() == 0 else replica.commit_index)
+        if last_index > replica.log.handed_index:
+            commit_index = last_index if self._required_standbys() == 0 else replica.commit_index
+            replica.persist_log(commit_index, self._retained_index(now_ns))
         if heartbeat:
             self._check_standbys(now_ns)
         if ARBITER in self.standbys:
@@ -267,9 +269,8 @@ class Primary:
         transfer = standby.transfer
         if transfer is None or transfer.number != taken.transfer:
             return
-        standby.chunk_sent_ns = None
-        if transfer.acknowledge_chunk(taken.number):
-            standby.end_resync(now_ns, transfer.index)
+        if transfer.acknowledge_chunks(now_ns, taken.number):
+            standby.end_resync(now_ns, transfer)
             self._commit_and_acknowledge()
 
     def on_resync_lost(
@@ -317,37 +318,62 @@ class Primary:
     def _replicate(self, standby: Standby, now_ns: int, heartbeat: bool) -> None:
         replica = self.replica
         log, settings = replica.log, replica.settings
-        if heartbeat and standby.transfer is not None:
-            standby.retry_overdue_chunk(now_ns, settings.lease_ns)
+        transfer = standby.transfer
+        if heartbeat and transfer is not None:
+            was_interrupted = transfer.go_back_if_lost(now_ns, standby.confirmed_ns)
+            if was_interrupted and transfer.index < log.start_index:
+                self._begin_full_resync(standby)
         needs_resync = standby.next_index <= log.start_index  # needs records that were trimmed
         # A snapshot for an unresponsive standby would be outdated by the time it returns.
         responsive = now_ns - standby.heard_ns < settings.lease_ns
         if standby.transfer is None and needs_resync and responsive:
             self._begin_full_resync(standby)
+        if standby.transfer is not None:
+            while (chunk := standby.transfer.next_chunk(now_ns)) is not None:
+                message = replica.new_message()
+                message.resync_chunk.CopyFrom(chunk)
+                replica.send(standby.node, message)
+        if standby.transfer is not None or needs_resync:
+            if heartbeat:
+                self._send_records(standby, now_ns, log.start_index, [])  # it may not match
+            return
+        while standby.next_index <= log.last_index and standby.inflight.has_room():
+            first_index = standby.next_index
+            bytes_max = standby.inflight.begin_message(
+                now_ns, first_index, replica.commit_index, settings.replicate_bytes_max
+            )
+            records = log.entries_batch(first_index, settings.replicate_records_max, bytes_max)
+            self._send_records(standby, now_ns, first_index - 1, records)
+            size = sum(map(len, records))
+            standby.record_sent(now_ns, log.last_index, first_index + len(records) - 1, size)
+            if not standby.inflight.has_backlog:
+                return
+            heartbeat = False
+        if heartbeat:
+            self._send_records(standby, now_ns, standby.next_index - 1, [])
+
+    def _send_records(
+        self, standby: Standby, now_ns: int, prev_index: Index, records: list[bytes]
+    ) -> None:
+        replica = self.replica
         message = replica.new_message()
         append = message.replicate
         append.sent_ns = now_ns
         append.commit_index = replica.commit_index
         append.promotable_index = self._promotable_index
-        if standby.transfer is not None and standby.chunk_sent_ns is None:
-            standby.chunk_sent_ns = now_ns
-            part = replica.new_message()
-            part.resync_chunk.CopyFrom(standby.transfer.chunk)
-            replica.send(standby.node, part)
-        if standby.transfer is not None or needs_resync:
-            append.prev_index = log.start_index  # only a heartbeat, which may not match
-        else:
-            append.prev_index = standby.next_index - 1
-            has_room = len(standby.inflight) < INFLIGHT_MESSAGES_MAX
-            if has_room and standby.next_index <= log.last_index:
-                records = log.entries_batch(
-                    standby.next_index, settings.replicate_records_max, settings.replicate_bytes_max
-                )
-                append.records.extend(records)
-                standby.record_sent(now_ns, log.last_index, append.prev_index + len(append.records))
-        if heartbeat or append.records:
-            append.prev_epoch = log.epoch_at(append.prev_index)
-            replica.send(standby.node, message)
+        append.prev_index = prev_index
+        append.prev_epoch = replica.log.epoch_at(prev_index)
+        append.records.extend(records)
+        replica.send(standby.node, message)
+
+    def _retained_index(self, now_ns: int) -> Index:
+        """Return the index after which the log is kept for the standbys that are catching up."""
+        oldest = self.replica.log.last_index
+        for standby in self._data_standbys:
+            index = standby.retained_index(self.replica, now_ns)
+            if index is not None:
+                oldest = min(oldest, index)
+        return oldest
 
     def _find_promotable_index(self) -> Index:
         """Return the shortest log that lacks at most ``maximum_lag_on_failover`` bytes; 0: any.
@@ -395,9 +421,7 @@ class Primary:
     def _begin_full_resync(self, standby: Standby) -> None:
         self._transfers += 1
         self.replica.counters.resyncs += 1
-        standby.transfer = ResyncTransfer(self.replica, self._transfers)
-        standby.chunk_sent_ns = None
-        standby.inflight.clear()
+        standby.begin_resync(self.replica, self._transfers)
 
     def _required_standbys(self) -> int:
         return 0 if self.is_async_fallback else self.standbys_needed

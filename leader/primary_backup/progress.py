@@ -1,69 +1,29 @@
-"""The primary's view of one standby's progress, and the full resync that it may need."""
+"""The primary's view of one standby's progress."""
 
-from collections import deque
-from collections.abc import Iterator
+import sys
 
 from leader.primary_backup.replica import Replica
+from leader.primary_backup.resync import ResyncTransfer
+from leader.primary_backup.settings import PrimaryBackupSettings
+from leader.raft.inflight import InflightAppends
 from leader.raft.log import Index
 from leader.v1 import primary_backup_pb2
+from replication.node.flow_control import BACKOFF_FACTOR_MAX, SendWindow
 from replication.protocol import NodeId
 from replication.v1 import event_pb2
 
-
-class ResyncTransfer:
-    """A full resync: a snapshot of all keys, sent to a standby one chunk at a time."""
-
-    def __init__(self, replica: Replica, number: int) -> None:
-        self.number = number
-        self.index = replica.database.applied_index
-        self._chunks = _resync_chunks(replica, number)
-        self.chunk = next(self._chunks)
-
-    def acknowledge_chunk(self, number: int) -> bool:
-        """Record that the standby has received chunk ``number``; return whether it was the last."""
-        if number != self.chunk.number:
-            return False
-        if self.chunk.last:
-            return True
-        self.chunk = next(self._chunks)
-        return False
-
-
-def _resync_chunks(replica: Replica, transfer: int) -> Iterator[primary_backup_pb2.ResyncChunk]:
-    """Yield a snapshot of all keys in chunks, for the full resync numbered ``transfer``.
-
-    Records that are applied after the first chunk was produced do not affect the snapshot.
-    """
-    index, log = replica.database.applied_index, replica.log
-    history, last_index = log.epoch_history(), log.last_index
-    keys = list(replica.database.items())
-    number = position = 0
-    while True:
-        chunk = primary_backup_pb2.ResyncChunk(transfer=transfer, number=number, index=index)
-        size = 0
-        while position < len(keys) and size < replica.settings.replicate_bytes_max:
-            key, version = keys[position]
-            stored = primary_backup_pb2.StoredKey(key=key, version=version)
-            data = stored.SerializeToString()
-            chunk.keys.append(data)
-            size += len(data)
-            position += 1
-        chunk.last = position == len(keys)
-        if chunk.last:
-            chunk.history.extend(history)
-            chunk.last_index = last_index
-        yield chunk
-        number += 1
-
-
-INFLIGHT_MESSAGES_MAX = 16  # maximum in-flight messages with records per standby
+# The log is kept for a standby that catches up while any of three limits holds: a multiple of
+# ``log_records_max``, a size, or a multiple of the bytes that its resync has carried. The last one
+# always holds if the link is faster than the writes.
+RETENTION_FACTOR = 4
+RETENTION_RESYNCS = 2
 
 
 class Standby:
     """The replication progress of one standby. ``match_index < next_index`` always holds.
 
     Records are pipelined: no message waits for the response to the previous one, or a distant
-    standby would get each write one round trip later. Once ``INFLIGHT_MESSAGES_MAX`` messages are
+    standby would get each write one round trip later. Once ``inflight_messages_max`` messages are
     in flight, new records are batched into the next message. Heartbeats detect lost records: a
     standby that lacks them rejects the heartbeat, and they are resent.
 
@@ -71,17 +31,24 @@ class Standby:
     disk was emptied or restored from a backup.
     """
 
-    def __init__(self, node: NodeId, next_index: Index, now_ns: int, lease_ns: int) -> None:
+    def __init__(
+        self, node: NodeId, next_index: Index, now_ns: int, settings: PrimaryBackupSettings
+    ) -> None:
         self.node = node
         self.match_index: Index = 0
         self.next_index = next_index
         self.heard_ns = now_ns  # time of its last response
         # When the newest message it has answered was sent. The start value gives no lease.
-        self.confirmed_ns = now_ns - lease_ns
+        self.confirmed_ns = now_ns - settings.lease_ns
         self.caught_up_ns = now_ns  # when it last had the whole log
         self.required = True  # sync: writes wait for it
-        self.inflight: deque[Index] = deque()  # last index of each in-flight message
-        self.chunk_sent_ns: int | None = None  # when the in-flight chunk was sent
+        # On a fast link, the timeout backs off to one lease.
+        self._window = SendWindow(
+            settings.lease_ns // BACKOFF_FACTOR_MAX,
+            initial_message_bytes=settings.initial_message_bytes,
+        )
+        self.inflight = InflightAppends(settings.inflight_messages_max, sys.maxsize, self._window)
+        self._resync_bytes = 0  # of the last complete resync
         self._resent_ns = now_ns  # when records were last sent again
         self.transfer: ResyncTransfer | None = None
         self._catch_up_target: tuple[int, Index] | None = None  # (sent at, last index then)
@@ -90,8 +57,10 @@ class Standby:
         self._loss_detected_ns = now_ns  # responses to earlier messages may describe a lost log
         self._reported_state = event_pb2.REPLICATION_STATE_STREAMING
 
-    def record_sent(self, now_ns: int, last_index: Index, batch_last_index: Index) -> None:
-        self.inflight.append(batch_last_index)
+    def record_sent(
+        self, now_ns: int, last_index: Index, batch_last_index: Index, size: int
+    ) -> None:
+        self.inflight.on_sent(now_ns, batch_last_index, size, batch_last_index == last_index)
         self.next_index = batch_last_index + 1
         if self._catch_up_target is None or self._catch_up_target[1] <= self.match_index:
             self._catch_up_target = (now_ns, last_index)
@@ -107,8 +76,7 @@ class Standby:
             return False
         if result.success:
             self.matched_ns = max(self.matched_ns, result.sent_ns)
-            while self.inflight and self.inflight[0] <= result.match_index:
-                self.inflight.popleft()
+            self.inflight.on_acknowledged(now_ns, result.match_index)
             self.next_index = max(self.next_index, result.match_index + 1)
             if result.match_index <= self.match_index:
                 return False
@@ -117,9 +85,12 @@ class Standby:
                 self.caught_up_ns = max(self.caught_up_ns, self._catch_up_target[0])
             return True
         self.detect_lost_records(now_ns, result.sent_ns, hint)
+        if self._window.is_measured and 0 < result.prev_index <= self.match_index:
+            return False  # the gap has closed since, and resending a backlog is expensive
         outdated = result.sent_ns < self._resent_ns  # predates the last retransmission
-        if not outdated and (self.inflight or result.prev_index == self.next_index - 1):
-            self.inflight.clear()
+        has_gap = self.inflight or result.prev_index == self.next_index - 1
+        if not outdated and has_gap and self.inflight.confirm_gap(now_ns, result.prev_index):
+            self.inflight.on_rejected()
             self._resent_ns = now_ns
             self.next_index = max(min(result.prev_index, hint + 1), self.match_index + 1)
         return False
@@ -131,20 +102,40 @@ class Standby:
         """
         if hint < self.match_index and sent_ns > self._acknowledged_ns:
             self.match_index, self._loss_detected_ns = 0, now_ns
+            self.inflight.on_entries_lost()
 
-    def end_resync(self, now_ns: int, index: Index) -> None:
-        """Record that the standby has installed the snapshot at ``index``."""
-        self.transfer = None
+    def begin_resync(self, replica: Replica, number: int) -> None:
+        self.inflight.clear()
+        self.transfer = ResyncTransfer(replica, number, self._window)
+
+    def end_resync(self, now_ns: int, transfer: ResyncTransfer) -> None:
+        """Record that the standby has installed the snapshot of ``transfer``."""
+        self.transfer, self._resync_bytes = None, transfer.acknowledged_bytes
+        self.inflight.reset()
         self.matched_ns = self._acknowledged_ns = now_ns
-        self.match_index, self.next_index = index, index + 1
+        self.match_index, self.next_index = transfer.index, transfer.index + 1
 
     def record_contact(self, now_ns: int, sent_ns: int) -> None:
         self.heard_ns = now_ns
         self.confirmed_ns = max(self.confirmed_ns, sent_ns)
 
-    def retry_overdue_chunk(self, now_ns: int, after_ns: int) -> None:
-        if self.chunk_sent_ns is not None and now_ns - self.chunk_sent_ns >= after_ns:
-            self.chunk_sent_ns = None
+    def retained_index(self, replica: Replica, now_ns: int) -> Index | None:
+        """Return the index after which the log is kept for this standby's transfer, if any."""
+        log, settings = replica.log, replica.settings
+        if self.transfer is not None:
+            index, resync_bytes = self.transfer.index, self.transfer.acknowledged_bytes
+        elif self.inflight.is_catching_up and self.next_index > log.start_index:
+            index, resync_bytes = max(self.match_index, log.start_index), self._resync_bytes
+        else:
+            return None
+        silence_ns = settings.transfer_silence_timeouts * settings.detection_timeout_ns
+        if index < log.start_index or now_ns - self.heard_ns >= silence_ns:
+            return None
+        is_short = log.last_index - index <= RETENTION_FACTOR * settings.log_records_max
+        is_small = log.handed_bytes <= max(
+            settings.retention_bytes, RETENTION_RESYNCS * resync_bytes
+        )
+        return index if is_short or is_small else None
 
     def lag_ns(self, now_ns: int, last_index: Index) -> int:
         """Return the replication lag: the time since the standby last had the whole log."""

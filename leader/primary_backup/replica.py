@@ -126,27 +126,31 @@ class Replica:
         self.counters.records_appended += 1
         return self.log.append(epoch, data)
 
-    def persist_log(self, commit_index: Index) -> None:
+    def persist_log(self, commit_index: Index, retained_index: Index | None = None) -> None:
         """Persist the new log records, and trim the log if it is too long.
 
         A new ``commit_index`` is saved with them. Losing it only slows down a restart, so it never
-        causes a write of its own.
+        causes a write of its own. The records after ``retained_index`` are not trimmed.
         """
         writes = self.log.take_writes()
         if not writes:
             return
-        writes += self._trim()
+        writes += self._trim(retained_index)
         if commit_index != self._saved_commit_index:
             self._saved_commit_index = commit_index
             writes.append(Put(META, COMMIT_INDEX, commit_index.to_bytes(8, "big")))
         self.effects.append(Persist(writes))
 
-    def _trim(self) -> list[Write]:
+    def _trim(self, retained_index: Index | None) -> list[Write]:
         """Move old records from the log into the checkpoint; return the disk writes for that."""
         log, kept = self.log, self.settings.log_records_max
         until = self.database.applied_index - kept
-        if until - log.start_index < max(1, kept // TRIM_DIVISOR):
+        if retained_index is not None:
+            until = min(until, retained_index)
+        step = max(1, kept // TRIM_DIVISOR)
+        if until - log.start_index < step:
             return []
+        until = min(until, log.start_index + step + self.settings.trim_extra_records)
         newest: dict[str, bytes] = {}
         for index in range(log.start_index + 1, until + 1):
             record = primary_backup_pb2.LogRecord.FromString(log.data_at(index))

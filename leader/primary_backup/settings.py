@@ -4,7 +4,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import StrEnum
 
+from leader.primary_backup.knobs import PrimaryBackupKnobs
 from leader.raft.membership import majority
+from replication.node.knobs import knob_problems
 from replication.node.settings import format_ms, values_below_one
 from replication.promises import Election, Promises
 from replication.protocol import NodeId, format_exact_duration, setting, split_names
@@ -55,7 +57,7 @@ class DefaultRead(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class PrimaryBackupSettings:
+class PrimaryBackupSettings(PrimaryBackupKnobs):
     """The settings of a primary-backup cluster, the same on all nodes.
 
     ``semi_sync_standbys`` is MySQL's ``rpl_semi_sync_source_wait_for_replica_count``. By default it
@@ -157,6 +159,7 @@ class PrimaryBackupSettings:
             "replicate_bytes_max",
             "unacknowledged_records_max",
         )
+        yield from knob_problems(self)
         if not 0 <= self.min_replicas < members:
             yield f"min_replicas is {self.min_replicas}, expected 0 to {members - 1}"
         if (self.maximum_lag_on_failover or 0) < 0:

@@ -90,6 +90,8 @@ class IncomingResync:
     transfer_id: tuple[Epoch, int] = (0, 0)  # the epoch, and the number of the transfer in it
     keys: list[primary_backup_pb2.StoredKey] = field(default_factory=list)
     next_number: int = 0
+    # By number: the chunks that arrived before an earlier one. The primary's window bounds them.
+    early_chunks: dict[int, primary_backup_pb2.ResyncChunk] = field(default_factory=dict)
 
     def on_chunk(
         self, replica: Replica, primary: NodeId, chunk: primary_backup_pb2.ResyncChunk
@@ -101,16 +103,23 @@ class IncomingResync:
         copy = (replica.state.config_epoch, chunk.transfer)
         if copy < self.transfer_id:
             return  # a delayed chunk of an older transfer
-        if copy > self.transfer_id and chunk.number == 0:
+        acknowledged = chunk.number - chunk.unacknowledged
+        if copy > self.transfer_id and acknowledged == 0:
             self.transfer_id, self.keys, self.next_number = copy, [], 0
+            self.early_chunks.clear()
         answer = replica.new_message()
-        if copy != self.transfer_id or chunk.number > self.next_number:
+        if copy != self.transfer_id or acknowledged > self.next_number:
             answer.resync_lost.transfer = chunk.transfer
+        elif chunk.number > self.next_number:
+            self.early_chunks[chunk.number] = chunk
+            return
         else:
             if chunk.number == self.next_number:
                 self._add_chunk(replica, chunk)
+            while self.next_number in self.early_chunks:
+                self._add_chunk(replica, self.early_chunks.pop(self.next_number))
             answer.resync_taken.transfer = chunk.transfer
-            answer.resync_taken.number = chunk.number
+            answer.resync_taken.number = self.next_number - 1
         replica.send(primary, answer)
 
     def _add_chunk(self, replica: Replica, chunk: primary_backup_pb2.ResyncChunk) -> None:

@@ -27,17 +27,16 @@ def send_snapshot_chunks(
     newest = replica.snapshots.complete
     assert newest is not None, "a compacted log must have a snapshot"
     install = follower.install
-    silent_ns = replica.now_ns - follower.heard_ns
-    # After so long a silence the follower may as well begin with the newest one.
-    is_silent = silent_ns >= replica.settings.election_timeout_max_ns
     if install is None or (
-        install.snapshot is not newest and (is_silent or install.snapshot.is_released)
+        install.snapshot is not newest
+        and (install.snapshot.is_released or not _is_active(replica, follower))
     ):
         install = follower.begin_snapshot_transfer(newest, replica.now_ns)
         announce = True
     if install.snapshot.is_released and install.answered:
         replica.snapshots.is_awaited = True
-    while (data := install.next_chunk()) is not None:
+    initial_chunks = replica.settings.initial_chunks_inflight
+    while (data := install.next_chunk(replica.now_ns, initial_chunks)) is not None:
         replica.counters.chunks_sent += 1
         message = _make_install_snapshot_message(replica, install, round_number)
         message.install_snapshot.data = data
@@ -68,15 +67,21 @@ def report_snapshot_sent(replica: Replica, to: NodeId, install: SnapshotTransfer
     replica.emit_event(event_pb2.Event(snapshot_sent=event))
 
 
+def _is_active(replica: Replica, follower: Progress) -> bool:
+    """Return whether the follower has responded lately. A transfer that can resume waits longer."""
+    timeout_ns = replica.settings.election_timeout_max_ns
+    if follower.is_in_transfer and follower.needs_entries_after_index >= replica.log.start_index:
+        timeout_ns *= replica.settings.transfer_silence_timeouts
+    return replica.now_ns - follower.heard_ns < timeout_ns
+
+
 def oldest_needed_index(replica: Replica, followers: Iterable[Progress]) -> Index | None:
     """Return the log index after which entries must be kept for the active followers.
 
-    A follower is active if it has responded within an election timeout and does not need a new
-    snapshot anyway. A follower that is installing a snapshot needs the entries after that snapshot.
-    Return None if no follower is active.
+    A follower that is installing a snapshot needs the entries after that snapshot. One that needs a
+    new snapshot anyway does not count. Return None if no follower counts.
     """
-    silent_ns = replica.settings.election_timeout_max_ns
-    responsive = (peer for peer in followers if replica.now_ns - peer.heard_ns < silent_ns)
+    responsive = (peer for peer in followers if _is_active(replica, peer))
     indexes = (
         peer.needs_entries_after_index
         for peer in responsive
@@ -92,6 +97,10 @@ LOG_GROWTH_FRACTION = 0.1
 # ``snapshot_entries`` and ``snapshot_bytes``. Otherwise a follower on a slow link would need the
 # next snapshot as soon as it has installed one, and so on for ever.
 RETENTION_FACTOR = 4
+# Or up to this many times the snapshot's size, because a fixed limit fails once the state is large
+# (hashicorp/consul#9609). A link that is faster than the writes carries a snapshot before the log
+# has grown by its size, and the snapshot may be as far behind when the transfer begins.
+RETENTION_SNAPSHOTS = 2
 
 
 class Compaction:
@@ -100,6 +109,7 @@ class Compaction:
     def __init__(self, replica: Replica) -> None:
         self._replica = replica
         self._to_index: Index = 0  # the log is dropped up to here, step by step
+        self._tail_index: Index = 0  # earlier entries are kept only for followers that lack them
         self._step_due_ns = 0
         self._frees_space = False  # the snapshot in progress follows many deletes
 
@@ -114,6 +124,8 @@ class Compaction:
         """Run the step that is due. It keeps the entries that a leader's ``followers`` need."""
         replica = self._replica
         replica.snapshots.release_stale(replica.machine)
+        if self._to_index < self._tail_index:
+            self._release_retained_entries(now_ns, followers)
         if replica.log.start_index < self._to_index:
             if now_ns >= self._step_due_ns:
                 self._drop_entry_batch(now_ns)
@@ -133,6 +145,16 @@ class Compaction:
             replica.effects.append(Persist(writes))
             if not self._is_snapshot_urgent():
                 return
+
+    def _release_retained_entries(self, now_ns: int, followers: Iterable[Progress]) -> None:
+        """Drop the entries that no follower needs any more. A few can wait for a snapshot."""
+        replica = self._replica
+        covered_bytes = replica.log.handed_bytes - replica.applied_bytes
+        if covered_bytes <= replica.settings.snapshot_bytes // 2:
+            return
+        lacked_from = oldest_needed_index(replica, followers)
+        if lacked_from is None or lacked_from >= self._tail_index:
+            self._to_index, self._step_due_ns = self._tail_index, now_ns
 
     def _is_snapshot_urgent(self) -> bool:
         replica, snapshots = self._replica, self._replica.snapshots
@@ -166,6 +188,7 @@ class Compaction:
         to_index = replica.log.compaction_index_keeping_tail(
             header.index, settings.snapshot_trailing_entries, tail_bytes
         )
+        self._tail_index = to_index
         lacked_from = oldest_needed_index(replica, followers)
         if lacked_from is not None and lacked_from < to_index:
             kept_index = replica.log.compaction_index_keeping_tail(
@@ -173,7 +196,10 @@ class Compaction:
                 min(header.index - lacked_from, RETENTION_FACTOR * settings.snapshot_entries),
                 RETENTION_FACTOR * settings.snapshot_bytes,
             )
-            to_index = min(to_index, kept_index)
+            proportional_index = replica.log.compaction_index_keeping_tail(
+                header.index, header.index - lacked_from, RETENTION_SNAPSHOTS * header.bytes
+            )
+            to_index = min(to_index, kept_index, proportional_index)
         self._to_index = max(to_index, replica.log.start_index)
         self._step_due_ns = now_ns + settings.compaction_gap_ns
         replica.counters.snapshots_taken += 1

@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 
+from replication.node.flow_control import INITIAL_MESSAGE_BYTES
 from replication.node.knobs import knob
 
 
@@ -21,3 +22,10 @@ class RaftKnobs:
     staggered_bytes_min: int = knob(64 * 1024)
     # Deletes that free less than this cause no snapshot.
     freed_bytes_min: int = knob(256 * 1024)
+    # The first message of a transfer. The smallest message and window are in proportion.
+    initial_message_bytes: int = knob(INITIAL_MESSAGE_BYTES, least=8)
+    # The most chunks in flight until the bandwidth of the link is measured.
+    initial_chunks_inflight: int = knob(4)
+    # A transfer keeps its snapshot and its log until the follower has been silent for this many
+    # times ``election_timeout_max``.
+    transfer_silence_timeouts: int = knob(20)

@@ -24,6 +24,7 @@ from replication.values.ordered_updates import malformed_update_error
 from replication.values.writes import Command
 
 _Batch: TypeAlias = tuple[raft_pb2.RaftMessage, Index, int]  # the last index and the size
+_Batches: TypeAlias = dict[tuple[Index, int], _Batch]  # by first index and size limit
 
 
 class Leader:
@@ -71,13 +72,7 @@ class Leader:
         settings = self.replica.settings
         for member in self.replica.peers:
             if member not in self.followers:
-                self.followers[member] = Progress(
-                    member,
-                    next_index,
-                    settings.inflight_appends_max,
-                    settings.inflight_bytes_max,
-                    self.replica.now_ns,
-                )
+                self.followers[member] = Progress(member, next_index, settings, self.replica.now_ns)
 
     def _append_configuration(self, configuration: Configuration) -> Index:
         """Append a configuration entry, which takes effect immediately (dissertation §4.1)."""
@@ -184,7 +179,7 @@ class Leader:
             self.lease.begin_round(self.reads.round)
         if heartbeat:
             self._heartbeat_due_ns = now_ns + replica.settings.heartbeat_ns
-        batches: dict[Index, _Batch] = {}
+        batches: _Batches = {}
         last_index = replica.log.last_index
         for follower in self.followers.values():
             if announce or follower.next_index <= last_index or follower.install is not None:
@@ -267,7 +262,7 @@ class Leader:
     def _on_append_accepted(self, follower: Progress, match_index: Index) -> None:
         log = self.replica.log
         assert match_index <= log.handed_index, "a follower cannot match an unsent entry"
-        if follower.on_append_accepted(match_index):
+        if follower.on_append_accepted(self.replica.now_ns, match_index):
             follower.match_round = self.reads.round
             # One more copy of a committed entry changes nothing.
             if match_index > self.replica.commit_index:
@@ -285,8 +280,10 @@ class Leader:
             follower.on_entries_lost(match_index_max, self.reads.round)
             # Only the responses to a new round count, so begin one with the next flush.
             self._heartbeat_due_ns = now_ns
-        else:
-            follower.on_append_rejected(result.prev_log_index, index + 1)
+        elif follower.is_rejection_superseded(result.round):
+            return
+        elif follower.on_append_rejected(now_ns, result.prev_log_index, index + 1):
+            follower.resent_round = self.reads.round
 
     def on_snapshot_response(
         self, now_ns: int, sender: NodeId, result: raft_pb2.InstallSnapshotResult
@@ -296,7 +293,11 @@ class Leader:
             return
         install = follower.install
         of_this = install is not None and install.snapshot.header.index == result.index
-        if install is not None and of_this and install.on_response(result, self.reads.round):
+        if (
+            install is not None
+            and of_this
+            and install.on_response(now_ns, result, self.reads.round)
+        ):
             follower.end_snapshot_transfer(result.index)
             follower.match_round = self.reads.round
             compaction.report_snapshot_sent(self.replica, follower.node, install)
@@ -364,36 +365,40 @@ class Leader:
         self.replica.counters.entries_appended += 1
         return self.replica.log.append(self.term, data)
 
-    def _replicate(self, follower: Progress, announce: bool, batches: dict[Index, _Batch]) -> None:
+    def _replicate(self, follower: Progress, announce: bool, batches: _Batches) -> None:
         """Send a follower as many entries or snapshot chunks as flow control allows.
 
         If ``announce`` is true and there is nothing to send, a heartbeat is sent. ``batches``
-        caches the messages of this flush by their first index, so that followers at the same
-        position share one message object.
+        caches the messages of this flush, so that followers at the same position share one message
+        object.
         """
-        replica = self.replica
+        replica, settings = self.replica, self.replica.settings
         if follower.next_index <= replica.log.start_index or follower.install is not None:
             compaction.send_snapshot_chunks(replica, follower, self.reads.round, announce)
             return
         last_index = replica.log.last_index
         while follower.next_index <= last_index and follower.may_send():
-            batch = batches.get(follower.next_index)
+            bytes_max = follower.inflight.begin_message(
+                replica.now_ns, follower.next_index, replica.commit_index, settings.append_bytes_max
+            )
+            key = follower.next_index, bytes_max
+            batch = batches.get(key)
             if batch is None:
-                batch = batches[follower.next_index] = self._make_append_batch(follower.next_index)
+                batch = batches[key] = self._make_append_batch(follower.next_index, bytes_max)
             message, batch_last_index, size = batch
             replica.send(follower.node, message)
             replica.counters.appends_sent += 1
-            follower.record_sent(batch_last_index, size)
+            follower.record_sent(
+                replica.now_ns, batch_last_index, size, batch_last_index == last_index
+            )
             announce = False
         if announce:
             replica.counters.heartbeats_sent += 1
             replica.send(follower.node, self._make_empty_append_message(follower.next_index))
 
-    def _make_append_batch(self, next_index: Index) -> _Batch:
+    def _make_append_batch(self, next_index: Index, bytes_max: int) -> _Batch:
         settings = self.replica.settings
-        entries = self.replica.log.entries_batch(
-            next_index, settings.append_entries_max, settings.append_bytes_max
-        )
+        entries = self.replica.log.entries_batch(next_index, settings.append_entries_max, bytes_max)
         message = self._make_empty_append_message(next_index)
         message.append_entries.entries.extend(entries)
         return message, next_index + len(entries) - 1, sum(map(len, entries))

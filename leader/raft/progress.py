@@ -1,15 +1,15 @@
 """The leader's view of one follower's replication progress, and flow control."""
 
-from collections import deque
 from dataclasses import dataclass
 from enum import Enum
 
+from leader.raft.inflight import InflightAppends
 from leader.raft.log import Index
+from leader.raft.settings import RaftSettings
 from leader.raft.snapshots import CompleteSnapshot
 from leader.v1 import raft_pb2
+from replication.node.flow_control import SendWindow
 from replication.protocol import NodeId
-
-CHUNKS_INFLIGHT_MAX = 4
 
 
 class State(Enum):
@@ -21,7 +21,7 @@ class State(Enum):
                    far as the limits on what is in flight allow. A refusal (a message was lost or
                    overtaken) leads back to PROBE at ``match_index + 1``.
         SNAPSHOT   The leader's log no longer has what the follower lacks. A snapshot is sent
-                   (``SnapshotTransfer``); when it is installed, PROBE begins at the next entry.
+                   (``SnapshotTransfer``); when it is installed, REPLICATE begins after it.
 
     A heartbeat is an AppendEntries without entries at ``next_index``: it probes a silent follower
     again, and finds out if the last append of a burst was lost. In SNAPSHOT it is an
@@ -37,46 +37,63 @@ class State(Enum):
 class SnapshotTransfer:
     """The progress of sending a snapshot to one follower.
 
-    Several chunks may be in flight. After a lost chunk, sending resumes from that chunk
-    (go-back-N).
+    As many chunks are in flight as ``window`` allows. After a lost chunk, sending resumes from that
+    chunk. Only a response proves a loss, so a slow or silent follower gets none twice.
     """
 
     snapshot: CompleteSnapshot
     began_ns: int
+    window: SendWindow
     answered: bool = False  # the follower has said how much it has
     received: int = 0  # chunks that the follower has
     received_round: int = 0  # the newest round when it said so
     position: int = 0  # chunks it has once everything in flight arrives
     bytes_sent: int = 0
     _gone_back_to: int = -1
+    _gone_back_round: int = -1
 
-    def next_chunk(self) -> bytes | None:
-        """Take the next chunk to send; None if all are sent or a response must come first."""
+    def next_chunk(self, now_ns: int, initial_chunks: int) -> bytes | None:
+        """Take the next chunk to send; None if all are sent or a response must come first.
+
+        At most ``initial_chunks`` are in flight until the bandwidth is measured.
+        """
         chunks = self.snapshot.chunks
-        end = min(self.received + CHUNKS_INFLIGHT_MAX, len(chunks))
-        if not self.answered or self.position >= end:
+        if not self.answered or self.position >= len(chunks) or not self.window.has_room:
+            return None
+        if not self.window.is_measured and self.position - self.received >= initial_chunks:
+            return None
+        # A lost chunk is resent alone, because the follower may have the following ones.
+        if self._gone_back_to == self.received < self.position:
             return None
         data = chunks[self.position]
         self.position += 1
         self.bytes_sent += len(data)
+        self.window.on_sent(now_ns, self.position, len(data))
         return data
 
-    def on_response(self, result: raft_pb2.InstallSnapshotResult, newest_round: int) -> bool:
+    def on_response(
+        self, now_ns: int, result: raft_pb2.InstallSnapshotResult, newest_round: int
+    ) -> bool:
         """Update the transfer from a follower's response; return whether it has all chunks."""
         # Asked after it had more. So it has dropped them, for a late chunk of an older snapshot or
         # for the state that a split has given it.
         dropped = result.received < self.received and result.round > self.received_round
         if dropped:
             self.position = 0
+            self.window.restart()
         if not self.answered or result.received > self.received or dropped:
             self.answered = True
             self.received, self.received_round = result.received, newest_round
             self.position = max(self.position, result.received)
-        # A chunk was lost. Every later chunk is refused for that, and going back once is enough. If
-        # the repetition is lost too, the answer to a heartbeat shows it.
+            self.window.on_acknowledged(now_ns, result.received)
+        # A chunk was lost. Every later answer says so, and going back once is enough. If the
+        # repetition is lost too, the answer to a message of a later round shows it.
         lost = result.received < result.position and result.received == self.received
-        if lost and (result.heartbeat or self._gone_back_to != result.received):
+        is_new = result.round > self._gone_back_round
+        if lost and is_new and self.window.confirm_gap(now_ns):
             self._gone_back_to = self.position = result.received
+            self._gone_back_round = newest_round
+            self.window.on_lost()
         return self.received >= self.snapshot.header.chunks
 
 
@@ -89,12 +106,7 @@ class Progress:
     """
 
     def __init__(
-        self,
-        node: NodeId,
-        next_index: Index,
-        inflight_max: int,
-        inflight_bytes_max: int,
-        now_ns: int,
+        self, node: NodeId, next_index: Index, settings: RaftSettings, now_ns: int
     ) -> None:
         self.node = node
         self.state = State.PROBE
@@ -102,16 +114,22 @@ class Progress:
         self.match_round = 0  # the leader's newest round when ``match_index`` last increased
         # Responses to earlier rounds may describe a log that the follower has lost.
         self.first_valid_round = 0
+        self.resent_round = 0  # the newest round when a rejection last moved ``next_index`` back
         self.next_index = next_index
         self.round_confirmed = 0
         self.heard_ns = now_ns  # when it last answered this leader
         self._probing = False
         self.install: SnapshotTransfer | None = None  # in SNAPSHOT
-        # The last index and the size of each unanswered append.
-        self._inflight: deque[tuple[Index, int]] = deque()
-        self._inflight_bytes = 0
-        self._inflight_max = inflight_max
-        self._inflight_bytes_max = inflight_bytes_max
+        # Heartbeats detect losses, so the window's timer is not used.
+        self._window = SendWindow(0, initial_message_bytes=settings.initial_message_bytes)
+        self.inflight = InflightAppends(
+            settings.inflight_appends_max, settings.inflight_bytes_max, self._window
+        )
+
+    @property
+    def is_in_transfer(self) -> bool:
+        """Whether the follower has begun to receive a snapshot or a backlog of entries."""
+        return self.inflight.is_catching_up if self.install is None else self.install.received > 0
 
     @property
     def needs_entries_after_index(self) -> Index:
@@ -123,45 +141,40 @@ class Progress:
             return not self._probing
         if self.state is State.SNAPSHOT:
             return False
-        return (
-            len(self._inflight) < self._inflight_max
-            and self._inflight_bytes < self._inflight_bytes_max
-        )
+        return self.inflight.has_room()
 
-    def record_sent(self, last_index: Index, size: int) -> None:
+    def record_sent(self, now_ns: int, last_index: Index, size: int, is_log_end: bool) -> None:
+        self.inflight.on_sent(now_ns, last_index, size, is_log_end)
         if self.state is State.PROBE:
             self._probing = True
-            return
-        self._inflight.append((last_index, size))
-        self._inflight_bytes += size
-        self.next_index = last_index + 1
+        else:
+            self.next_index = last_index + 1
 
-    def on_append_accepted(self, match_index: Index) -> bool:
+    def on_append_accepted(self, now_ns: int, match_index: Index) -> bool:
         """Record that the logs match up to ``match_index``; return whether that is new."""
-        while self._inflight and self._inflight[0][0] <= match_index:
-            self._inflight_bytes -= self._inflight.popleft()[1]
+        self.inflight.on_acknowledged(now_ns, match_index)
         if self.state is not State.SNAPSHOT:
             self.next_index = max(self.next_index, match_index + 1)
         # Even if it is not: a follower that accepts a probe is no longer probed.
         if self.state is State.PROBE and match_index + 1 >= self.next_index:
             self.state = State.REPLICATE
             self._probing = False
+            self.inflight.forget_messages()
         if match_index <= self.match_index:
             return False
         self.match_index = match_index
         return True
 
-    def on_append_rejected(self, prev_index: Index, next_index: Index) -> bool:
+    def on_append_rejected(self, now_ns: int, prev_index: Index, next_index: Index) -> bool:
         """Move ``next_index`` back after the follower rejected an AppendEntries.
 
-        Return True if the rejection was handled, and False if it was outdated and ignored.
+        Return True if the rejection was handled, and False if it may be outdated and was ignored.
         ``prev_index`` is the index of the entry that did not match. The ``next_index`` argument is
         the highest index from which a retry can succeed (see ``Log.last_index_with_term_at_most``).
         """
         if self.state is State.REPLICATE:
-            if prev_index <= self.match_index:
+            if prev_index <= self.match_index or not self.inflight.confirm_gap(now_ns, prev_index):
                 return False
-            self._enter_probe_state()
             self.next_index = self.match_index + 1
         elif self.state is State.SNAPSHOT:
             return False
@@ -169,8 +182,15 @@ class Progress:
             if prev_index != self.next_index - 1 or prev_index <= self.match_index:
                 return False
             self.next_index = max(min(prev_index, next_index), self.match_index + 1)
-        self._probing = False
+        self._enter_probe_state()
         return True
+
+    def is_rejection_superseded(self, rejected_round: int) -> bool:
+        """Return whether the rejected message was sent before a backlog was last resent.
+
+        A slow link may still queue many such messages. Resending for each would overload it.
+        """
+        return self._window.is_measured and rejected_round < self.resent_round
 
     def has_lost_entries(self, rejected_round: int, match_index_max: Index) -> bool:
         """Return whether a rejection proves that the follower has lost acknowledged entries.
@@ -182,6 +202,7 @@ class Progress:
 
     def on_entries_lost(self, match_index_max: Index, newest_round: int) -> None:
         """Forget the follower's acknowledgements, also those in flight, and probe it again."""
+        self.inflight.on_entries_lost()
         self._enter_probe_state()
         self.install = None
         self.match_index = 0
@@ -190,14 +211,15 @@ class Progress:
 
     def begin_snapshot_transfer(self, snapshot: CompleteSnapshot, now_ns: int) -> SnapshotTransfer:
         """Start sending ``snapshot``, because the follower needs entries that were compacted."""
-        self._enter_probe_state()
+        self.inflight.clear()
         self.state = State.SNAPSHOT
         self.next_index = snapshot.header.index + 1
-        self.install = SnapshotTransfer(snapshot, now_ns)
+        self.install = SnapshotTransfer(snapshot, now_ns, self._window)
         return self.install
 
     def end_snapshot_transfer(self, match_index: Index) -> None:
-        self._enter_probe_state()
+        self.inflight.reset()
+        self.state = State.REPLICATE
         self.install = None
         self.match_index = max(self.match_index, match_index)
         self.next_index = self.match_index + 1
@@ -205,5 +227,4 @@ class Progress:
     def _enter_probe_state(self) -> None:
         self.state = State.PROBE
         self._probing = False
-        self._inflight.clear()
-        self._inflight_bytes = 0
+        self.inflight.on_rejected()

@@ -50,7 +50,7 @@ class RaftSettings(RaftKnobs):
     (§5.1.3), or 55 % of it if that exceeds ``snapshot_bytes``. The nodes take turns, so a node's
     first period is up to twice as long. Many deletes cause a snapshot sooner. Entries that an
     active follower still lacks are kept longer, up to four times ``snapshot_entries`` and
-    ``snapshot_bytes``.
+    ``snapshot_bytes``, or twice the size of the snapshot if that is more.
     """
 
     heartbeat_ns: int = setting(50_000_000, "how often a leader sends a heartbeat")

@@ -96,6 +96,8 @@ class IncomingSnapshot:
     began_ns: int
     chunks: Chunks = field(default_factory=Chunks)
     is_timed_from_request: bool = False  # otherwise from a chunk's arrival, or from a restart
+    # By number: the chunks that arrived before an earlier one. The leader's window bounds them.
+    early_chunks: dict[int, bytes] = field(default_factory=dict)
 
 
 class Snapshots:
@@ -233,7 +235,7 @@ class Snapshots:
     def receive(
         self, header: raft_pb2.Snapshot, number: int, data: bytes, sender: NodeId, now_ns: int
     ) -> list[Write]:
-        """Return the disk writes of chunk ``number``. One that is out of order is ignored."""
+        """Return the disk writes of chunk ``number``. An early one waits for those before it."""
         writes: list[Write] = []
         if self.incoming is None or self.incoming.header != header:
             if number != 0:
@@ -242,10 +244,14 @@ class Snapshots:
             writes.append(Put(META, INCOMING, header.SerializeToString()))
             self._begin_incoming(header, sender, now_ns)
         assert self.incoming is not None, "no snapshot is being received"
-        if number == len(self.incoming.chunks):
-            writes.append(Put(SPACE, chunk_key(header.index, number), data))
-            self._add_chunk(data)
-            self.incoming.sender = sender
+        incoming = self.incoming
+        if number >= len(incoming.chunks):
+            incoming.early_chunks[number] = data
+        while len(incoming.chunks) in incoming.early_chunks:
+            chunk = incoming.early_chunks.pop(len(incoming.chunks))
+            writes.append(Put(SPACE, chunk_key(header.index, len(incoming.chunks)), chunk))
+            self._add_chunk(chunk)
+            incoming.sender = sender
         return writes
 
     def _begin_incoming(self, header: raft_pb2.Snapshot, sender: NodeId, now_ns: int) -> None:

@@ -4,15 +4,24 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from leader.sharded.store import prefix_writes_with_group
 from leader.v1 import raft_pb2, sharded_pb2
+from replication.node.flow_control import MESSAGE_BYTES_MIN
 from replication.protocol import Effect, NodeId, Persist, Send, Write
+
+# Every full message of a transfer is at least this large.
+LARGE_MESSAGE_BYTES = MESSAGE_BYTES_MIN // 2
 
 
 class MessageBatch:
-    """Outgoing messages of one flush, combined into a single message per recipient."""
+    """Outgoing messages of one flush, combined into a single message per recipient.
+
+    Only a large Raft message is not followed by another. Otherwise a transfer's whole window would
+    arrive at once, after a long silence, and the link would be idle until it is acknowledged.
+    """
 
     def __init__(self, boot_number: int) -> None:
         self._boot_number = boot_number
         self._messages: dict[NodeId, sharded_pb2.ShardedMessage] = {}
+        self._full_messages: list[Effect] = []
 
     def message_for(self, node: NodeId) -> sharded_pb2.ShardedMessage:
         """Return the message for ``node``, which the caller fills in."""
@@ -21,8 +30,16 @@ class MessageBatch:
             message = self._messages[node] = sharded_pb2.ShardedMessage(life=self._boot_number)
         return message
 
+    def add_raft_message(self, node: NodeId, group: str, message: raft_pb2.RaftMessage) -> None:
+        groups = self.message_for(node).groups
+        if groups and groups[-1].ByteSize() >= LARGE_MESSAGE_BYTES:
+            self._full_messages.append(Send(node, self._messages.pop(node)))
+            groups = self.message_for(node).groups
+        groups.add(group=group, message=message)
+
     def effects(self) -> list[Effect]:
-        return [Send(node, message) for node, message in self._messages.items()]
+        last = [Send(node, message) for node, message in self._messages.items()]
+        return [*self._full_messages, *last]
 
 
 def merge_effects(
@@ -53,7 +70,7 @@ def merge_effects(
                 post, others = after, others_after
             elif isinstance(effect, Send):
                 assert isinstance(effect.message, raft_pb2.RaftMessage), "expected a RaftMessage"
-                post.message_for(effect.to).groups.add(group=name, message=effect.message)
+                post.add_raft_message(effect.to, name, effect.message)
             else:
                 others.append(effect)
     for node, notices in sleeps.items():

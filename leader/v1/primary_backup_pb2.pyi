@@ -192,6 +192,7 @@ class ResyncChunk(_message.Message):
     HISTORY_FIELD_NUMBER: _builtins.int
     LAST_INDEX_FIELD_NUMBER: _builtins.int
     KEYS_FIELD_NUMBER: _builtins.int
+    UNACKNOWLEDGED_FIELD_NUMBER: _builtins.int
     transfer: _builtins.int
     """id of the resync; ascending within an epoch"""
     number: _builtins.int
@@ -201,6 +202,8 @@ class ResyncChunk(_message.Message):
     """index of the last record that the keys reflect"""
     last_index: _builtins.int
     """last index of the primary's log when the transfer began"""
+    unacknowledged: _builtins.int
+    """how many of the chunks before this one may still be in flight"""
     @_builtins.property
     def history(self) -> _containers.RepeatedCompositeFieldContainer[Global___EpochStart]:
         """where each epoch begins in the primary's log"""
@@ -219,10 +222,11 @@ class ResyncChunk(_message.Message):
         history: _abc.Iterable[Global___EpochStart] | None = ...,
         last_index: _builtins.int = ...,
         keys: _abc.Iterable[_builtins.bytes] | None = ...,
+        unacknowledged: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["history", b"history", "index", b"index", "keys", b"keys", "last", b"last", "last_index", b"last_index", "number", b"number", "transfer", b"transfer"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["history", b"history", "index", b"index", "keys", b"keys", "last", b"last", "last_index", b"last_index", "number", b"number", "transfer", b"transfer", "unacknowledged", b"unacknowledged"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -236,6 +240,7 @@ class ResyncTaken(_message.Message):
     NUMBER_FIELD_NUMBER: _builtins.int
     transfer: _builtins.int
     number: _builtins.int
+    """the standby has all chunks up to and including this one"""
     def __init__(
         self,
         *,

@@ -40,7 +40,8 @@ def test_a_transfer_fills_the_link_and_keeps_its_queue_short(bytes_per_s, round_
     queue_ns = 150 * MS + (size or 33_000) * SECOND // bytes_per_s
     assert median(waits_ns) < queue_ns
     # A window that opens at once is sent as a burst, without pacing.
-    assert max(waits_ns) < queue_ns + round_trip_ms * MS
+    initial_ns = SendWindow(0).window_bytes * SECOND // bytes_per_s
+    assert max(waits_ns) < max(initial_ns, queue_ns + round_trip_ms * MS)
 
 
 def test_the_window_follows_a_link_that_changes():

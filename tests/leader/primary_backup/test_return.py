@@ -100,8 +100,8 @@ def test_a_resync_starts_only_when_the_standby_returns() -> None:
 class StalledResync(Cluster):
     """A standby has received the first chunk of a resync, and the following ones are lost."""
 
-    def __init__(self) -> None:
-        super().__init__(log_records_max=1, replicate_bytes_max=1)
+    def __init__(self, **settings: int) -> None:
+        super().__init__(log_records_max=1, replicate_bytes_max=1, **settings)
         self.chunks: list[primary_backup_pb2.PrimaryBackupMessage] = []
         self.should_drop = self.drop_later_chunks
         self.sender = self.primary()
@@ -110,7 +110,8 @@ class StalledResync(Cluster):
         fill(self, self.sender, 1, 20)
         self.start(self.away)
         self.run(400)
-        assert self.chunks[-1].resync_chunk.number == 1
+        last = self.chunks[-1].resync_chunk
+        assert last.number - last.unacknowledged == 1
 
     def drop_later_chunks(self, message: primary_backup_pb2.PrimaryBackupMessage) -> bool:
         if message.HasField("resync_chunk"):
@@ -135,6 +136,31 @@ def test_a_resync_restarts_when_the_standby_restarts() -> None:
     cluster.restart(cluster.away)
     assert cluster.completes()
     assert cluster.primaries() == [cluster.sender], "and needs no failover for it"
+
+
+@pytest.mark.parametrize(("retention_bytes", "is_kept"), [(10_000, True), (100, False)])
+def test_the_log_is_kept_for_a_resync_within_a_bound(retention_bytes: int, is_kept: bool) -> None:
+    cluster = StalledResync(retention_bytes=retention_bytes)
+    replica = cluster.cores[cluster.sender].replica
+    resyncs = replica.counters.resyncs
+    fill(cluster, cluster.sender, 21, 60)
+    assert replica.log.handed_bytes <= retention_bytes
+    assert cluster.completes()
+    assert (replica.counters.resyncs == resyncs) == is_kept
+    fill(cluster, cluster.sender, 61, 62)
+    assert replica.log.last_index - replica.log.start_index <= 2
+
+
+def test_a_silent_standby_gets_no_chunk_twice_and_loses_its_log() -> None:
+    cluster = StalledResync(transfer_silence_timeouts=2)
+    primary = cluster.cores[cluster.sender].primary
+    cluster.kill(cluster.away)
+    cluster.run(400)
+    sent_ns = primary.standbys[cluster.away]._window.oldest_sent_ns
+    cluster.run(500)
+    assert primary.standbys[cluster.away]._window.oldest_sent_ns == sent_ns
+    fill(cluster, cluster.sender, 21, 30)
+    assert primary.replica.log.last_index - primary.replica.log.start_index <= 2
 
 
 def test_a_delayed_chunk_of_an_older_resync_changes_nothing() -> None:

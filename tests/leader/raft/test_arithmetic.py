@@ -11,6 +11,7 @@ from leader.raft.deadlines import GRANULARITY_NS, Deadlines
 from leader.raft.log import Log, log_key
 from leader.raft.membership import Tally, highest_value_reached_by_majority, majority, tally
 from leader.raft.progress import Progress, State
+from leader.raft.settings import RaftSettings
 from leader.v1 import raft_pb2
 from replication.errors import CorruptStore
 from replication.protocol import Erase, Put
@@ -167,35 +168,37 @@ steps = st.lists(
 def test_progress_never_forgets_a_match_and_never_exceeds_its_window(
     moves: list[tuple[str, int]],
 ) -> None:
-    follower = Progress("n2", 11, inflight_max=3, inflight_bytes_max=100, now_ns=0)
+    follower = Progress("n2", 11, RaftSettings(inflight_appends_max=3), now_ns=0)
     best = 0
     for move, number in moves:
         if move == "send" and follower.may_send():
-            follower.record_sent(follower.next_index + number, 1)
+            follower.record_sent(0, follower.next_index + number, 1, is_log_end=False)
         elif move == "accept":
             # A follower can only have stored what was sent, or what it had from before.
             match_index = min(number, follower.next_index - 1)
-            follower.on_append_accepted(match_index)
+            follower.on_append_accepted(0, match_index)
             best = max(best, match_index)
         elif move == "refuse":
-            follower.on_append_rejected(number, number // 2 + 1)
+            follower.on_append_rejected(0, number, number // 2 + 1)
         assert follower.match_index == best < follower.next_index
-        assert len(follower._inflight) <= 3
+        assert len(follower.inflight) <= 3
 
 
 def test_a_lost_append_leads_back_to_the_match_and_a_stale_refusal_does_not() -> None:
-    follower = Progress("n2", 6, inflight_max=4, inflight_bytes_max=100, now_ns=0)
-    assert follower.on_append_accepted(5)
-    follower.record_sent(7, 1)
-    follower.record_sent(9, 1)
+    follower = Progress("n2", 6, RaftSettings(inflight_appends_max=4), now_ns=0)
+    assert follower.on_append_accepted(0, 5)
+    follower.record_sent(0, 7, 1, is_log_end=False)
+    follower.record_sent(0, 9, 1, is_log_end=False)
     assert (follower.state, follower.next_index) == (State.REPLICATE, 10)
-    assert not follower.on_append_rejected(prev_index=5, next_index=1), "it has matched there since"
-    assert follower.on_append_rejected(prev_index=7, next_index=6)
+    assert not follower.on_append_rejected(0, prev_index=5, next_index=1), (
+        "it has matched there since"
+    )
+    assert follower.on_append_rejected(0, prev_index=7, next_index=6)
     assert (follower.state, follower.next_index) == (State.PROBE, 6)
     assert follower.may_send()
-    follower.record_sent(7, 1)
+    follower.record_sent(0, 7, 1, is_log_end=False)
     assert not follower.may_send(), "one probe at a time"
-    assert not follower.on_append_rejected(prev_index=7, next_index=3), (
+    assert not follower.on_append_rejected(0, prev_index=7, next_index=3), (
         "an answer to an older message"
     )
 

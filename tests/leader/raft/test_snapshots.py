@@ -370,8 +370,11 @@ def test_what_is_kept_for_a_follower_that_lags_is_bounded(
 ) -> None:
     cluster = Cluster(3, settings)
     cluster.elect("n1")
-    write_without_n3(cluster, 80)
-    kept = entries_kept(cluster)
+    core, kept = cluster.cores["n1"], []
+    for _ in range(80):
+        write_without_n3(cluster, 1)
+        start_index = max(core.replica.log.start_index, core._compaction._to_index)
+        kept.append(core.replica.snapshots.index - start_index)
     assert 3 * entries_max / 4 < max(kept) <= entries_max
     assert cluster.events_of("snapshot_installed", "n3"), "the way out of the bound"
 

@@ -1,0 +1,97 @@
+"""Transfers to a follower: what is resent, and how long the leader keeps its log for them."""
+
+from leader.raft import RaftSettings
+from leader.raft.inflight import BACKLOG_LAG_NS, InflightAppends
+from replication.node.flow_control import INITIAL_MESSAGE_BYTES, SendWindow
+from tests.support.harness.raft_cluster import Cluster, addressed_to, put
+
+KEYS = 30
+SETTINGS = RaftSettings(
+    snapshot_bytes=1000,
+    snapshot_chunk_bytes=200,
+    snapshot_trailing_entries=0,
+    transfer_silence_timeouts=5,
+)
+AWAY = addressed_to("n3")
+
+
+def is_later_chunk(envelope):
+    request = envelope.message.install_snapshot
+    return request.HasField("data") and request.position > 2
+
+
+def write(cluster, count, drop):
+    """Overwrite ``count`` keys, with a heartbeat after each."""
+    for _ in range(count):
+        number = cluster.cores["n1"].replica.log.last_index
+        cluster.answer("n1", put(f"k{number % KEYS}", bytes(300), sequence=number), drop)
+        cluster.heartbeat("n1", drop)
+
+
+def wait(cluster, heartbeats, drop=lambda _: False):
+    for _ in range(heartbeats):
+        cluster.heartbeat("n1", drop)
+
+
+def begin_transfer():
+    """Return a cluster whose n3 has two chunks of a snapshot, its leader, and the transfer."""
+    cluster = Cluster(3, SETTINGS)
+    cluster.elect("n1")
+    write(cluster, 2 * KEYS, AWAY)
+    wait(cluster, 10, is_later_chunk)
+    leader = cluster.cores["n1"].leader
+    install = leader.followers["n3"].install
+    assert install.received == 2
+    return cluster, leader.replica, install
+
+
+def test_a_transfer_survives_a_silence_and_a_log_as_large_as_the_state():
+    cluster, replica, install = begin_transfer()
+    index = install.snapshot.header.index
+    write(cluster, KEYS + 10, AWAY)
+    assert replica.log.start_index <= index < replica.snapshots.index - 15
+    wait(cluster, 10)
+    (installed,) = cluster.events_of("snapshot_installed", "n3")
+    assert installed.snapshot_installed.index == index
+    assert cluster.applied_state("n3") == cluster.applied_state("n1")
+    assert replica.log.start_index == replica.snapshots.index
+
+
+def test_the_log_of_an_abandoned_transfer_is_dropped_without_further_writes():
+    cluster, replica, _ = begin_transfer()
+    write(cluster, KEYS, AWAY)
+    wait(cluster, 25, AWAY)
+    assert replica.log.start_index < replica.snapshots.index
+    wait(cluster, 10, AWAY)
+    assert replica.log.start_index == replica.snapshots.index
+
+
+def test_the_log_of_a_stalled_transfer_is_bounded():
+    cluster, replica, _ = begin_transfer()
+    for _ in range(4 * KEYS):
+        write(cluster, 1, is_later_chunk)
+        assert replica.log.handed_bytes < 3 * replica.snapshots.size
+
+
+def test_heartbeats_that_queue_behind_a_lost_chunk_cause_one_retransmission():
+    cluster, _, _ = begin_transfer()
+    for _ in range(4):
+        cluster.pass_time(SETTINGS.heartbeat_ns)
+        cluster.wake("n1")
+    cluster.delivered.clear()
+    cluster.settle()
+    chunks = filter(is_later_chunk, cluster.delivered)
+    positions = [chunk.message.install_snapshot.position for chunk in chunks]
+    assert positions == sorted(set(positions))
+    assert cluster.events_of("snapshot_installed", "n3")
+
+
+def test_the_window_limits_only_a_follower_that_has_lagged_for_a_while():
+    inflight = InflightAppends(16, 10**9, SendWindow(0))
+    inflight.on_sent(0, 1, 100, is_log_end=True)
+    inflight.on_acknowledged(1, 1)
+    inflight.on_rejected()
+    assert inflight.begin_message(BACKLOG_LAG_NS - 1, 2, 5, 10**6) == 10**6
+    assert inflight.begin_message(BACKLOG_LAG_NS, 2, 5, 10**6) == INITIAL_MESSAGE_BYTES
+    inflight.on_sent(BACKLOG_LAG_NS, 5, 100, is_log_end=True)
+    assert inflight.begin_message(BACKLOG_LAG_NS, 6, 5, 10**6) == 10**6

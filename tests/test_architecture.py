@@ -46,6 +46,7 @@ SHELLS = {
     "replication/simulation/loop.py",
     "replication/simulation/cluster.py",
     "replication/simulation/liveness.py",
+    "replication/simulation/disk_loss.py",
 }
 CLIENT = ROOT / "replication/testing"  # also installed under another name, so imports are relative
 IMPURE_MODULES = {

@@ -30,6 +30,7 @@ class ResyncTransfer:
 
     def next_chunk(self, now_ns: int) -> primary_backup_pb2.ResyncChunk | None:
         """Take the next chunk to send; None if all are sent or a response must come first."""
+        self._window.narrow_if_idle(now_ns)
         if not self._window.has_room or (self._is_repairing and self._chunks_inflight):
             return None
         if not self._window.is_measured and self._chunks_inflight >= self._initial_chunks:

@@ -47,6 +47,7 @@ class InflightAppends:
     ) -> int:
         """Return the size for the next message, after checking whether it begins a backlog."""
         if self._was_rejected or first_index <= commit_index:
+            self._window.narrow_if_idle(now_ns)
             since_ns = self._up_to_date_ns
             self.has_backlog |= since_ns is None or now_ns - since_ns >= BACKLOG_LAG_NS
         return min(bytes_max, self._window.message_bytes) if self.has_backlog else bytes_max

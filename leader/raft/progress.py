@@ -81,6 +81,8 @@ class SnapshotTransfer:
         if dropped:
             self.position = 0
             self.window.restart()
+        if not self.answered:
+            self.window.narrow_if_idle(now_ns)
         if not self.answered or result.received > self.received or dropped:
             self.answered = True
             self.received, self.received_round = result.received, newest_round

@@ -27,6 +27,8 @@ BACKOFF_FACTOR_MAX = 8
 BASE_LIFETIME_ROUND_TRIPS = 30
 # Transfers that share a link take each other's queue for its delay. This bounds that queue.
 BASE_NS_MAX = 800 * MILLISECOND_NS
+# After so long without a transfer, the link may have changed.
+IDLE_NS = 2 * _SECOND_NS
 
 
 class _Message(NamedTuple):
@@ -52,6 +54,7 @@ class SendWindow:
         *,
         initial_message_bytes: int = INITIAL_MESSAGE_BYTES,
     ) -> None:
+        self._initial_message_bytes = initial_message_bytes
         self._window_bytes_min = initial_message_bytes // 2
         self._message_bytes_min = min(MESSAGE_BYTES_MIN, initial_message_bytes // 8)
         self._timeout_min_ns = timeout_min_ns
@@ -168,7 +171,19 @@ class SendWindow:
             return False
         self._backoff_factor = min(2 * self._backoff_factor, BACKOFF_FACTOR_MAX)
         self.on_lost()
+        # The link may have slowed down, and the copies will not measure it.
+        self._forget_bandwidth()
         return True
+
+    def narrow_if_idle(self, now_ns: int) -> None:
+        """Return to the initial window if none was in use lately. Call this before a transfer."""
+        if not self._inflight and now_ns - self._timer_started_ns >= IDLE_NS:
+            self._forget_bandwidth()
+            self._messages_max = inf
+
+    def _forget_bandwidth(self) -> None:
+        self._bytes_per_s = 0
+        self._message_floor_bytes = min(self._message_floor_bytes, self._initial_message_bytes)
 
     def on_lost(self) -> None:
         """Forget the messages in flight, which the caller will resend, and halve their number.

@@ -53,6 +53,20 @@ def test_the_window_follows_a_link_that_changes():
     assert waits_ns[-1] < 200 * MS
 
 
+@pytest.mark.parametrize("cause", ["timeout", "idle"])
+def test_an_outdated_bandwidth_is_forgotten(cause):
+    window, initial_bytes = SendWindow(300 * MS), SendWindow(0).window_bytes
+    now_ns, _ = transfer(window, 10**7, 10**7, MS)
+    window.narrow_if_idle(now_ns)
+    assert window.window_bytes > 5 * initial_bytes
+    if cause == "timeout":
+        window.on_sent(now_ns, 10**8, window.window_bytes)
+        assert window.expire(window.due_ns)
+    else:
+        window.narrow_if_idle(now_ns + 10 * SECOND)
+    assert window.window_bytes <= initial_bytes
+
+
 def test_the_timeout_doubles_until_a_new_message_is_acknowledged():
     window, now_ns, timeouts_ns = SendWindow(100 * MS), 0, []
     for _ in range(5):

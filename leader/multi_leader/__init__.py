@@ -10,9 +10,9 @@
   the key was committed in between. As in MySQL Group Replication and Galera.
 
 Start with ``settings``, ``log`` (the writes of each leader), ``keys`` (a leader's key-value state),
-``peers`` (replication topology and progress), ``core``. ``snapshots`` catches up lagging leaders,
-``tombstones`` purges deletes, and ``invariants`` states what must hold at every step. Messages and
-disk format are in ``protos/leader/v1/multi_leader.proto``.
+``peers`` (replication topology and progress), ``core``. ``log_transfer`` and ``snapshots`` catch up
+lagging leaders, ``tombstones`` purges deletes, and ``invariants`` states what must hold at every
+step. Messages and disk format are in ``protos/leader/v1/multi_leader.proto``.
 
 Guarantees of ``async``, as long as no disk loses data:
 

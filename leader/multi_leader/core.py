@@ -18,7 +18,7 @@ from leader.multi_leader.log import (
     vector_to_messages,
     writes_of,
 )
-from leader.multi_leader.peers import Peer, ReplicationRouter
+from leader.multi_leader.peers import Peer, ReplicationRouter, create_window, source_timeout_ns
 from leader.multi_leader.settings import MultiLeaderSettings
 from leader.multi_leader.snapshots import SnapshotTransfers
 from leader.v1 import multi_leader_pb2 as messages
@@ -56,8 +56,8 @@ from replication.values.versions import Siblings, decode, encode, without_value
 from replication.values.write_ids import SingleKeyWrite, is_retry_of, reused_write_id_error
 from replication.values.writes import WRITE_RESPONSES
 
-# The most writes that are buffered because they arrived before their dependencies.
-BUFFERED_RECORDS_MAX: Final = 10_000
+# During a transfer, the log keeps this many more records of each origin per stored key.
+RETAINED_RECORDS_PER_KEY: Final = 2
 
 
 @dataclass(slots=True)
@@ -75,7 +75,9 @@ class AsyncCore:
     def __init__(self, membership: Membership, settings: MultiLeaderSettings, rng: Random) -> None:
         self.node, self.members = membership.node, membership.members
         self._settings = settings
-        self.peers = {node: Peer(node) for node in self.members if node != self.node}
+        self.peers = {
+            node: Peer(node, create_window(settings)) for node in self.members if node != self.node
+        }
         self.log = Log()
         self.keys = KeyStore(settings, len(self.peers))
         self.routes = ReplicationRouter(membership, settings)
@@ -83,6 +85,9 @@ class AsyncCore:
         self._deduplicator = WriteDeduplicator()
         # Writes that wait for their dependencies.
         self._buffered_records: dict[tuple[str, int], messages.Record] = {}
+        # The peers that are transferring to this node, and when each counts as stopped.
+        self._sources: dict[NodeId, int] = {}
+        self._earlier_writes: Positions = {}  # applied before this turn
         self._forwarded: dict[int, ForwardedWrite] = {}
         self._changed_keys: dict[str, Siblings] = {}  # keys that changed in the last turn
         self._heartbeat_due_ns = 0
@@ -101,6 +106,7 @@ class AsyncCore:
         # Under an earlier origin, they would reuse the numbers and dots of the lost ones.
         self.origin = f"{self.node}#{life.number}"
         self.log.load(saved)
+        self._earlier_writes = dict(self.log.applied)
         self.keys.load(saved, self.origin)
         self._deduplicator.load(saved)
         role = event_pb2.RoleChanged(role=event_pb2.ROLE_LEADER, leader=self.node)
@@ -133,6 +139,7 @@ class AsyncCore:
             case "news":
                 self._on_peer_update(peer, message.news)
             case "page":
+                self._record_source(sender, message.ByteSize())
                 self._snapshots.on_page(self._now_ns, sender, message.page)
                 self._apply_buffered_records()
             case "page_taken":
@@ -173,19 +180,11 @@ class AsyncCore:
             self._heartbeat_due_ns = self._now_ns + self._settings.heartbeat_ns
             self._collect_garbage()
             self._snapshots.discard_if_obsolete()
+            self._sources = {n: at_ns for n, at_ns in self._sources.items() if at_ns > self._now_ns}
         self._changed_keys, self.keys.changed_keys = self.keys.changed_keys, {}
         for peer in self.peers.values():
-            if heartbeat:
-                self.routes.schedule_retransmission(self._now_ns, peer)
-                self._snapshots.send_next_page(self._now_ns, peer)
-            records: list[messages.Record] = []
-            if peer.origin and peer.outgoing_snapshot is None:
-                records, needs_snapshot = self.routes.next_batch(self._now_ns, self.log, peer)
-                if needs_snapshot:
-                    self._snapshots.begin_transfer(self._now_ns, peer, next(self._request_numbers))
-            if heartbeat or records:
-                gap = heartbeat and bool(self._buffered_records)
-                self._send_records(peer.node, records, gap=gap)
+            self._replicate_to(peer, heartbeat)
+        self._earlier_writes = dict(self.log.applied)
         return self._collect_effects()
 
     def status(self) -> control_pb2.NodeStatus:
@@ -318,21 +317,68 @@ class AsyncCore:
 
     # Replication between leaders.
 
+    def _replicate_to(self, peer: Peer, heartbeat: bool) -> None:
+        now_ns = self._now_ns
+        if heartbeat:
+            self.routes.schedule_retransmission(now_ns, peer)
+            has_other_source = peer.prefers_other_source(self.node)
+            self._snapshots.on_heartbeat(now_ns, peer, has_other_source=has_other_source)
+        batches: list[list[messages.Record]] = []
+        if peer.origin and peer.outgoing_snapshot is None:
+            batches, needs_snapshot = self.routes.next_batches(
+                now_ns, self.log, peer, self._earlier_writes
+            )
+            if needs_snapshot and not peer.prefers_other_source(self.node):
+                self._snapshots.begin_transfer(now_ns, peer, next(self._request_numbers))
+        if heartbeat and not batches:
+            batches.append([])
+        # During a transfer, buffered writes are no sign of a loss.
+        gap = heartbeat and bool(self._buffered_records) and not self._sources
+        for records in batches:
+            self._send_records(peer.node, records, gap=gap)
+
     def _send_records(self, to: NodeId, records: list[messages.Record], gap: bool) -> None:
         applied = vector_to_messages(self.log.applied)
         news = messages.News(origin=self.origin, applied=applied, records=records, gap=gap)
+        peer = self.peers[to]
+        # A transfer without acknowledgements is stalled, so it must not hold up other sources.
+        if peer.has_transfer and not self.routes.is_suspected(self._now_ns, peer):
+            news.transferring = True
+        if self._sources:
+            news.sources.extend(self._sources)
+            news.buffered.extend(vector_to_messages(self._buffered_positions()))
         self._counters["records_sent"] += len(records)
         self._send(to, "news", news)
 
     def _on_peer_update(self, peer: Peer, news: messages.News) -> None:
         peer.record_progress(self._now_ns, news, self._settings.relay_after_ns)
         self.keys.tombstones.record_peer_progress(peer)
-        if len(self._buffered_records) > BUFFERED_RECORDS_MAX:
+        if len(self._buffered_records) > self._settings.buffered_records_max:
             self._buffered_records.clear()  # the peers will retransmit them
         for record in news.records:
             if record.number > self.log.applied.get(record.origin, 0):
                 self._buffered_records[record.origin, record.number] = record
         self._apply_buffered_records()
+        if not news.transferring:
+            self._sources.pop(peer.node, None)
+            return
+        self._record_source(peer.node, news.ByteSize())
+        if news.records:
+            self._send_records(peer.node, [], gap=False)
+
+    def _record_source(self, node: NodeId, message_bytes: int) -> None:
+        expires_ns = self._now_ns + source_timeout_ns(self._settings, message_bytes)
+        self._sources[node] = max(expires_ns, self._sources.get(node, 0))
+
+    def _buffered_positions(self) -> Positions:
+        """Return how far each origin's buffered writes follow the applied ones without a gap."""
+        positions: Positions = {}
+        for origin in {origin: None for origin, _ in self._buffered_records}:
+            number = self.log.applied.get(origin, 0)
+            while (origin, number + 1) in self._buffered_records:
+                number += 1
+            positions[origin] = number
+        return positions
 
     def _apply_buffered_records(self) -> None:
         """Apply the buffered writes whose dependencies are met, each origin's in order.
@@ -370,8 +416,16 @@ class AsyncCore:
             origin: min(number, *(peer.applied.get(origin, 0) for peer in self.peers.values()))
             for origin, number in self.log.applied.items()
         }
-        self.keys.changes += self.log.drop_prefix(everywhere, self._settings.log_entries_max)
+        records_max = self._settings.log_entries_max
+        # Otherwise a peer would need the next snapshot as soon as it has installed one.
+        if any(map(self._is_receiving_transfer, self.peers.values())):
+            records_max += RETAINED_RECORDS_PER_KEY * len(self.keys.siblings_by_key)
+        self.keys.changes += self.log.drop_prefix(everywhere, records_max)
         self.keys.purge_tombstones(self.log)
+
+    def _is_receiving_transfer(self, peer: Peer) -> bool:
+        has_source = bool(peer.sources) and not self.routes.is_suspected(self._now_ns, peer)
+        return has_source or peer.has_transfer
 
     # The outbox.
 

@@ -1,6 +1,6 @@
 """The replication log: each leader's writes in order, kept until all leaders have them."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Final, TypeAlias
 
 from leader.v1 import multi_leader_pb2 as messages
@@ -50,6 +50,13 @@ class Log:
         """Return up to ``limit`` writes of ``origin`` that follow ``number``."""
         start = number - self._dropped.get(origin, 0)
         return self._records.get(origin, [])[start : start + limit]
+
+    def iterate(self, origin: Origin, after: int, last: int) -> Iterator[messages.Record]:
+        """Yield the writes of ``origin`` that follow ``after``, up to ``last``."""
+        assert self.has_records_after(origin, after), "the records have not been dropped"
+        dropped = self._dropped.get(origin, 0)
+        for index in range(after - dropped, last - dropped):
+            yield self._records[origin][index]
 
     def drop_prefix(self, upto: Positions, records_max: int) -> list[Write]:
         """Drop the records in ``upto``, keeping at most ``records_max`` per origin.

@@ -10,12 +10,13 @@ from leader.multi_leader.log import (
     vector_from_messages,
     vector_includes,
 )
+from leader.multi_leader.log_transfer import LogTransfer, exceeds_bytes
 from leader.multi_leader.settings import MultiLeaderSettings, Topology
 from leader.v1 import multi_leader_pb2 as messages
-from replication.protocol import Membership, NodeId
+from replication.node.flow_control import SLOW_BYTES_PER_S, SendWindow
+from replication.protocol import SECOND_NS, Membership, NodeId
 from replication.values.versions import Siblings
 
-BATCH_RECORDS = 1_000
 BATCH_BYTES = 1024 * 1024
 
 
@@ -25,8 +26,24 @@ class OutgoingSnapshot:
 
     number: int
     upto: Positions  # the writes that the snapshot covers
-    pages: list[list[tuple[str, Siblings]]]
-    pages_acknowledged: int = 0
+    keys: list[tuple[str, Siblings]]
+    # Page i has the keys from ``bounds[i]`` to ``bounds[i + 1]``, fixed when it is first sent.
+    bounds: list[int] = field(default_factory=lambda: [0])
+    next_page: int = 0
+    pages_acknowledged: int = 0  # by the latest answer; a receiver may have to start again
+
+    def ends_before(self, page: int) -> bool:
+        return page > 0 and self.bounds[page] == len(self.keys)
+
+
+def create_window(settings: MultiLeaderSettings) -> SendWindow:
+    timeout_ns = settings.relay_after_ns // 2
+    return SendWindow(timeout_ns, initial_message_bytes=settings.backlog_bytes // 2)
+
+
+def source_timeout_ns(settings: MultiLeaderSettings, message_bytes: int) -> int:
+    """Return how long the source of a transfer may be silent after a message of this size."""
+    return settings.relay_after_ns + 2 * message_bytes * SECOND_NS // SLOW_BYTES_PER_S
 
 
 @dataclass(slots=True)
@@ -34,6 +51,7 @@ class Peer:
     """This node's view of another leader."""
 
     node: NodeId
+    window: SendWindow  # a new one for each transfer, because the link may have changed
     origin: Origin = ""  # empty until its first message
     previous_origin: Origin = ""
     heard_ns: int = 0
@@ -43,6 +61,26 @@ class Peer:
     # By origin: when the peer last made progress or was up to date.
     last_progress_ns: dict[Origin, int] = field(default_factory=dict)
     outgoing_snapshot: OutgoingSnapshot | None = None
+    log_transfer: LogTransfer | None = None
+    has_skipped_backlog: bool = False  # because the peer was silent
+    # From the peer's latest report: see ``News``.
+    sources: list[NodeId] = field(default_factory=list)
+    buffered: Positions = field(default_factory=dict)
+
+    @property
+    def has_transfer(self) -> bool:
+        return self.outgoing_snapshot is not None or self.log_transfer is not None
+
+    def prefers_other_source(self, node: NodeId) -> bool:
+        """Return whether another node began a transfer to this peer before ``node`` did."""
+        return bool(self.sources) and self.sources[0] != node
+
+    def received(self) -> Positions:
+        """Return the writes that the peer has applied or buffered."""
+        received = dict(self.applied)
+        for origin, number in self.buffered.items():
+            received[origin] = max(number, received.get(origin, 0))
+        return received
 
     def record_progress(self, now_ns: int, news: messages.News, silence_ns: int) -> None:
         """Record the peer's progress.
@@ -61,14 +99,24 @@ class Peer:
             # The peer has restarted, possibly with less data, or this is its first message.
             self.previous_origin = self.origin
             self.origin, self.applied, self.sent, self.last_progress_ns = news.origin, {}, {}, {}
-            self.outgoing_snapshot = None
+            self.outgoing_snapshot = self.log_transfer = None
         for origin, number in reported.items():
             if number > self.applied.get(origin, 0):
                 self.applied[origin] = number
                 self.last_progress_ns[origin] = now_ns
                 self.sent[origin] = max(number, self.sent.get(origin, 0))
-        if news.gap:
-            self.sent = dict(self.applied)
+        buffered = vector_from_messages(news.buffered)
+        for origin, number in buffered.items():
+            if number > self.buffered.get(origin, 0):
+                self.last_progress_ns[origin] = now_ns
+        self.sources, self.buffered = news.sources[:], buffered
+        if self.log_transfer is not None:
+            self.log_transfer.on_report(now_ns, self.received())
+        elif news.gap or self.has_skipped_backlog:
+            self.sent = self.received()
+        if self.has_skipped_backlog:
+            # Each origin gets the time to send its own writes, before others relay them.
+            self.has_skipped_backlog, self.last_progress_ns = False, {}
         snapshot = self.outgoing_snapshot
         if snapshot is not None and vector_includes(self.applied, snapshot.upto):
             self.outgoing_snapshot = None  # it has caught up through other leaders
@@ -87,6 +135,7 @@ class ReplicationRouter:
     def __init__(self, membership: Membership, settings: MultiLeaderSettings) -> None:
         members, node = membership.members, membership.node
         self._node = node
+        self._settings = settings
         self._relays = settings.topology is not Topology.ALL
         self._relay_after_ns = settings.relay_after_ns
         self._direct_peers = {member for member in members if member != node}
@@ -103,17 +152,29 @@ class ReplicationRouter:
         In a ring or a star every node forwards the writes that it receives; in all-to-all none
         does. But a leader that has made no progress for ``relay_after`` gets the missing writes
         from any node that has them. So writes still arrive if their origin failed after reaching
-        only some peers, or if a node on their path failed.
+        only some peers, or if a node on their path failed. A transfer from another node
+        counts as progress.
         """
         late_ns = now_ns - peer.last_progress_ns.setdefault(origin, now_ns)
         is_own = leader_of(origin) == self._node
-        at_once = peer.node in self._direct_peers and (self._relays or is_own)
-        return at_once or late_ns >= self._relay_after_ns
+        if peer.node in self._direct_peers and (self._relays or is_own):
+            return True
+        comes_from_origin = not is_own and leader_of(origin) in peer.sources
+        if comes_from_origin or peer.prefers_other_source(self._node):
+            peer.last_progress_ns[origin] = now_ns
+            return False
+        is_relaying = peer.log_transfer is not None and origin in peer.log_transfer.origins
+        return is_relaying or late_ns >= self._relay_after_ns
 
-    def next_batch(self, now_ns: int, log: Log, peer: Peer) -> tuple[list[messages.Record], bool]:
-        """Return the records to send to ``peer`` now, and whether it needs a snapshot."""
-        batch: list[messages.Record] = []
-        size = 0
+    def next_batches(
+        self, now_ns: int, log: Log, peer: Peer, earlier: Positions
+    ) -> tuple[list[list[messages.Record]], bool]:
+        """Return the batches to send to ``peer`` now, and whether it needs a snapshot.
+
+        ``earlier`` are the writes of earlier turns. Those that are still unsent are the backlog.
+        """
+        origins: list[Origin] = []
+        backlog: Positions = {}
         for origin, number in log.applied.items():
             if peer.applied.get(origin, 0) >= number or origin == peer.origin:
                 peer.last_progress_ns[origin] = now_ns
@@ -122,19 +183,63 @@ class ReplicationRouter:
             if sent >= number or not self.should_send(now_ns, peer, origin):
                 continue
             if not log.has_records_after(origin, sent):
+                peer.log_transfer = None
                 return [], True
-            for record in log.records_after(origin, sent, BATCH_RECORDS - len(batch)):
+            origins.append(origin)
+            if sent < earlier.get(origin, 0):
+                backlog[origin] = earlier[origin]
+        if backlog and peer.log_transfer is None:
+            self._begin_transfer_if_large(now_ns, log, peer, backlog)
+        if transfer := peer.log_transfer:
+            transfer.origins = set(origins) if backlog else set()
+            if transfer.is_finished:
+                peer.log_transfer = None
+            elif backlog:
+                records_max = self._settings.batch_records_max
+                return [*transfer.take_batches(now_ns, log, peer.sent, records_max)], False
+        batch = self._take_batch(log, peer, origins)
+        return [batch] if batch else [], False
+
+    def is_suspected(self, now_ns: int, peer: Peer) -> bool:
+        return now_ns - peer.heard_ns >= self._relay_after_ns
+
+    def _begin_transfer_if_large(
+        self, now_ns: int, log: Log, peer: Peer, backlog: Positions
+    ) -> None:
+        if not exceeds_bytes(log, peer.sent, backlog, self._settings.backlog_bytes):
+            return
+        if self.is_suspected(now_ns, peer):
+            # It still gets new writes, because only its reports may be lost.
+            peer.sent.update(backlog)
+            peer.has_skipped_backlog = True
+        else:
+            peer.window = create_window(self._settings)
+            peer.log_transfer = LogTransfer(peer.window)
+
+    def _take_batch(self, log: Log, peer: Peer, origins: list[Origin]) -> list[messages.Record]:
+        batch: list[messages.Record] = []
+        size = 0
+        for origin in origins:
+            room = self._settings.batch_records_max - len(batch)
+            for record in log.records_after(origin, peer.sent.get(origin, 0), room):
                 if size > BATCH_BYTES:
                     break
                 batch.append(record)
                 size += len(record.siblings)
                 peer.sent[origin] = record.number
-        return batch, False
+        return batch
 
     def schedule_retransmission(self, now_ns: int, peer: Peer) -> None:
+        received = peer.received()
+        if peer.log_transfer is not None:
+            if peer.window.expire(now_ns):
+                peer.sent = received
+                peer.log_transfer.go_back()
+                if self.is_suspected(now_ns, peer):
+                    peer.log_transfer = None
+            return
         for origin, number in peer.sent.items():
-            applied = peer.applied.get(origin, 0)
             late_ns = now_ns - peer.last_progress_ns.get(origin, now_ns)
-            if number > applied and late_ns >= self._relay_after_ns:
-                peer.sent[origin] = applied
+            if number > received.get(origin, 0) and late_ns >= self._relay_after_ns:
+                peer.sent[origin] = received.get(origin, 0)
                 peer.last_progress_ns[origin] = now_ns

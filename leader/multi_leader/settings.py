@@ -4,6 +4,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import StrEnum
 
+from replication.node.knobs import knob, knob_problems
 from replication.node.settings import format_ms, values_below_one
 from replication.promises import Election, Promises
 from replication.protocol import setting
@@ -64,8 +65,14 @@ class MultiLeaderSettings:
     heartbeat_ns: int = setting(50_000_000, "how often a node sends a heartbeat with its progress")
     election_timeout_min_ns: int = setting(300_000_000, "certified: minimum Raft election timeout")
     election_timeout_max_ns: int = setting(600_000_000, "certified: maximum Raft election timeout")
+    # async: a larger backlog is sent with flow control, at first in messages of half this size.
+    backlog_bytes: int = knob(32 * 1024, least=16)
+    batch_records_max: int = knob(1_000)  # async: sent to one peer in one step
+    # async: the most writes that are buffered because they arrived before their dependencies.
+    buffered_records_max: int = knob(10_000)
 
     def problems(self, members: int) -> Iterable[str]:
+        yield from knob_problems(self)
         yield from values_below_one(self, "heartbeat_ns", "log_entries_max", "copy_bytes_max")
         if self.versions is Versions.VERSION_VECTOR:
             yield "versions is version_vector, expected dvv, hlc or lww"

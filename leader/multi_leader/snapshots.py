@@ -17,11 +17,13 @@ from leader.multi_leader.log import (
     vector_includes,
     vector_to_messages,
 )
-from leader.multi_leader.peers import OutgoingSnapshot, Peer
+from leader.multi_leader.peers import OutgoingSnapshot, Peer, create_window, source_timeout_ns
 from leader.multi_leader.settings import MultiLeaderSettings
 from leader.v1 import multi_leader_pb2 as messages
 from replication.protocol import NodeId
 from replication.values.versions import EMPTY_SIBLINGS, Siblings, decode, encode
+
+PAGES_PER_STEP_MAX = 8
 
 
 @dataclass(slots=True)
@@ -29,13 +31,33 @@ class IncomingSnapshot:
     sender: NodeId
     number: int  # snapshot number, increasing per sender
     upto: Positions  # the writes that the snapshot covers
-    heard_ns: int
+    expires_ns: int  # from then on, another sender may take over
     pages: int = 0
     keys: list[messages.Held] = field(default_factory=list)
+    early_pages: dict[int, messages.Page] = field(default_factory=dict)
+
+
+def _build_next_page(snapshot: OutgoingSnapshot, page_bytes: int) -> messages.Page:
+    number, bounds = snapshot.next_page, snapshot.bounds
+    if number + 1 == len(bounds):
+        end, size = bounds[number], 0
+        while end < len(snapshot.keys) and size < page_bytes:
+            key, siblings = snapshot.keys[end]
+            value_bytes = sum(len(version.value) for version in siblings.versions.values())
+            size += value_bytes + len(key) + 64
+            end += 1
+        bounds.append(end)
+    page = messages.Page(copy=snapshot.number, page=number)
+    for key, siblings in snapshot.keys[bounds[number] : bounds[number + 1]]:
+        page.keys.add(key=key, siblings=encode(siblings))
+    page.applied.extend(vector_to_messages(snapshot.upto))
+    if snapshot.ends_before(number + 1):
+        page.upto.extend(vector_to_messages(snapshot.upto))
+    return page
 
 
 class SnapshotTransfers:
-    """Sends snapshots page by page, and receives one snapshot at a time."""
+    """Sends snapshots with flow control, and receives one snapshot at a time."""
 
     def __init__(
         self,
@@ -47,7 +69,7 @@ class SnapshotTransfers:
         self._keys = keys
         self._log = log
         self._send = send
-        self._page_bytes = settings.copy_bytes_max
+        self._settings = settings
         self._suspect_after_ns = settings.relay_after_ns  # a peer silent for longer is suspected
         self._incoming: IncomingSnapshot | None = None
         self.installed_count = 0
@@ -58,33 +80,32 @@ class SnapshotTransfers:
     def begin_transfer(self, now_ns: int, peer: Peer, number: int) -> None:
         if self._is_suspected(now_ns, peer):
             return
-        pages: list[list[tuple[str, Siblings]]] = [[]]
-        size = 0
-        for key, siblings in sorted(self._keys.siblings_by_key.items()):
-            if size >= self._page_bytes:
-                pages.append([])
-                size = 0
-            pages[-1].append((key, siblings))
-            value_bytes = sum(len(version.value) for version in siblings.versions.values())
-            size += value_bytes + len(key) + 64
-        peer.outgoing_snapshot = OutgoingSnapshot(number, dict(self._log.applied), pages)
-        self.send_next_page(now_ns, peer)
+        keys = sorted(self._keys.siblings_by_key.items())
+        peer.outgoing_snapshot = OutgoingSnapshot(number, dict(self._log.applied), keys)
+        peer.window = create_window(self._settings)
+        self._send_pages(now_ns, peer, peer.outgoing_snapshot)
 
-    def send_next_page(self, now_ns: int, peer: Peer) -> None:
-        """Send the first page that ``peer`` has not acknowledged."""
+    def on_heartbeat(self, now_ns: int, peer: Peer, *, has_other_source: bool) -> None:
+        """Retransmit after a timeout, or give up a snapshot that the peer is not receiving."""
         copying = peer.outgoing_snapshot
         if copying is None:
             return
-        if not copying.pages_acknowledged and self._is_suspected(now_ns, peer):
-            peer.outgoing_snapshot = None  # the snapshot would be outdated when the peer returns
-            return
-        page = messages.Page(copy=copying.number, page=copying.pages_acknowledged)
-        for key, siblings in copying.pages[copying.pages_acknowledged]:
-            page.keys.add(key=key, siblings=encode(siblings))
-        page.applied.extend(vector_to_messages(copying.upto))
-        if copying.pages_acknowledged + 1 == len(copying.pages):
-            page.upto.extend(vector_to_messages(copying.upto))
-        self._send(peer.node, "page", page)
+        is_suspected = self._is_suspected(now_ns, peer)
+        if not copying.pages_acknowledged and (is_suspected or has_other_source):
+            peer.outgoing_snapshot = None  # it would be outdated when the peer is ready
+        elif not is_suspected and peer.window.expire(now_ns):
+            copying.next_page = copying.pages_acknowledged
+            self._send_pages(now_ns, peer, copying)
+
+    def _send_pages(self, now_ns: int, peer: Peer, copying: OutgoingSnapshot) -> None:
+        for _ in range(PAGES_PER_STEP_MAX):
+            if not peer.window.has_room or copying.ends_before(copying.next_page):
+                return
+            page_bytes = min(self._settings.copy_bytes_max, peer.window.message_bytes)
+            page = _build_next_page(copying, page_bytes)
+            peer.window.on_sent(now_ns, page.page, page.ByteSize())
+            copying.next_page += 1
+            self._send(peer.node, "page", page)
 
     def on_page_acknowledged(
         self, now_ns: int, peer: Peer, acknowledgement: messages.PageTaken
@@ -95,35 +116,40 @@ class SnapshotTransfers:
         if acknowledgement.outdated:
             peer.outgoing_snapshot = None
             return
-        if acknowledgement.pages == copying.pages_acknowledged:
-            return
         copying.pages_acknowledged = acknowledgement.pages
-        if copying.pages_acknowledged == len(copying.pages):
+        copying.next_page = max(copying.next_page, acknowledgement.pages)
+        peer.window.on_acknowledged(now_ns, acknowledgement.pages - 1)
+        if copying.ends_before(acknowledgement.pages):
             peer.finish_snapshot()
         else:
-            self.send_next_page(now_ns, peer)
+            self._send_pages(now_ns, peer, copying)
 
     def on_page(self, now_ns: int, sender: NodeId, page: messages.Page) -> None:
-        """Accept a snapshot page if it is the next one; install the snapshot after the last."""
+        """Accept a snapshot page; install the snapshot when all have arrived."""
         upto, receiving = vector_from_messages(page.applied), self._incoming
         if vector_includes(self._log.applied, upto):
             return  # already applied: the sender learns that from the next heartbeat
         if receiving is None or (receiving.sender, receiving.number) != (sender, page.copy):
             if receiving is not None:
                 newer = receiving.sender == sender and receiving.number < page.copy
-                if not newer and now_ns - receiving.heard_ns <= self._suspect_after_ns:
+                if not newer and now_ns <= receiving.expires_ns:
                     return
             receiving = self._incoming = IncomingSnapshot(sender, page.copy, upto, now_ns)
-        receiving.heard_ns = now_ns
+        receiving.expires_ns = now_ns + source_timeout_ns(self._settings, page.ByteSize())
         answer = messages.PageTaken(copy=page.copy)
         if not vector_includes(upto, self._keys.tombstones.purged_up_to):
             # The snapshot may contain deleted keys whose tombstones this node has purged.
             answer.outdated = True
         elif page.page == receiving.pages:
-            receiving.pages += 1
-            receiving.keys += page.keys
-            if page.upto:
-                self._install_snapshot(receiving)
+            following: messages.Page | None = page
+            while following is not None:
+                receiving.pages += 1
+                receiving.keys += following.keys
+                if following.upto:
+                    self._install_snapshot(receiving)
+                following = receiving.early_pages.pop(receiving.pages, None)
+        elif page.page > receiving.pages:
+            receiving.early_pages[page.page] = page
         answer.pages = receiving.pages
         self._send(sender, "page_taken", answer)
 

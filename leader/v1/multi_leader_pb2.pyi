@@ -75,10 +75,15 @@ class News(_message.Message):
     APPLIED_FIELD_NUMBER: _builtins.int
     RECORDS_FIELD_NUMBER: _builtins.int
     GAP_FIELD_NUMBER: _builtins.int
+    TRANSFERRING_FIELD_NUMBER: _builtins.int
+    SOURCES_FIELD_NUMBER: _builtins.int
+    BUFFERED_FIELD_NUMBER: _builtins.int
     origin: _builtins.str
     """origin id of the sender's own writes"""
     gap: _builtins.bool
     """recent records do not follow `applied`: resend from there"""
+    transferring: _builtins.bool
+    """The sender is sending a snapshot or a large backlog: acknowledge `records` at once."""
     @_builtins.property
     def applied(self) -> _containers.RepeatedCompositeFieldContainer[Global___Position]:
         """by origin"""
@@ -87,6 +92,14 @@ class News(_message.Message):
     def records(self) -> _containers.RepeatedCompositeFieldContainer[Global___Record]:
         """in the order in which the sender applied them"""
 
+    @_builtins.property
+    def sources(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """the nodes that are transferring to the sender, earliest first"""
+
+    @_builtins.property
+    def buffered(self) -> _containers.RepeatedCompositeFieldContainer[Global___Position]:
+        """With `sources`: the writes beyond `applied` that only wait for their dependencies."""
+
     def __init__(
         self,
         *,
@@ -94,10 +107,13 @@ class News(_message.Message):
         applied: _abc.Iterable[Global___Position] | None = ...,
         records: _abc.Iterable[Global___Record] | None = ...,
         gap: _builtins.bool = ...,
+        transferring: _builtins.bool = ...,
+        sources: _abc.Iterable[_builtins.str] | None = ...,
+        buffered: _abc.Iterable[Global___Position] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["applied", b"applied", "gap", b"gap", "origin", b"origin", "records", b"records"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["applied", b"applied", "buffered", b"buffered", "gap", b"gap", "origin", b"origin", "records", b"records", "sources", b"sources", "transferring", b"transferring"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

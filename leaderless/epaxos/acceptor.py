@@ -14,6 +14,7 @@ from leaderless.epaxos.instances import (
     includes,
     union,
 )
+from leaderless.epaxos.peers import DiskStatus
 from leaderless.epaxos.replica import Replica
 from leaderless.v1 import epaxos_pb2
 from leaderless.v1.epaxos_pb2 import EPaxosMessage
@@ -45,6 +46,14 @@ def on_accept(replica: Replica, sender: int, request: epaxos_pb2.Accept) -> None
     replica.log.store_vote(instance)
     answer = epaxos_pb2.AcceptOk(instance=instance.id, ballot=request.ballot)
     replica.send([sender], EPaxosMessage(accept_ok=answer))
+
+
+def learn_if_excluded(replica: Replica, request: epaxos_pb2.PreAccept) -> None:
+    """Keep the batch on a replica that never votes again, which would otherwise fetch it later."""
+    if replica.peers.own_disk is DiskStatus.EXCLUDED:
+        instance = replica.log.open(request.instance)
+        if instance and instance.batch is None and instance.phase != COMMITTED:
+            replica.learn_batch(instance, Batch(request.batch))
 
 
 def on_commit(replica: Replica, commit: epaxos_pb2.Commit) -> None:

@@ -101,6 +101,8 @@ class EPaxosCore:
         if is_accepted and (self.replica.peers.is_admitted or kind in LEARNING):
             self._dispatch(index, message)
             self._deliver_loopback()
+        elif is_accepted and kind == "pre_accept":
+            acceptor.learn_if_excluded(self.replica, message.pre_accept)
         return []
 
     def submit(self, now: Instant, request_id: RequestId, request: Request) -> list[Effect]:
@@ -245,6 +247,9 @@ class EPaxosCore:
             case "state_chunk":
                 if state := self._transfer.on_chunk(sender, message.state_chunk):
                     self._merge_state(state)
+                    if message.state_chunk.position:
+                        # Only the sender has kept the instances that follow a long snapshot.
+                        self._catch_up.fetch_from(sender)
 
     def _deliver_loopback(self) -> None:
         replica = self.replica
@@ -273,7 +278,8 @@ class EPaxosCore:
     def _take_checkpoint(self) -> None:
         replica = self.replica
         replica.writes += replica.machine.checkpoint()
-        replica.log.truncate(replica.peers.committed_by_all(replica.log.committed.prefix))
+        committed_by_all = replica.peers.committed_by_all(replica.log.committed.prefix)
+        replica.log.truncate(committed_by_all, self._transfer.sent_bytes)
         replica.counters.checkpoints += 1
         self._commands_since_checkpoint = self._bytes_since_checkpoint = 0
         self._checkpoint_due = False

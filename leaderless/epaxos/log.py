@@ -151,14 +151,20 @@ class Log:
 
     # Truncation. The caller persists a checkpoint atomically with the resulting writes.
 
-    def truncate(self, committed_by_all: Vector) -> None:
-        """Drop the executed instances that no peer needs, and the oldest beyond the limits."""
+    def truncate(self, committed_by_all: Vector, transferred_bytes: int = 0) -> None:
+        """Drop the executed instances that no peer needs, and the oldest beyond the limits.
+
+        The receiver of a snapshot needs the instances that follow it. So during a transfer only
+        ``log_bytes_max`` applies, raised by the ``transferred_bytes`` so far.
+        """
         kept_max = self._settings.log_instances_max // len(self.highest)
+        if transferred_bytes:
+            kept_max = max(self.highest)
         for coordinator, executed in enumerate(self._machine.executed.prefix):
             unneeded = min(executed, max(committed_by_all[coordinator], executed - kept_max))
             self._truncate_to(coordinator, unneeded)
         for coordinator, executed in enumerate(self._machine.executed.prefix):
-            if self.bytes > self._settings.log_bytes_max:
+            if self.bytes > self._settings.log_bytes_max + transferred_bytes:
                 self._truncate_to(coordinator, executed)
 
     def _truncate_to(self, coordinator: int, last_number: int) -> None:

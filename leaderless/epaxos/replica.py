@@ -15,6 +15,7 @@ from leaderless.epaxos.settings import EPaxosSettings
 from leaderless.epaxos.state_machine import StateMachine
 from leaderless.epaxos.statistics import Statistics
 from leaderless.v1.epaxos_pb2 import EPaxosMessage
+from replication.node.flow_control import SendWindow
 from replication.protocol import Effect, Membership, Observe, Send, Write
 from replication.v1 import event_pb2
 
@@ -96,6 +97,11 @@ class Replica:
 
     def start_backoff(self) -> Backoff:
         return Backoff(self.settings.retransmit_ns, self.now_ns)
+
+    def create_window(self) -> SendWindow:
+        """Return the flow control for fetching from one peer."""
+        message_bytes = max(8, self.settings.backlog_bytes // 2)
+        return SendWindow(self.settings.retransmit_ns, initial_message_bytes=message_bytes)
 
     def learn_batch(self, instance: Instance, batch: Batch) -> None:
         self.log.store_batch(instance, batch)

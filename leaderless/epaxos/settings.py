@@ -43,7 +43,9 @@ class EPaxosSettings:
         10_000, "executed instances kept for a lagging replica; beyond, it needs a snapshot"
     )
     log_bytes_max: int = setting(16 * 1024 * 1024, "log bytes kept for a lagging replica")
-    chunk_bytes: int = setting(256 * 1024, "size of a message that catches up a lagging replica")
+    chunk_bytes: int = setting(256 * 1024, "largest message that catches up a lagging replica")
+    # More missing commits are fetched with flow control, at first in messages of half this size.
+    backlog_bytes: int = knob(32 * 1024)
     fetched_instances_max: int = knob(256)  # per coordinator, in one request
     recoveries_max: int = knob(256)  # per coordinator, at a time
     checkpoint_slots_max: int = knob(4096)  # bounds the pause that one checkpoint causes

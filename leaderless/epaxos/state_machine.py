@@ -20,7 +20,7 @@ There is no common clock or log position by which sessions could expire. Instead
 sessions of the ``SESSIONS_PER_SLOT`` clients that wrote last.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from copy import copy
 from typing import Final, TypeAlias
 from zlib import crc32
@@ -249,20 +249,20 @@ class StateMachine:
 
     # Snapshots, for state transfer.
 
-    def snapshot(self, chunk_bytes: int) -> Iterator[epaxos_pb2.StateChunk]:
-        """Return the present state as chunks of about ``chunk_bytes``, which are built lazily."""
+    def snapshot(self, chunk_bytes: Callable[[], int]) -> Iterator[epaxos_pb2.StateChunk]:
+        """Return the present state as chunks of about ``chunk_bytes()``, built lazily."""
         frozen = copy(self)
         frozen.versions, frozen._sessions = self.versions.copy(), self._sessions.copy()
         frozen.written, frozen.read = self.written.copy(), self.read.copy()
         return frozen._chunks(self._header(), chunk_bytes)
 
     def _chunks(
-        self, header: epaxos_pb2.Checkpoint, chunk_bytes: int
+        self, header: epaxos_pb2.Checkpoint, chunk_bytes: Callable[[], int]
     ) -> Iterator[epaxos_pb2.StateChunk]:
         chunk, size = epaxos_pb2.StateChunk(), 0
         items: list[str | int] = [*self.versions, *(self.written.keys() | self.read.keys())]
         for item in items:
-            if size >= chunk_bytes:
+            if size >= chunk_bytes():
                 yield chunk
                 chunk, size = epaxos_pb2.StateChunk(), 0
             size += ITEM_OVERHEAD_BYTES

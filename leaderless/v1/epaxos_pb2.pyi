@@ -698,16 +698,24 @@ class FetchCommits(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 
     INSTANCES_FIELD_NUMBER: _builtins.int
+    NUMBER_FIELD_NUMBER: _builtins.int
+    BYTES_MAX_FIELD_NUMBER: _builtins.int
+    number: _builtins.int
+    """of a request with flow control, from 1"""
+    bytes_max: _builtins.int
+    """with `number`: the answer ends once it has this size"""
     @_builtins.property
     def instances(self) -> _containers.RepeatedScalarFieldContainer[_builtins.int]: ...
     def __init__(
         self,
         *,
         instances: _abc.Iterable[_builtins.int] | None = ...,
+        number: _builtins.int = ...,
+        bytes_max: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["instances", b"instances"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["bytes_max", b"bytes_max", "instances", b"instances", "number", b"number"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -718,16 +726,24 @@ class FetchedCommits(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 
     COMMITS_FIELD_NUMBER: _builtins.int
+    NUMBER_FIELD_NUMBER: _builtins.int
+    COMMIT_BYTES_FIELD_NUMBER: _builtins.int
+    number: _builtins.int
+    """as in the request"""
+    commit_bytes: _builtins.int
+    """Set instead of `commits` if they are too large to send without flow control: their mean size."""
     @_builtins.property
     def commits(self) -> _containers.RepeatedCompositeFieldContainer[Global___Commit]: ...
     def __init__(
         self,
         *,
         commits: _abc.Iterable[Global___Commit] | None = ...,
+        number: _builtins.int = ...,
+        commit_bytes: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["commits", b"commits"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["commit_bytes", b"commit_bytes", "commits", b"commits", "number", b"number"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -741,19 +757,31 @@ class FetchState(_message.Message):
 
     SNAPSHOT_FIELD_NUMBER: _builtins.int
     POSITION_FIELD_NUMBER: _builtins.int
+    BYTES_MAX_FIELD_NUMBER: _builtins.int
+    RECEIVED_FIELD_NUMBER: _builtins.int
+    AFTER_TIMEOUT_FIELD_NUMBER: _builtins.int
     snapshot: _builtins.int
     """0, or an id that the receiver no longer has: begin a new snapshot"""
     position: _builtins.int
     """from 0"""
+    bytes_max: _builtins.int
+    """a new chunk ends once it has this size"""
+    received: _builtins.int
+    """the sender has the chunks before this position"""
+    after_timeout: _builtins.bool
+    """the sender has waited in vain for the chunk at `received`"""
     def __init__(
         self,
         *,
         snapshot: _builtins.int = ...,
         position: _builtins.int = ...,
+        bytes_max: _builtins.int = ...,
+        received: _builtins.int = ...,
+        after_timeout: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["position", b"position", "snapshot", b"snapshot"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["after_timeout", b"after_timeout", "bytes_max", b"bytes_max", "position", b"position", "received", b"received", "snapshot", b"snapshot"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

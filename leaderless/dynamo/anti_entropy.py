@@ -14,6 +14,7 @@ once:
 - A node that receives a full message of versions declines its other peers, until that source stops
   sending or is suspected.
 - A node does not compare with a peer to which it is replaying a large amount of hints.
+- A node that receives many hints or partitions declines all peers.
 """
 
 from collections import deque
@@ -101,6 +102,7 @@ class AntiEntropy:
         interval_ns = self._node.settings.anti_entropy_ns
         if now_ns >= self._next_exchange_ns:
             is_idle = self._queue.is_idle(now_ns) and self._current_source(now_ns) is None
+            is_idle = is_idle and not self._node.is_receiving_bulk_data(now_ns)
             has_capacity = is_idle and self._node.has_spare_capacity()
             self._next_exchange_ns = now_ns + (interval_ns if has_capacity else POSTPONED_RETRY_NS)
             if has_capacity:
@@ -149,11 +151,9 @@ class AntiEntropy:
         """
         if peer in self._queue:
             return True
-        settings = self._node.settings
-        is_slower = 0 < settings.hint_bytes_per_s < settings.anti_entropy_bytes_per_s
-        return (
-            not is_slower and self._handoff.bytes_to_replay(peer) > self._node.settings.bulk_bytes
-        )
+        if self._handoff.is_slower_than_anti_entropy:
+            return False
+        return self._handoff.bytes_to_replay(peer) > self._node.settings.bulk_bytes
 
     def _recheck_suspect_keys(self, suspects: _KeysToRecheck) -> Iterator[Part]:
         replica = self._node.replica
@@ -175,12 +175,17 @@ class AntiEntropy:
     def receive(self, now: Instant, sender: NodeId, message: dynamo_pb2.AntiEntropy) -> None:
         now_ns = now.monotonic_ns
         self._unreported_bytes += message.ByteSize()
+        if message.acknowledged:
+            self._queue.on_acknowledged(now_ns, sender, message.acknowledged)
+            return
+        if message.number:
+            self._queue.acknowledge(sender, message.number)
         if message.declined:
             self._abandon_exchange(sender)
             return
         self._merge_synced_keys(sender, message.syncs)
         source = self._current_source(now_ns)
-        if source not in (None, sender):
+        if source not in (None, sender) or self._node.is_receiving_bulk_data(now_ns):
             self._abandon_exchange(sender)
             self._queue.send(now_ns, sender, iter([dynamo_pb2.AntiEntropy(declined=True)]))
             return
@@ -264,9 +269,12 @@ class AntiEntropy:
         sizes = (len(replica.encoded_versions(key)) for key in self._keys_lacked(differing))
         is_bulk = any(total > self._node.settings.bulk_bytes for total in accumulate(sizes))
         if is_bulk:
-            for key in self._keys_lacked(differing):
-                self._node.counters["merkle_keys_differing"] += 1
-                yield dynamo_pb2.KeySync(key=key, siblings=replica.encoded_versions(key))
+            # A key that is written during a long repair reaches the peer with that write.
+            with self._forest.watch_changes() as changed_keys:
+                for key in self._keys_lacked(differing):
+                    if key not in changed_keys:
+                        self._node.counters["merkle_keys_differing"] += 1
+                        yield dynamo_pb2.KeySync(key=key, siblings=replica.encoded_versions(key))
         for partition, node, is_empty_at_peer in differing:
             if is_bulk and is_empty_at_peer:
                 continue

@@ -226,7 +226,10 @@ class DynamoCore:
         kind = message.WhichOneof("kind")
         if kind == "batch":
             node.counters["stale_rings_refused"] += stale
-            self._on_batch(now, sender, message.batch, stale)
+            batch = message.batch
+            if batch.long_replay:
+                node.note_bulk_data(now.monotonic_ns)
+            self._on_batch(now, sender, batch, stale)
         elif kind == "heartbeat":
             if same_life and message.heartbeat.wants_reply:
                 node.outbox.ensure_heartbeat(sender)

@@ -7,20 +7,22 @@ store, until the last hint that needs them is delivered.
 
 A target that seems alive gets its hints one page at a time, after a random delay if the settings
 ask for one: most databases start the delivery from a timer. The next page is sent when the last is
-acknowledged, the rate allows it, and clients do not keep this node busy.
+acknowledged, the rate allows it, and clients do not keep this node busy. A long replay does not
+wait for each page, but keeps as much in flight as the link needs.
 """
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from itertools import islice
+from itertools import filterfalse, islice
 from random import Random
 from typing import Final
 
-from leaderless.dynamo.node import Node
+from leaderless.dynamo.node import BACKGROUND_DIVISOR, Node
 from leaderless.dynamo.quorum import PendingHint, PendingWrite
 from leaderless.dynamo.settings import Hints
 from leaderless.v1 import dynamo_pb2
+from replication.node.flow_control import SendWindow
 from replication.protocol import SECOND_NS, Erase, Instant, NodeId, Put, Saved, Write
 from replication.v1 import event_pb2
 from replication.values.versions import Siblings
@@ -45,10 +47,15 @@ class HintsForNode:
     """The hints that this node stores for one target node, and their delivery progress."""
 
     hints: dict[str, Hint] = field(default_factory=dict)  # by key, oldest first
-    in_flight: int = 0
+    sent_hints: int = 0
+    in_flight: dict[str, int] = field(default_factory=dict)  # by key: its position in ``window``
+    window: SendWindow | None = None  # during a long replay
+    # A write has timed out during the replay, perhaps behind it. Unless the replay lets the link's
+    # queue drain, it could cause hints as fast as it delivers them.
+    is_congested: bool = False
     replay_from_ns: int | None = None  # None until the target is seen alive with hints waiting
     next_page_ns: int = 0
-    page_hints: int = 0  # acknowledged hints of the page in flight
+    page_hints: int = 0  # acknowledged, and not yet reported
     page_bytes: int = 0
     unsent_bytes: int = 0  # estimated from the last page; 0 without a replay
 
@@ -71,6 +78,11 @@ class HintedHandoff:
 
     def has_hint(self, key: str) -> bool:
         return key in self._hint_count_by_key
+
+    @property
+    def is_slower_than_anti_entropy(self) -> bool:
+        settings = self._node.settings
+        return 0 < settings.hint_bytes_per_s < settings.anti_entropy_bytes_per_s
 
     def bytes_to_replay(self, name: NodeId) -> int:
         """Return about how many bytes the replay to ``name`` has yet to send, 0 without one."""
@@ -132,7 +144,9 @@ class HintedHandoff:
         return True
 
     def _add_hint(self, now: Instant, target: NodeId, key: str, *, is_fallback: bool) -> None:
-        hints = self._targets[target].hints
+        of_target = self._targets[target]
+        of_target.is_congested = of_target.window is not None and bool(of_target.in_flight)
+        hints = of_target.hints
         hint = hints.get(key)
         if hint is not None:
             hint.last_missed_write = next(self._node.request_numbers)
@@ -271,7 +285,7 @@ class HintedHandoff:
         if not target.hints or not node.is_alive(name):
             target.replay_from_ns, target.unsent_bytes = None, 0
             return
-        if target.in_flight:
+        if not self._has_room(now.monotonic_ns, target):
             return
         if target.replay_from_ns is None:
             target.replay_from_ns = now.monotonic_ns + self._draw_delay_ns()
@@ -283,25 +297,80 @@ class HintedHandoff:
             node.counters["hint_replays_deferred"] += 1
             target.unsent_bytes = 0
             return
-        size, bytes_per_s, page_bytes_max = 0, 0, PAGE_BYTES
+        bytes_per_s, page_bytes_max = 0, PAGE_BYTES
         if node.settings.hint_bytes_per_s:
             bytes_per_s = max(1, node.settings.hint_bytes_per_s // self._sender_count)
             page_bytes_max = min(PAGE_BYTES, bytes_per_s * PAGE_DURATION_NS // SECOND_NS)
-        deadline_ns = now.monotonic_ns + node.settings.write_timeout_ns
-        for key, hint in target.hints.items():
-            siblings = node.encoded_versions(key)
-            sent = PendingHint(name, key, hint.last_missed_write, len(siblings))
-            number = node.pending.add(sent, deadline_ns, self.on_hint_timeout)
-            node.outbox.batch_after_sync(name, len(siblings)).stores.add(
-                number=number, key=key, siblings=siblings
-            )
-            size += len(siblings)
-            target.in_flight += 1
-            if size >= page_bytes_max or target.in_flight >= self._node.settings.hints_per_page:
-                break
-        target.unsent_bytes = (len(target.hints) - target.in_flight) * size // target.in_flight
+        if target.window is None and self._is_long_replay(target):
+            target.window = node.create_window()
+        size = self._send_page(now.monotonic_ns, name, target, page_bytes_max)
         if bytes_per_s:
             target.next_page_ns = now.monotonic_ns + size * SECOND_NS // bytes_per_s
+        if self._has_room(now.monotonic_ns, target):
+            self.schedule_check(max(now.monotonic_ns, target.next_page_ns))
+
+    def _is_long_replay(self, target: HintsForNode) -> bool:
+        node = self._node
+        sample = islice(target.hints, node.settings.hints_per_page)
+        sizes = [len(node.encoded_versions(key)) for key in sample]
+        return sum(sizes) * len(target.hints) // len(sizes) > node.settings.long_replay_bytes
+
+    def _has_room(self, now_ns: int, target: HintsForNode) -> bool:
+        """Return whether the hints in flight allow another page."""
+        if target.window is None:
+            return not target.in_flight
+        target.window.expire(now_ns)
+        if target.is_congested and target.in_flight:
+            return False
+        # Half of the capacity for background work is left to read repair and anti-entropy.
+        hints_max = max(1, self._node.settings.pending_max // (2 * BACKGROUND_DIVISOR))
+        return target.window.has_room and len(target.in_flight) < min(len(target.hints), hints_max)
+
+    def _send_page(self, now_ns: int, name: NodeId, target: HintsForNode, bytes_max: int) -> int:
+        """Send the oldest hints that are not in flight; return their size."""
+        node, window = self._node, target.window
+        stores: list[dynamo_pb2.Store] = []
+        size = 0
+        for key in filterfalse(target.in_flight.__contains__, target.hints):
+            siblings = node.encoded_versions(key)
+            # The window's timer backs off and allows for the queue, so the deadline follows it.
+            position = target.sent_hints = target.sent_hints + 1
+            due_ns = now_ns
+            if window is not None:
+                window.on_sent(now_ns, position, len(key) + len(siblings))
+                due_ns = window.due_ns or now_ns
+            deadline_ns = due_ns + node.settings.write_timeout_ns
+            sent = PendingHint(name, key, target.hints[key].last_missed_write, len(siblings))
+            number = node.pending.add(sent, deadline_ns, self.on_hint_timeout)
+            stores.append(dynamo_pb2.Store(number=number, key=key, siblings=siblings))
+            size += len(siblings)
+            target.in_flight[key] = position
+            if window is not None and not window.has_room:
+                break
+            if size >= bytes_max or len(stores) >= node.settings.hints_per_page:
+                break
+        target.unsent_bytes = (
+            max(0, len(target.hints) - len(target.in_flight)) * size // len(stores)
+        )
+        if window is not None:
+            self._send_separately(name, stores, window.message_bytes)
+        else:
+            for store in stores:
+                node.outbox.batch_after_sync(name, len(store.siblings)).stores.append(store)
+        return size
+
+    def _send_separately(
+        self, name: NodeId, stores: list[dynamo_pb2.Store], message_bytes: int
+    ) -> None:
+        """Send hints in messages of their own, whose acknowledgements show the link's bandwidth."""
+        message, size = dynamo_pb2.DynamoMessage(), 0
+        for store in stores:
+            message.batch.stores.append(store)
+            size += len(store.siblings)
+            if size >= message_bytes or store is stores[-1]:
+                message.batch.long_replay = not self.is_slower_than_anti_entropy
+                self._node.outbox.send(name, message)
+                message, size = dynamo_pb2.DynamoMessage(), 0
 
     def _draw_delay_ns(self) -> int:
         least, most = self._node.settings.hint_delay_min_ns, self._node.settings.hint_delay_max_ns
@@ -314,6 +383,11 @@ class HintedHandoff:
         if self._keys_to_redirect:
             self._redirect_key(now, hint.key)
         target = self._targets[sender]
+        position = target.in_flight.pop(hint.key)
+        if target.window is not None:
+            target.window.on_acknowledged(now.monotonic_ns, position)
+            if target.is_congested and not target.in_flight:
+                target.window, target.is_congested = self._node.create_window(), False
         stored = target.hints.get(hint.key)
         if stored is not None and stored.last_missed_write == hint.last_missed_write:
             self._remove_hint(sender, hint.key)
@@ -323,13 +397,13 @@ class HintedHandoff:
 
     def on_hint_timeout(self, now: Instant, hint: PendingHint) -> None:
         """Handle a hint delivery that timed out. The hint is kept and sent again later."""
+        del self._targets[hint.target].in_flight[hint.key]
         self._finish_delivery(now, hint.target, self._targets[hint.target])
 
     def _finish_delivery(self, now: Instant, name: NodeId, target: HintsForNode) -> None:
-        target.in_flight -= 1
-        if target.in_flight:
+        if target.in_flight and target.window is None:
             return
-        if target.page_hints:
+        if target.page_hints and (not target.in_flight or target.page_bytes >= PAGE_BYTES):
             delivered = event_pb2.HintsDelivered(
                 target=name, hints=target.page_hints, bytes=target.page_bytes
             )
@@ -357,6 +431,7 @@ class HintedHandoff:
         del target.hints[key]
         if not target.hints:
             target.replay_from_ns, target.unsent_bytes = None, 0
+            target.window = None
         if (name, key) in self._buffered:
             del self._buffered[name, key]
         else:

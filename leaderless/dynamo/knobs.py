@@ -19,6 +19,10 @@ class DynamoKnobs:
     # Replicas are compared many times a second, and in a small store most keys are unchanged.
     contents_cache_keys: int = knob(4_096)
 
+    # The size of a transfer's messages until it has measured the link. New writes wait behind the
+    # first three, and must not time out on a slow link.
+    initial_message_bytes: int = knob(8 * 1024, least=8)
+
     # This bounds the step in which buffered changes are hashed.
     merkle_buffered_keys_max: int = knob(1024)
     # A larger difference between two replicas is unlikely to consist of writes in flight.
@@ -44,6 +48,8 @@ class DynamoKnobs:
     # Queued keys that one step looks at, including those that stay.
     cleanup_keys_per_step: int = knob(1024)
 
+    # A larger replay has a window of pages in flight, instead of one.
+    long_replay_bytes: int = knob(64 * 1024, least=0)
     hints_per_page: int = knob(128)
     # The most hints that one step redirects, expires or takes from the buffer.
     hints_per_step: int = knob(256)

@@ -19,6 +19,7 @@ Tree nodes are numbered from the root (0) down, level by level, as in a heap.
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from functools import reduce
 from hashlib import blake2b
 from operator import xor
@@ -140,6 +141,16 @@ class MerkleForest:
         self._trees: defaultdict[int, MerkleTree] = defaultdict(MerkleTree)
         self._buffered: dict[str, bytes] = {}
         self._buffered_bytes = 0
+        self._watchers: dict[object, set[str]] = {}
+
+    @contextmanager
+    def watch_changes(self) -> Iterator[set[str]]:
+        """Yield a set that collects the keys that change from now on."""
+        token = object()
+        try:
+            yield self._watchers.setdefault(token, set())
+        finally:
+            del self._watchers[token]
 
     def load(self, stored: Mapping[str, bytes]) -> None:
         """Build the Merkle trees from all stored keys and their encoded versions in one pass."""
@@ -152,6 +163,9 @@ class MerkleForest:
 
     def update(self, key: str, encoded: bytes) -> None:
         """Record the new versions of ``key``; empty if it was removed."""
+        if self._watchers:
+            for changed_keys in list(self._watchers.values()):
+                changed_keys.add(key)
         buffered = self._buffered
         if key not in buffered:
             self._buffered_bytes += len(encoded)

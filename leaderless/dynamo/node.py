@@ -16,6 +16,7 @@ from leaderless.dynamo.ring import Ring, TargetReplicas
 from leaderless.dynamo.settings import DynamoSettings, Purge
 from leaderless.v1 import dynamo_pb2
 from replication.errors import OperationError, Overloaded, QuorumTimeout, QuorumUnreachable
+from replication.node.flow_control import SendWindow
 from replication.node.messages import pack_result, wrap_event
 from replication.protocol import (
     Effect,
@@ -44,6 +45,8 @@ from replication.values.versions import (
 
 # Background work stops when ``pending_max / BACKGROUND_DIVISOR`` requests are pending.
 BACKGROUND_DIVISOR: Final = 4
+# The least silence after which a transfer counts as interrupted.
+TRANSFER_TIMEOUT_NS: Final = 500_000_000
 
 # Counters of a node's status since it started, in the order of the report.
 COUNTERS = (
@@ -293,6 +296,7 @@ class Node:
     # Kept to detect resurrected keys.
     purged_vectors: dict[str, VersionVector] = field(default_factory=dict)
     purged_timestamps_ns: dict[str, int] = field(default_factory=dict)  # for last-write-wins
+    receives_bulk_until_ns: int | None = None  # see ``note_bulk_data``
     timer_lag_ns: int = 0  # how late the last timer fired
     replica_times: ResponseTimes = field(default_factory=ResponseTimes)  # of stores and loads
     coordinator_times: ResponseTimes = field(default_factory=ResponseTimes)  # of forwards
@@ -302,6 +306,18 @@ class Node:
     forward_replies: OrderedDict[Origin, dynamo_pb2.Forwarded | None] = field(
         default_factory=OrderedDict
     )
+
+    def create_window(self) -> SendWindow:
+        """Return the flow control for one transfer of hints, repairs or partitions."""
+        message_bytes = self.settings.initial_message_bytes
+        return SendWindow(TRANSFER_TIMEOUT_NS, initial_message_bytes=message_bytes)
+
+    def note_bulk_data(self, now_ns: int) -> None:
+        """Record that many hints or partitions are arriving. Anti-entropy waits for their end."""
+        self.receives_bulk_until_ns = now_ns + TRANSFER_TIMEOUT_NS
+
+    def is_receiving_bulk_data(self, now_ns: int) -> bool:
+        return self.receives_bulk_until_ns is not None and now_ns < self.receives_bulk_until_ns
 
     def start_retransmit_timer(self, now_ns: int, number: int) -> None:
         """Start the timer that resends the unanswered requests of pending operation ``number``."""

@@ -3,13 +3,14 @@
 from bisect import bisect_right
 from collections import Counter
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
 from leaderless.dynamo.merkle import key_digest
 from leaderless.dynamo.node import Node
 from leaderless.dynamo.paxos import Acceptors
 from leaderless.v1 import dynamo_pb2
+from replication.node.flow_control import BACKOFF_FACTOR_MAX, SendWindow
 from replication.protocol import SECOND_NS, Instant, NodeId
 from replication.values.tokens import hash_position
 from replication.values.versions import decode
@@ -18,6 +19,10 @@ from replication.values.versions import decode
 KNOWN_BYTES_MAX: Final = 1024 * 1024
 RESEND_INTERVAL_NS: Final = 500_000_000
 UNANSWERED_MAX: Final = 3  # unanswered requests to an owner before it is skipped, if not needed
+# An owner gets one more concurrent request for each such part of its round trip. Nearby, more
+# requests would only wait for its CPU, ahead of the clients.
+ROUND_TRIP_NS_PER_REQUEST: Final = 4_000_000
+REQUESTS_PER_STEP_MAX: Final = 4  # to one owner
 
 
 @dataclass(slots=True)
@@ -30,6 +35,53 @@ class _FetchProgress:
     after_key: str = ""
     done: bool = False
     resend_ns: int = 0  # when to resend the request, once it was sent
+    attempts: int = 0  # of this request
+    sent_ns: int = 0  # of the first attempt
+    asked_bytes: int = 0
+    position: int = 0  # in the owner's window
+    charged_bytes: int = 0  # the expected size, which already counts toward the rate limit
+
+
+@dataclass(slots=True)
+class _Owner:
+    """The requests to one old owner."""
+
+    window: SendWindow
+    in_flight: dict[int, _FetchProgress] = field(default_factory=dict)  # by number
+    requests: int = 0
+    timeouts: int = 0  # rounds of requests that it has missed since its last reply
+    round_trip_ns: int | None = None  # the shortest
+    # How much of the requested size its recent chunks had. Small or known partitions have little.
+    fill: float = 1.0
+
+    @property
+    def unanswered(self) -> int:
+        return self.timeouts + bool(self.in_flight)
+
+    def has_room(self, is_large: bool) -> bool:
+        if not self.in_flight:
+            return True
+        if not is_large or self.timeouts or self.round_trip_ns is None:
+            return False
+        is_distant = len(self.in_flight) <= self.round_trip_ns // ROUND_TRIP_NS_PER_REQUEST
+        return is_distant and self.window.has_room
+
+    def expire(self, now_ns: int) -> None:
+        self.window.expire(now_ns)
+        waiting = {n: fetch for n, fetch in self.in_flight.items() if now_ns < fetch.resend_ns}
+        if self.in_flight and not waiting:
+            self.timeouts += 1
+        self.in_flight = waiting
+
+    def on_answer(self, now_ns: int, fetch: _FetchProgress, size: int) -> None:
+        del self.in_flight[fetch.number]
+        self.timeouts = 0
+        self.fill = (3 * self.fill + size / fetch.asked_bytes) / 4
+        if fetch.attempts == 1:
+            self.window.correct_size(fetch.position, size)
+            self.window.on_acknowledged(now_ns, fetch.position)
+        round_trip_ns = now_ns - fetch.sent_ns
+        self.round_trip_ns = min(round_trip_ns, self.round_trip_ns or round_trip_ns)
 
 
 class PartitionTransfers:
@@ -41,8 +93,8 @@ class PartitionTransfers:
     epoch. Meanwhile new writes go to both old and new owners (``QuorumRequirement``).
 
     Each key is sent about once: owners take turns on a partition, and a request has the digests of
-    the keys that the new owner has already. This starts after the first ``transfer_chunk_bytes``,
-    since a smaller transfer is limited by round trips, not by bytes.
+    the keys that the new owner has already. A distant owner is asked for several partitions at a
+    time, with flow control. Both start once the transfer seems to exceed ``transfer_chunk_bytes``.
 
     Requests and merges are idempotent, so an interrupted transfer resumes where it stopped. Each
     old owner is asked separately: a dead one does not delay the others.
@@ -62,8 +114,8 @@ class PartitionTransfers:
         self._sources: list[_FetchProgress] = []
         self._required_sources = 0
         self._replaced: set[NodeId] = set()
-        self._in_flight: dict[NodeId, _FetchProgress] = {}  # requests in flight, one per old owner
-        self._unanswered_counts: Counter[NodeId] = Counter()  # requests since the last reply
+        self._owners: dict[NodeId, _Owner] = {}
+        self._is_large = False
         self._next_request_ns = 0  # when the throttle allows the next request
         self.due_ns: int | None = None
         self._keys_received = self._bytes_received = 0
@@ -91,56 +143,100 @@ class PartitionTransfers:
         ]
         self._required_sources, self._replaced = required, {*replaced}
         self._keys_received = self._bytes_received = 0
-        self._in_flight, self._unanswered_counts = {}, Counter()
+        names = dict.fromkeys(source.node for source in self._sources)
+        self._owners = {name: _Owner(self._node.create_window()) for name in names}
+        self._is_large = False
         self._next_request_ns = self.due_ns = now.monotonic_ns
         self.wake(now)
 
     def stop_fetching(self) -> None:
-        self._sources, self._in_flight, self.due_ns = [], {}, None
+        self._sources, self._owners, self.due_ns = [], {}, None
 
     def wake(self, now: Instant) -> None:
         """Request the next chunks of partition data, and resend requests that timed out."""
         now_ns = now.monotonic_ns
         if self.due_ns is None or now_ns < self.due_ns:
             return
-        self._in_flight = {
-            owner: source for owner, source in self._in_flight.items() if now_ns < source.resend_ns
-        }
+        for owner in self._owners.values():
+            owner.expire(now_ns)
         fetches = self._open_fetches_by_owner()
         if not fetches:
             partitions = len({source.partition for source in self._sources})
             self.stop_fetching()
             self._on_finished(now, partitions, self._keys_received, self._bytes_received)
             return
-        idle = [owner for owner in fetches if owner not in self._in_flight]
         if now_ns >= self._next_request_ns:
-            for owner in idle:
-                self._request_chunk(now_ns, fetches[owner])
-        times = [source.resend_ns for source in self._in_flight.values()]
-        if idle and now_ns < self._next_request_ns:
+            for name, of_owner in fetches.items():
+                self._request_chunks(now_ns, self._owners[name], of_owner)
+        owners = self._owners.values()
+        times = [fetch.resend_ns for owner in owners for fetch in owner.in_flight.values()]
+        has_room = any(self._owners[name].has_room(self._is_large) for name in fetches)
+        if has_room and now_ns < self._next_request_ns:
             times.append(self._next_request_ns)
         self.due_ns = min(times)
 
-    def _request_chunk(self, now_ns: int, fetches: list[_FetchProgress]) -> None:
+    def _request_chunks(self, now_ns: int, owner: _Owner, fetches: list[_FetchProgress]) -> None:
         """Continue the first of one owner's ``fetches`` that no other owner is answering."""
-        avoids_duplicates = self._bytes_received > self._node.settings.transfer_chunk_bytes
-        busy = set()
-        for owner, other in self._in_flight.items():
-            # An owner that has missed a request may be dead, so the others do not wait for it.
-            if avoids_duplicates and self._unanswered_counts[owner] == 1:
-                busy.add(other.partition)
-        source = next((fetch for fetch in fetches if fetch.partition not in busy), None)
-        if source is None:
-            return
-        self._in_flight[source.node] = source
-        source.resend_ns = now_ns + RESEND_INTERVAL_NS
-        self._unanswered_counts[source.node] += 1
+        if self._is_large:
+            busy: set[int] = set()
+            for other in self._owners.values():
+                # An owner that has missed a request may be dead, so the others do not wait for it.
+                if not other.timeouts:
+                    busy.update(fetch.partition for fetch in other.in_flight.values())
+            fetches = [fetch for fetch in fetches if fetch.partition not in busy]
+            # Missing data comes first. What another owner has sent only needs to be compared.
+            taken = {each.partition for each in self._sources if each.done or each.after_key}
+            fetches.sort(key=lambda fetch: fetch.partition in taken and not fetch.after_key)
+        for fetch in fetches[:REQUESTS_PER_STEP_MAX]:
+            if owner.has_room(self._is_large):
+                self._request_chunk(now_ns, owner, fetch)
+
+    def _request_chunk(self, now_ns: int, owner: _Owner, fetch: _FetchProgress) -> None:
         pull = dynamo_pb2.Pull(
-            partition=source.partition, after=source.after_key, number=source.number
+            partition=fetch.partition, after=fetch.after_key, number=fetch.number
         )
-        if avoids_duplicates:
+        if self._is_large:
+            pull.bytes_max = owner.window.message_bytes
             self._add_known_digests(pull)
-        self._send_pull(source.node, pull)
+        fetch.attempts += 1
+        fetch.resend_ns = now_ns + RESEND_INTERVAL_NS
+        if fetch.attempts == 1:
+            fetch.sent_ns, fetch.asked_bytes = now_ns, self._chunk_bytes(pull)
+            if self._is_large:
+                self._add_to_window(now_ns, owner, fetch)
+        elif self._is_large and owner.round_trip_ns is not None:
+            factor = min(2 ** (fetch.attempts - 1), BACKOFF_FACTOR_MAX)
+            fetch.resend_ns = now_ns + factor * RESEND_INTERVAL_NS
+        owner.in_flight[fetch.number] = fetch
+        self._send_pull(fetch.node, pull)
+
+    def _add_to_window(self, now_ns: int, owner: _Owner, fetch: _FetchProgress) -> None:
+        expected_bytes = max(1, round(owner.fill * fetch.asked_bytes))
+        fetch.position = owner.requests = owner.requests + 1
+        owner.window.on_sent(now_ns, fetch.position, expected_bytes)
+        fetch.resend_ns = max(fetch.resend_ns, owner.window.due_ns or 0)
+        if owner.in_flight:
+            fetch.resend_ns += RESEND_INTERVAL_NS  # it waits behind the others
+            fetch.charged_bytes = expected_bytes
+            self._charge(now_ns, expected_bytes)
+
+    def _charge(self, now_ns: int, size: int) -> None:
+        """Delay the next request. All old owners share the rate limit, so their delays add up."""
+        rate = self._node.settings.transfer_bytes_per_s
+        self._next_request_ns = max(self._next_request_ns, now_ns) + size * SECOND_NS // rate
+
+    def _chunk_bytes(self, pull: dynamo_pb2.Pull) -> int:
+        settings = self._node.settings
+        return min(settings.transfer_chunk_bytes, pull.bytes_max or settings.initial_message_bytes)
+
+    def _seems_large(self) -> bool:
+        """Return whether the partitions so far suggest more than ``transfer_chunk_bytes``."""
+        chunk_bytes = self._node.settings.transfer_chunk_bytes
+        done = sum(source.done for source in self._sources)
+        partitions = len({source.partition for source in self._sources})
+        expected_bytes = self._bytes_received * max(1, partitions / max(1, done))
+        # A few small keys are too small a sample.
+        return self._bytes_received > chunk_bytes // 16 and expected_bytes > chunk_bytes
 
     def _add_known_digests(self, pull: dynamo_pb2.Pull) -> None:
         replica, after, size = self._node.replica, pull.after, 0
@@ -162,7 +258,7 @@ class PartitionTransfers:
         alive, responsive = {}, {}
         for owner in dict.fromkeys(source.node for source in self._sources):
             alive[owner] = self._node.is_alive(owner)
-            responsive[owner] = self._unanswered_counts[owner] < UNANSWERED_MAX
+            responsive[owner] = self._owners[owner].unanswered < UNANSWERED_MAX
         lost = {node for node in self._replaced if not (alive.get(node) or responsive.get(node))}
         complete: Counter[int] = Counter()
         possible: Counter[int] = Counter()
@@ -181,9 +277,10 @@ class PartitionTransfers:
 
     def on_chunk(self, now: Instant, sender: NodeId, chunk: dynamo_pb2.Chunk) -> None:
         """Store a received chunk of partition data, and request more within the rate limit."""
-        source = self._in_flight.get(sender)
-        if source is None or chunk.number != source.number:
+        owner = self._owners.get(sender)
+        if owner is None or chunk.number not in owner.in_flight:
             return  # possibly of an earlier ring, whose data is no longer complete
+        source = owner.in_flight[chunk.number]
         for moved in chunk.keys:
             if moved.siblings:
                 self._node.merge(moved.key, decode(moved.siblings), moved.siblings)
@@ -195,13 +292,13 @@ class PartitionTransfers:
         self._node.counters["transfer_bytes"] += size
         if chunk.last or chunk.keys:
             source.after_key = chunk.last or chunk.keys[-1].key
+        owner.on_answer(now.monotonic_ns, source, size)
+        self._charge(now.monotonic_ns, size - source.charged_bytes)
         source.done, source.number = chunk.done, next(self._node.request_numbers)
-        del self._in_flight[sender]
-        self._unanswered_counts[sender] = 0
-        rate = self._node.settings.transfer_bytes_per_s
-        # All old owners share the limit: the delays of chunks that arrive together add up.
-        begin_ns = max(self._next_request_ns, now.monotonic_ns)
-        self._next_request_ns = begin_ns + size * SECOND_NS // rate
+        source.attempts = source.charged_bytes = 0
+        self._is_large = self._is_large or self._seems_large()
+        if self._is_large:
+            self._node.note_bulk_data(now.monotonic_ns)
         self.due_ns = now.monotonic_ns
         self.wake(now)
 
@@ -211,9 +308,9 @@ class PartitionTransfers:
         end = bisect_right(keys, pull.until) if pull.until else len(keys)
         known = frozenset(pull.known)
         chunk = dynamo_pb2.Chunk(number=pull.number)
-        size = 0
+        size, size_max = 0, self._chunk_bytes(pull)
         for position in range(bisect_right(keys, pull.after), end):
-            if size > self._node.settings.transfer_chunk_bytes:
+            if size > size_max:
                 return chunk
             key = keys[position]
             encoded = self._node.replica.encoded_versions(key)

@@ -141,6 +141,9 @@ class Batch(_message.Message):
     FORWARDED_FIELD_NUMBER: _builtins.int
     PURGES_FIELD_NUMBER: _builtins.int
     PURGED_FIELD_NUMBER: _builtins.int
+    LONG_REPLAY_FIELD_NUMBER: _builtins.int
+    long_replay: _builtins.bool
+    """the stores are among many hints, which anti-entropy would send again"""
     @_builtins.property
     def stores(self) -> _containers.RepeatedCompositeFieldContainer[Global___Store]: ...
     @_builtins.property
@@ -176,10 +179,11 @@ class Batch(_message.Message):
         forwarded: _abc.Iterable[Global___Forwarded] | None = ...,
         purges: _abc.Iterable[Global___Purge] | None = ...,
         purged: _abc.Iterable[Global___Purged] | None = ...,
+        long_replay: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["forwarded", b"forwarded", "forwards", b"forwards", "loaded", b"loaded", "loads", b"loads", "purged", b"purged", "purges", b"purges", "repaired", b"repaired", "repairs", b"repairs", "stored", b"stored", "stores", b"stores"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["forwarded", b"forwarded", "forwards", b"forwards", "loaded", b"loaded", "loads", b"loads", "long_replay", b"long_replay", "purged", b"purged", "purges", b"purges", "repaired", b"repaired", "repairs", b"repairs", "stored", b"stored", "stores", b"stores"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -482,10 +486,16 @@ class AntiEntropy(_message.Message):
     SYNCS_FIELD_NUMBER: _builtins.int
     FULL_FIELD_NUMBER: _builtins.int
     DECLINED_FIELD_NUMBER: _builtins.int
+    NUMBER_FIELD_NUMBER: _builtins.int
+    ACKNOWLEDGED_FIELD_NUMBER: _builtins.int
     full: _builtins.bool
     """the message has reached its size limit, so more may follow"""
     declined: _builtins.bool
     """another peer is repairing the sender: send no more of this exchange"""
+    number: _builtins.int
+    """set for flow control in a large repair: acknowledge this message"""
+    acknowledged: _builtins.int
+    """the `number` of a message that has arrived"""
     @_builtins.property
     def roots(self) -> Global___MerkleRoots: ...
     @_builtins.property
@@ -509,10 +519,12 @@ class AntiEntropy(_message.Message):
         syncs: _abc.Iterable[Global___KeySync] | None = ...,
         full: _builtins.bool = ...,
         declined: _builtins.bool = ...,
+        number: _builtins.int = ...,
+        acknowledged: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["compared", b"compared", "roots", b"roots"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["compared", b"compared", "declined", b"declined", "doubts", b"doubts", "full", b"full", "keys", b"keys", "ranges", b"ranges", "roots", b"roots", "syncs", b"syncs"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["acknowledged", b"acknowledged", "compared", b"compared", "declined", b"declined", "doubts", b"doubts", "full", b"full", "keys", b"keys", "number", b"number", "ranges", b"ranges", "roots", b"roots", "syncs", b"syncs"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -1073,11 +1085,14 @@ class Pull(_message.Message):
     NUMBER_FIELD_NUMBER: _builtins.int
     KNOWN_FIELD_NUMBER: _builtins.int
     UNTIL_FIELD_NUMBER: _builtins.int
+    BYTES_MAX_FIELD_NUMBER: _builtins.int
     partition: _builtins.int
     after: _builtins.str
     number: _builtins.int
     until: _builtins.str
     """the last key that `known` covers; empty: it covers all"""
+    bytes_max: _builtins.int
+    """the chunk ends once it exceeds this size; 0: the initial size"""
     @_builtins.property
     def known(self) -> _containers.RepeatedScalarFieldContainer[_builtins.int]:
         """digests of the sender's keys after `after`: omit these versions"""
@@ -1090,10 +1105,11 @@ class Pull(_message.Message):
         number: _builtins.int = ...,
         known: _abc.Iterable[_builtins.int] | None = ...,
         until: _builtins.str = ...,
+        bytes_max: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["after", b"after", "known", b"known", "number", b"number", "partition", b"partition", "until", b"until"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["after", b"after", "bytes_max", b"bytes_max", "known", b"known", "number", b"number", "partition", b"partition", "until", b"until"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -135,6 +135,24 @@ class SendWindow:
         )
         self.inflight_bytes += size
 
+    def correct_size(self, position: int, size: int) -> None:
+        """Replace the size that a receiver expected for a response, before acknowledging it."""
+        expected = self._inflight.get(position)
+        if expected is None:
+            return
+        change = size - expected.size
+        self.inflight_bytes += change
+        self._inflight[position] = expected._replace(
+            size=size, burst_bytes=expected.burst_bytes + change
+        )
+        for later, message in self._inflight.items():
+            if later > position:
+                burst_change = change if message.sent_ns == expected.sent_ns else 0
+                self._inflight[later] = message._replace(
+                    bytes_ahead=message.bytes_ahead + change,
+                    burst_bytes=message.burst_bytes + burst_change,
+                )
+
     def on_acknowledged(self, now_ns: int, position: int) -> None:
         """Record that all messages up to and including ``position`` have arrived."""
         message = None

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.support.harness.catch_up import MECHANISMS, draw_case, simulate_case
+from tests.support.harness.catch_up import MECHANISMS, Case, draw_case, simulate_case
 
 pytestmark = pytest.mark.long
 
@@ -15,3 +15,39 @@ def test_a_node_catches_up_within_the_limits_of_its_link(mechanism, seed):
     case = draw_case(mechanism, seed)
     outcome = simulate_case(case, invariants=True)
     assert outcome.is_within_limits, (case, outcome)
+
+
+@pytest.mark.parametrize(
+    "case",
+    [
+        # A full append of 1 MiB would take this link 3.5 s.
+        Case("raft-log", "crash", 300_000, 1, 1_500_000, 15_000, load=0.3),
+        Case("primary_backup-log", "crash", 300_000, 1, 1_500_000, 15_000, load=0.3),
+        # A full page would take longer than a heartbeat.
+        Case("multi_leader-snapshot", "wipe", 600_000, 1, 1_500_000, 15_000, load=0),
+    ],
+    ids=lambda case: case.mechanism,
+)
+def test_the_default_message_sizes_work_on_a_slow_link(case):
+    outcome = simulate_case(case, invariants=True)
+    assert outcome.is_within_limits, outcome
+
+
+@pytest.mark.parametrize(
+    "mechanism", [name for name in MECHANISMS if name.startswith(("multi", "dynamo", "epaxos"))]
+)
+def test_the_limits_hold_with_two_writing_nodes_and_reordered_messages(mechanism):
+    absence = MECHANISMS[mechanism].absences[-1]
+    case = Case(
+        mechanism,
+        absence,
+        500_000,
+        80,
+        1_500_000,
+        10_000,
+        0.25,
+        jitter_ms=20,
+        writes_everywhere=True,
+    )
+    outcome = simulate_case(case, invariants=True)
+    assert outcome.is_within_limits, outcome

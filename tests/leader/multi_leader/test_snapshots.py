@@ -1,6 +1,6 @@
 """Snapshot transfer to a leader that lags beyond the start of the log."""
 
-from itertools import groupby, product
+from itertools import groupby, pairwise, product
 
 import pytest
 
@@ -99,13 +99,53 @@ def test_delayed_and_duplicated_pages_change_nothing() -> None:
     leaders.run(50 * MS, drop=pages_from(3))
     for envelope in reversed(late):
         leaders.receive(envelope.to, envelope.sender, envelope.message)
-    leaders.run(150 * MS)
+    leaders.run(250 * MS)  # the retransmissions have backed off
     assert visible_key_count(leaders, "n3") == 6
     for envelope in late:
         leaders.receive(envelope.to, envelope.sender, envelope.message)
     leaders.write("n1", "k0", b"newer", "one")
     leaders.run(50 * MS)
     assert leaders.read("n3", "k0") == [b"newer"]
+
+
+def test_a_lost_page_is_resent_less_and_less_often() -> None:
+    leaders = cluster_with_lagging_n3()
+    sent_ns = []
+
+    def drop_page(envelope: Envelope) -> bool:
+        is_dropped = pages_from(5)(envelope)
+        if is_dropped and envelope.sender == "n1":
+            sent_ns.append(leaders.now_ns)
+        return is_dropped
+
+    leaders.run(SECOND, drop=drop_page)
+    first, second, third, *_ = (later - earlier for earlier, later in pairwise(sent_ns))
+    assert first < second < third
+
+
+def test_another_leader_takes_over_from_a_sender_that_gets_no_answers() -> None:
+    leaders = cluster_with_lagging_n3()
+    leaders.run(100 * MS, drop=pages_from(3))
+    [source] = leaders.cores["n1"].peers["n3"].sources[:1]
+
+    def is_lost(envelope: Envelope) -> bool:
+        is_page = envelope.sender == source and pages_from(3)(envelope)
+        return is_page or (envelope.sender, envelope.to) == ("n3", source)
+
+    leaders.run(SECOND, drop=is_lost)
+    assert visible_key_count(leaders, "n3") == 6
+
+
+def test_a_stalled_transfer_keeps_a_bounded_part_of_the_log() -> None:
+    leaders = cluster_with_lagging_n3()
+    leaders.run(100 * MS, drop=pages_from(3))
+    for _ in range(30):
+        leaders.write("n1", "k0", b"v", "one")
+    leaders.run(100 * MS, drop=pages_from(3))
+    core = leaders.cores["n1"]
+    first_kept = core.log.applied[core.origin] - (1 + 2 * 6)
+    assert core.log.has_records_after(core.origin, first_kept)
+    assert not core.log.has_records_after(core.origin, first_kept - 1)
 
 
 def test_a_snapshot_does_not_resurrect_a_deleted_key() -> None:

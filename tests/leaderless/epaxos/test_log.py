@@ -46,3 +46,14 @@ def test_a_state_transfer_survives_a_restart_of_either_end(restarted):
     cluster.start(restarted)
     cluster.run(SECOND)
     assert cluster.values("k0") == [b"%100d" % 10] * 3
+
+
+def test_a_state_transfer_keeps_the_instances_that_follow_its_snapshot():
+    cluster = EPaxosCluster(checkpoint_commands=1, log_instances_max=1, chunk_bytes=1)
+    write_without_n3(cluster, 10)
+    cluster.run(50 * MS, lambda envelope: envelope.message.state_chunk.position == 3)
+    for step in range(1, 6):
+        cluster.answer("n1", put("later", b"%d" % step, "d", step), WITHOUT_N3)
+    cluster.run(SECOND)
+    assert cluster.values("later") == [b"5"] * 3
+    assert cluster.counter("n3", "snapshots_installed") == 1

@@ -94,6 +94,9 @@ class Case:
     value_bytes: int
     load: float  # the fraction of a link that new values take
     seed: int = 1
+    jitter_ms: int = 0
+    loss: float = 0
+    writes_everywhere: bool = False  # to the nodes in turn, instead of one
 
     def limit_s(self, missing_bytes: int) -> float:
         transfer_s = missing_bytes / (self.bytes_per_s * (1 - self.load))
@@ -165,10 +168,11 @@ def _plan(case: Case) -> Plan:
 class _Writer:
     """Writes new keys to ``nodes``, each until it is acknowledged."""
 
-    def __init__(self, system: System, value_bytes: int) -> None:
+    def __init__(self, system: System, case: Case) -> None:
         self._clock = system.clock
         self._connection = system.connect("c1", self)
-        self._value = bytes(value_bytes)
+        self._value = bytes(case.value_bytes)
+        self._writes_everywhere = case.writes_everywhere
         self.nodes = ["n1", "n2", "n3"]
         self._node = "n1"  # it acknowledged the last write
         self.started = 0
@@ -179,6 +183,8 @@ class _Writer:
         key = f"k{self.started}"
         write_id = storage_pb2.WriteId(client_id=key, sequence=1)
         request = storage_pb2.PutRequest(key=key, value=self._value, write_id=write_id)
+        if self._writes_everywhere:
+            self._node = self.nodes[self.started % len(self.nodes)]
         self._submit(self._node if self._node in self.nodes else "n1", request)
 
     def _submit(self, node: str, request: storage_pb2.PutRequest) -> None:
@@ -215,7 +221,7 @@ class _Writer:
 async def _run(case: Case, system: System) -> Outcome:
     try:
         await system.start()
-        writer = _Writer(system, case.value_bytes)
+        writer = _Writer(system, case)
         await _miss_data(case, system, writer)
         return await _measure_return(case, system, writer)
     finally:
@@ -258,7 +264,8 @@ async def _measure_return(case: Case, system: System, writer: _Writer) -> Outcom
 
     start_ns, bytes_before = await read_counters()
     delay_ns = case.round_trip_ms * 500_000
-    await system.set_links(_rules(node, bytes_per_s=case.bytes_per_s, delay_ns=delay_ns))
+    faults = {"delay_ns": delay_ns, "jitter_ns": case.jitter_ms * 1_000_000, "loss": case.loss}
+    await system.set_links(_rules(node, bytes_per_s=case.bytes_per_s, **faults))
     if case.absence != "partition":
         await system.start_node(node)
     # A real node may receive data before it is seen to be up, so its start counts too.

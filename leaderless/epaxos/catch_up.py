@@ -51,7 +51,19 @@ class CatchUp:
             self._outstanding = replica.start_backoff()
         elif not self._outstanding.expired(replica.now_ns):
             return
-        request = epaxos_pb2.FetchCommits(instances=missing)
+        self._send_request(source, epaxos_pb2.FetchCommits(instances=missing))
+
+    def _send_request(self, source: int, request: epaxos_pb2.FetchCommits) -> None:
+        """Send ``request``, without asking again for large batches whose commit was missed."""
+        replica = self._replica
+        for instance_id in request.instances:
+            instance = replica.log.instances.get(instance_id)
+            if (
+                instance
+                and instance.batch
+                and len(instance.batch.data) > replica.settings.refetched_bytes_max
+            ):
+                request.without_batch.append(instance_id)
         replica.send([source], EPaxosMessage(fetch_commits=request))
 
     def _missing(self, source: int, count_max: int) -> list[list[InstanceId]]:
@@ -63,6 +75,7 @@ class CatchUp:
         """Send about ``chunk_bytes`` of the commits, or report that one of them is truncated."""
         replica = self._replica
         answer, size = epaxos_pb2.FetchedCommits(number=request.number), 0
+        known = set(request.without_batch)
         size_max = min(
             replica.settings.chunk_bytes, request.bytes_max or replica.settings.backlog_bytes
         )
@@ -73,7 +86,7 @@ class CatchUp:
                 replica.send([sender], EPaxosMessage(truncated=truncated))
                 return
             if instance and instance.phase == COMMITTED and size < size_max:
-                answer.commits.append(instance.as_commit())
+                answer.commits.append(instance.as_commit(with_batch=instance_id not in known))
                 size += answer.commits[-1].ByteSize()
         if not request.number and size >= replica.settings.backlog_bytes:
             answer = epaxos_pb2.FetchedCommits(commit_bytes=size // len(answer.commits))
@@ -123,7 +136,7 @@ class CatchUp:
             backlog.requests[number] = instances
             window.on_sent(replica.now_ns, number, len(instances) * backlog.commit_bytes)
             fetch = epaxos_pb2.FetchCommits(instances=instances, number=number, bytes_max=bytes_max)
-            replica.send([backlog.source], EPaxosMessage(fetch_commits=fetch))
+            self._send_request(backlog.source, fetch)
         if not window.inflight_bytes:
             # The link may have changed by the next backlog.
             del self._windows[backlog.source]

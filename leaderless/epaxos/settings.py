@@ -46,6 +46,7 @@ class EPaxosSettings:
     chunk_bytes: int = setting(256 * 1024, "largest message that catches up a lagging replica")
     # More missing commits are fetched with flow control, at first in messages of half this size.
     backlog_bytes: int = knob(32 * 1024)
+    refetched_bytes_max: int = knob(1024)  # a larger batch that a replica has is not fetched again
     fetched_instances_max: int = knob(256)  # per coordinator, in one request
     recoveries_max: int = knob(256)  # per coordinator, at a time
     checkpoint_slots_max: int = knob(4096)  # bounds the pause that one checkpoint causes

@@ -700,22 +700,28 @@ class FetchCommits(_message.Message):
     INSTANCES_FIELD_NUMBER: _builtins.int
     NUMBER_FIELD_NUMBER: _builtins.int
     BYTES_MAX_FIELD_NUMBER: _builtins.int
+    WITHOUT_BATCH_FIELD_NUMBER: _builtins.int
     number: _builtins.int
     """of a request with flow control, from 1"""
     bytes_max: _builtins.int
     """with `number`: the answer ends once it has this size"""
     @_builtins.property
     def instances(self) -> _containers.RepeatedScalarFieldContainer[_builtins.int]: ...
+    @_builtins.property
+    def without_batch(self) -> _containers.RepeatedScalarFieldContainer[_builtins.int]:
+        """of `instances`: the sender has their batches"""
+
     def __init__(
         self,
         *,
         instances: _abc.Iterable[_builtins.int] | None = ...,
         number: _builtins.int = ...,
         bytes_max: _builtins.int = ...,
+        without_batch: _abc.Iterable[_builtins.int] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["bytes_max", b"bytes_max", "instances", b"instances", "number", b"number"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["bytes_max", b"bytes_max", "instances", b"instances", "number", b"number", "without_batch", b"without_batch"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

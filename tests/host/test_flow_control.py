@@ -82,3 +82,17 @@ def test_the_timeout_doubles_until_a_new_message_is_acknowledged():
     assert window.due_ns == now_ns + timeouts_ns[-1]
     window.on_acknowledged(now_ns, 2)
     assert window.due_ns == now_ns + timeouts_ns[0]
+
+
+def test_a_corrected_size_gives_the_estimates_of_the_true_size():
+    exact, corrected = SendWindow(10**9), SendWindow(10**9)
+    sizes = [100, 200_000, 50, 90_000]
+    for position, size in enumerate(sizes):
+        exact.on_sent(0, position, size)
+        corrected.on_sent(0, position, 30_000)
+    for position, size in enumerate(sizes):
+        corrected.correct_size(position, size)
+        for window in (exact, corrected):
+            window.on_acknowledged(10**8 + position * 10**7, position)
+        assert corrected.window_bytes == exact.window_bytes
+    assert corrected.inflight_bytes == 0

@@ -125,7 +125,6 @@ class RepairQueue:
             window.on_acknowledged(now_ns, number)
             if not window.inflight_bytes and peer not in self._backlogs:
                 del self._windows[peer]
-            self.wake(now_ns)
 
     def wake_at(self) -> int | None:
         return min(map(self._ready_ns, self._backlogs)) if self._backlogs else None
@@ -166,6 +165,7 @@ class RepairQueue:
             self._windows[peer] = self._node.create_window()
         if window := self._windows.get(peer):
             message.number = next(self._numbers)
+            size = message.ByteSize()
             window.on_sent(now_ns, message.number, size)
         rate = self._node.settings.anti_entropy_bytes_per_s
         begin_ns = max(self._next_send_ns, now_ns - BURST_NS)

@@ -97,7 +97,8 @@ def test_no_snapshot_is_faster_than_its_link(backend, settings):
 
 
 def test_a_snapshot_that_answers_an_abandoned_request_has_no_exact_time():
-    first, *_ = simulated("epaxos", SHORT_EPAXOS_LOG, CRASH, SLOW_LINKS).snapshots
+    slower_links = SLOW_LINKS | {"bandwidth": "30KB/s"}
+    first, *_ = simulated("epaxos", SHORT_EPAXOS_LOG, CRASH, slower_links).snapshots
     assert first.lower_bounds == ["duration_ns"]
 
 

@@ -274,7 +274,8 @@ async def _measure_return(case: Case, system: System, writer: _Writer) -> Outcom
     tasks = [asyncio.create_task(writer.write_steadily(case.load * case.bytes_per_s))]
     if case.absence == "replace":
         request = replace_member_request("n3", node)
-        tasks.append(asyncio.create_task(system.command("n1", request, GIVE_UP_RATIO * limit_s)))
+        leader = (await system.statuses(["n1"]))["n1"].leader or "n1"
+        tasks.append(asyncio.create_task(system.command(leader, request, GIVE_UP_RATIO * limit_s)))
     try:
         while True:
             await asyncio.sleep(limit_s / 100)

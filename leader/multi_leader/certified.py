@@ -64,6 +64,8 @@ _TRANSIENT_ERRORS = (
     QuorumTimeout,
     QuorumUnreachable,
 )
+# Follows the winner's name in a conflict. Snapshots store that text, so it must not change.
+_WINNER_SUFFIX = " was committed first"
 
 
 class CertifyingMachine(StateMachine):
@@ -74,8 +76,13 @@ class CertifyingMachine(StateMachine):
         winner = self.get(outcome.conflict_key)
         if result is outcome and winner is not None:
             name = f"{winner.write_id.client_id}:{winner.write_id.sequence}"
-            outcome.refusal = Conflict(f"{name} was committed first", {"winner": name})
+            outcome.refusal = Conflict(name + _WINNER_SUFFIX, {"winner": name})
         return result
+
+    def _restore_refusal(self, session: raft_pb2.ClientSession) -> OperationError | None:
+        if not session.conflict:
+            return super()._restore_refusal(session)
+        return Conflict(session.refusal, {"winner": session.refusal.removesuffix(_WINNER_SUFFIX)})
 
     def _find_conflict_key(self, command: Command) -> str | None:
         if not isinstance(command, storage_pb2.PutRequest | storage_pb2.DeleteRequest):
@@ -101,6 +108,8 @@ def raft_settings(settings: MultiLeaderSettings) -> RaftSettings:
         election_timeout_max_ns=settings.election_timeout_max_ns,
         default_read=DefaultRead.LOCAL if local else DefaultRead.LINEARIZABLE,
         follower_reads=True,
+        snapshot_bytes=settings.snapshot_bytes,
+        snapshot_chunk_bytes=settings.snapshot_chunk_bytes,
     )
 
 

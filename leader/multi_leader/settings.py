@@ -70,6 +70,9 @@ class MultiLeaderSettings:
     batch_records_max: int = knob(1_000)  # async: sent to one peer in one step
     # async: the most writes that are buffered because they arrived before their dependencies.
     buffered_records_max: int = knob(10_000)
+    # certified: as in Raft's settings.
+    snapshot_bytes: int = knob(16 * 1024 * 1024)
+    snapshot_chunk_bytes: int = knob(64 * 1024)
 
     def problems(self, members: int) -> Iterable[str]:
         yield from knob_problems(self)

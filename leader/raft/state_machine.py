@@ -195,9 +195,13 @@ class StateMachine:
             outcome.written_key = written_keys.get(session.sequence, "")
             if session.HasField("update_checksum"):
                 outcome.update_checksum = session.update_checksum
-                outcome.refusal = InvalidRequest(session.refusal) if session.refusal else None
+            if session.refusal:
+                outcome.refusal = self._restore_refusal(session)
             last = (session.sequence, outcome, session.cluster_time_ms)
             self._sessions[session.client_id] = last
+
+    def _restore_refusal(self, session: raft_pb2.ClientSession) -> OperationError | None:
+        return InvalidRequest(session.refusal) if session.HasField("update_checksum") else None
 
     def finish_restore(self, snapshot: raft_pb2.Snapshot) -> None:
         self.applied_index = snapshot.index

@@ -74,8 +74,8 @@ PROBES = {
         Probe(
             "a second source of repairs is declined",
             "anti_entropy:AntiEntropy.receive",
-            "if message.declined:",
-            "message.declined",
+            "if source not in ",
+            "source not in (None, sender)",
         ),
         Probe("a repair message is full", "repair_queue:_Backlog.take_message", "message.full = "),
         Probe(

@@ -1,8 +1,16 @@
 """With spare capacity, every protocol catches up about as fast as its link allows."""
 
+import asyncio
+
 import pytest
 
-from tests.support.harness.catch_up import MECHANISMS, Case, draw_case, simulate_case
+from tests.support.harness.catch_up import (
+    MECHANISMS,
+    Case,
+    draw_case,
+    run_case_on_processes,
+    simulate_case,
+)
 
 pytestmark = pytest.mark.long
 
@@ -51,3 +59,11 @@ def test_the_limits_hold_with_two_writing_nodes_and_reordered_messages(mechanism
     )
     outcome = simulate_case(case, invariants=True)
     assert outcome.is_within_limits, outcome
+
+
+@pytest.mark.processes
+def test_a_real_node_gets_its_snapshot_about_once(tmp_path):
+    case = Case("multi_leader-snapshot", "wipe", 400_000, 20, 1_000_000, 10_000, load=0)
+    outcome = asyncio.run(run_case_on_processes(case, tmp_path))
+    assert outcome.has_caught_up
+    assert 1 <= outcome.bytes_ratio < 2

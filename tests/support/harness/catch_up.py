@@ -298,8 +298,8 @@ async def _measure_return(case: Case, system: System, writer: _Writer) -> Outcom
 async def _link_bytes(system: System) -> dict[tuple[str, str], int]:
     if isinstance(system, VirtualCluster):
         return system.world.network.link_bytes()
-    links = [(peer, node) for peer in ("n1", "n2") for node in ("n3", "n4")]
-    return await system.affected_message_counts("bytes_sent", links)
+    await system.statuses(["n1", "n2"])  # this collects their counters
+    return system.observations().link_bytes
 
 
 async def _has_keys(system: System, node: str, writer: _Writer, lag_s: float) -> bool:

@@ -7,9 +7,11 @@ reference of the settings omits it. No guarantee may depend on a knob.
 
 from collections.abc import Iterator
 from dataclasses import Field, field, fields
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from replication.protocol import Settings
+# `status` and `fault` import this module, and start faster without protobuf.
+if TYPE_CHECKING:
+    from replication.protocol import Settings
 
 
 def knob(default: int, *, least: int = 1) -> int:
@@ -21,12 +23,12 @@ def is_knob(setting: Field[Any]) -> bool:
     return "knob_min" in setting.metadata
 
 
-def knob_names(kind: type[Settings]) -> set[str]:
+def knob_names(kind: type["Settings"]) -> set[str]:
     """Return the names that the knobs of the class ``kind`` have in a scenario file."""
     return {setting.name.removesuffix("_ns") for setting in fields(kind) if is_knob(setting)}
 
 
-def knob_problems(settings: Settings) -> Iterator[str]:
+def knob_problems(settings: "Settings") -> Iterator[str]:
     """Yield an error message for each knob that is too small."""
     for setting in filter(is_knob, fields(settings)):
         value, least = getattr(settings, setting.name), setting.metadata["knob_min"]
@@ -34,7 +36,7 @@ def knob_problems(settings: Settings) -> Iterator[str]:
             yield f"{setting.name.removesuffix('_ns')} is {value}, expected at least {least}"
 
 
-def stated_settings(settings: Settings) -> dict[str, Any]:
+def stated_settings(settings: "Settings") -> dict[str, Any]:
     """Return the settings by field name, without the knobs that have their default value."""
     values = {}
     for setting in fields(settings):

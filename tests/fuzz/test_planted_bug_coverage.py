@@ -68,7 +68,7 @@ def test_a_planted_bug_is_found(
 @pytest.mark.parametrize(
     ("protocol", "bug", "seed", "check"),
     [
-        ("primary_backup", "planted_primary_backup:repeats_one_part", 73000053, "convergence"),
+        ("primary_backup", "planted_primary_backup:repeats_one_part", 73000068, "convergence"),
         ("primary_backup", "planted_primary_backup:refuses_too_early", 73000015, "linearizability"),
         (
             "multi_leader",

@@ -276,7 +276,8 @@ def test_a_shrunk_scenario_keeps_its_cpu_costs() -> None:
     seed = next(result.seed for result in results if result.failure)
     shrunk = shrink_seed(raw, "broken", seed, Family.LEADERLESS)
     assert shrunk is not None
-    assert tomllib.loads(shrunk.toml())["simulation"]["processor"] == {"turn": "100us"}
+    processor = tomllib.loads(shrunk.toml())["simulation"]["processor"]
+    assert processor == {"turn": "100us", "restart": "slow"}
 
 
 def test_every_seed_of_storm_has_fixed_cpu_costs() -> None:

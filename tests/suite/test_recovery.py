@@ -5,6 +5,7 @@ from functools import cache
 
 import pytest
 
+from leaderless.dynamo.hints import PAGE_DURATION_NS
 from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import metric_value
 from replication.plan.metrics import unit_ns
@@ -63,7 +64,9 @@ def test_each_case_uses_its_mechanism_within_the_bandwidth(variant):
     assert report.bytes_by_mechanism[report.mechanism] > 0.85 * report.sent_bytes
     assert report.limited_by == DYNAMO_LIMITS.get(variant, "bandwidth")
     assert report.link_bytes_per_s == BYTES_PER_S
-    assert report.sent_bytes <= BYTES_PER_S * report.duration_ns / 1e9
+    # Hints use two links, and their rate limit pauses after each page, the last one included.
+    pause_ns = PAGE_DURATION_NS if variant == "hints" else 0
+    assert report.sent_bytes <= BYTES_PER_S * (report.duration_ns + pause_ns) / 1e9
 
 
 @pytest.mark.parametrize("variant", MECHANISMS)

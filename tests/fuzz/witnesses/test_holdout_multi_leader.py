@@ -22,10 +22,17 @@ def test_a_leader_that_restarts_during_a_snapshot_gets_all_keys():
     for key in keys:
         cluster.write("n1", key, b"v", "c")
     cluster.run(100 * MS, drop=lambda _: True)
-    cluster.run(SECOND, drop=lambda envelope: envelope.message.page.page >= 2)
+    delayed = {}
+
+    def delay_later_pages(envelope):
+        is_later = envelope.message.page.page >= 2
+        if is_later:
+            delayed[envelope.message.page.page] = envelope
+        return is_later
+
+    cluster.run(SECOND, drop=delay_later_pages)
     cluster.start("n2")
-    # A page arrives before the sender learns of the restart.
-    cluster.run(100 * MS, drop=lambda envelope: envelope.kind == "news")
+    cluster.in_flight = [*delayed.values(), *cluster.in_flight]
     cluster.run(2 * SECOND)
     assert [cluster.read("n2", key) for key in keys] == [[b"v"]] * len(keys)
 

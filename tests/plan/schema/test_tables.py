@@ -18,7 +18,6 @@ cluster = {{ cpu_share = {1} }}
 leader.raft.clock_drift_max = {0}
 leaderless.dynamo = {{ read_fanout = "digest", hedge_percentile = {2} }}
 simulation.network = {{ loss = {0}, duplicate = {0}, reorder = {0}, stale_answers = {0} }}
-swarm = {{ fault_loss = {0}, loss = {0}, duplicate = {0}, reorder = {0}, replay = {0} }}
 fault = [
     {{ kind = "loss", at = "2s", target = "n1", loss = {0} }},
     {{ kind = "duplicate", at = "2s", target = "n1", duplicate = {0} }},
@@ -28,6 +27,13 @@ expect = [
     {{ measure = "writes-acknowledged", above = {1}, when.workload.keys.hot_keys = {0} }},
     {{ measure = "staleness.share", below = {0} }},
 ]
+[swarm]
+fault_loss = {0}
+loss = {0}
+duplicate = {0}
+reorder = {0}
+replay = {0}
+knob_fraction = {0}
 [workload]
 arrival = {{ kind = "closed" }}
 transactions = {0}

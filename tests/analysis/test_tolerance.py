@@ -94,7 +94,7 @@ def power_loss_history(system, target, *settings):
     ("system", "target", "settings", "check"),
     [
         ("multi_leader", "all", [], "causal"),
-        ("raft", "majority", [], "convergence"),
+        ("raft", "majority", ["run.seed=2"], "convergence"),
         ("raft", "all", ["workload.kind=counter"], "counter"),
         ("sharded", "all", ["workload.kind=set"], "elements"),
         ("primary_backup", "all", ["workload.kind=set"], "elements"),

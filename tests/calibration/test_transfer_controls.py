@@ -104,7 +104,7 @@ def test_a_snapshot_that_answers_an_abandoned_request_has_no_exact_time():
 
 def test_a_snapshot_that_a_restart_interrupts_takes_at_least_its_second_part():
     settings = {"priority": "n1", "snapshot_chunk_bytes": 2048, **SHORT_LOG, "snapshot_entries": 30}
-    side = simulated("raft", settings, CRASH, CRASH | {"at": "3050ms", "for": "10ms"}, SLOW_LINKS)
+    side = simulated("raft", settings, CRASH, CRASH | {"at": "2700ms", "for": "10ms"}, SLOW_LINKS)
     assert is_lower_bound(side, "snapshot-time")
 
 

@@ -13,6 +13,7 @@ from replication.batch.start_offsets import start_offsets_ns
 from replication.cluster.driver_messages import Job, SideResult
 from replication.cluster.event_loop import run_until_signal
 from replication.cluster.execute import create_system, execute_side
+from replication.cluster.processes import allocate_planned_cores
 from replication.cluster.together import Assignment, DriverProcess, SideOutcome, execute_together
 from replication.errors import ReplicationError
 from replication.plan.model import ResolvedFault
@@ -72,7 +73,7 @@ class Drivers:
     ) -> dict[Side, SideOutcome]:
         """Run ``sides`` at the same time, each with its plan and its run's folder.
 
-        With ``takes_turns``, only one of them runs a slice of its load at a time.
+        With ``takes_turns``, they share their cores, and only one runs a slice at a time.
         Clusters that the ``upcoming`` sides can use stay running. SIGINT, SIGTERM and SIGHUP set
         ``is_interrupted`` and end the runs early. A side that had not begun then has no outcome.
         """
@@ -85,7 +86,11 @@ class Drivers:
         del wanted[None]
         assignments: dict[Side, Assignment] = {}
         offsets_ns = start_offsets_ns([plan for plan, _ in sides.values()])
-        for (side, (plan, folder)), offset_ns in zip(sides.items(), offsets_ns, strict=True):
+        clusters = [(plan, side.family) for side, (plan, _) in sides.items()]
+        groups = [[cluster] for cluster in clusters] if takes_turns else [clusters]
+        cores = [each for group in groups for each in allocate_planned_cores(group)]
+        for side, offset_ns, own_cores in zip(sides, offsets_ns, cores, strict=True):
+            plan, folder = sides[side]
             process, source = self._assign(side), source_of(side, [*sides], self._sources)
             followed = followed_faults(side, source) if source else []
             keeps = wanted[side.cluster_identity] > 0
@@ -99,6 +104,7 @@ class Drivers:
                 reuses_cluster=process.cluster is not None,
                 clusters=self._clusters if keeps else None,
                 takes_turns=takes_turns,
+                cores=own_cores,
             )
             process.cluster = side.cluster_identity if keeps else None
             wanted -= Counter([process.cluster])

@@ -1,7 +1,8 @@
 """Divides runs on real processes into rounds, whose clusters run at the same time.
 
 Clusters of one round share the machine's noise, but can change each other's latency. So runs whose
-latencies are compared get rounds of equal size.
+latencies are compared get rounds of equal size. A round has one seed, so that repetitions see the
+machine at different times.
 """
 
 from collections.abc import Container, Hashable, Iterator, Mapping, Sequence
@@ -11,11 +12,14 @@ from itertools import groupby
 from replication.batch.capacity import Resources
 from replication.batch.runs import PlannedRun, lacks_own_target
 from replication.batch.sides import Side, sides_of
+from replication.cluster.cores import ONE_CORE_SHARE_MAX
 from replication.plan.model import PlannedFault
 from replication.plan.workload import CURVE_ROUNDS
 from replication.protocol import SECOND_NS, Family
 
 Sources = Mapping[Hashable, PlannedRun]  # see ``runs.target_sources``
+# All clusters share one disk. ``tests/benchmarks/side_by_side.py`` validates this many at a time.
+CLUSTERS_MAX = 3
 _OVERHEAD_S = 2.0  # of a round: starting built-in nodes, final reads and analysis
 _TYPICAL_STEPS = 18  # of a load in steps, with the time between them
 _STATED_NODES = 3  # the size for which a database states its startup time
@@ -61,12 +65,18 @@ def plan_rounds(runs: Sequence[PlannedRun], sources: Sources, capacity: Resource
         if _can_alternate(sides):
             demand = replace(demand, cores=0)
         return len(sides) == 1 or (
-            capacity.covers(demand)
+            len(sides) <= CLUSTERS_MAX
+            and len({side.run.seed for side in sides}) == 1
+            and capacity.covers(demand)
             and all(_can_follow(side, source_of(side, sides, sources)) for side in sides)
         )
 
     def make_round(sides: Sequence[Side], is_serial: bool = False) -> Round:
-        lacks_cores = not capacity.covers(total_demand(sides))
+        # A pair has to see the same cores, however many the machine has.
+        shares = sum(
+            len(side.plan.nodes + side.plan.spares) * side.plan.cpu_share for side in sides
+        )
+        lacks_cores = shares >= ONE_CORE_SHARE_MAX or not capacity.covers(total_demand(sides))
         return Round(sides, is_serial, not is_serial and lacks_cores and _can_alternate(sides))
 
     # The runs of a sweep are compared with each other, so they all run in the same way.

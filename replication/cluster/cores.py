@@ -1,4 +1,4 @@
-"""Keeps the cores of CPU-limited nodes from going idle (``cluster.cpu_share``).
+"""Gives CPU-limited nodes (``cluster.cpu_share``) their cores, and keeps those from going idle.
 
 Such nodes sleep most of the time. A core that wakes from an idle state is slow at first, and in a
 virtual machine the same work then takes up to twice the CPU time, by a varying amount. A busy loop
@@ -12,35 +12,60 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from itertools import cycle
 from math import ceil
 from pathlib import Path
+from typing import NamedTuple
 
 CORES_MIN = 2
 UTILISATION_MAX = 0.5  # of the chosen cores, so that the nodes rarely wait for each other
-ONE_CORE_SHARE_MAX = 0.36  # of one cluster, so that the other of a pair fits on that core too
+ONE_CORE_SHARE_MAX = 0.72  # of all paired clusters together
 # Linux accepts one unprivileged change of an autogroup per interval, on the whole machine.
 AUTOGROUP_INTERVAL_S = 0.1
 AUTOGROUP_ATTEMPTS = 10
 LOWEST_PRIORITY_NICE = 19
 
 
-def choose_cores(total_share: float) -> list[int]:
-    """Return the cores for nodes whose shares add up to ``total_share``, or all if too few."""
-    return sorted(os.sched_getaffinity(0))[: max(CORES_MIN, ceil(total_share / UTILISATION_MAX))]
+class CpuShares(NamedTuple):
+    """The nodes of one cluster, and the share of a core that each has; 1 is no limit."""
+
+    nodes: Sequence[str]
+    share: float
+    is_paired: bool = False  # its throughput is compared with that of a simultaneous cluster
 
 
-def assign_cores(nodes: Sequence[str], share: float, prefers_one_core: bool) -> dict[str, int]:
-    """Return the core of each node.
+class CoreAllocation(NamedTuple):
+    """The cores of one cluster. Nodes without a CPU share have none."""
 
-    Cores change their speed independently, so the nodes of a paired measurement prefer the same.
+    by_node: Mapping[str, int]
+    kept_awake: Sequence[int]
+
+
+def allocate_cores(clusters: Sequence[CpuShares], usable_cores: float) -> list[CoreAllocation]:
+    """Return the cores of each of the ``clusters`` that run at the same time.
+
+    They get twice their shares, or all cores if there are too few. Cores change their speed
+    independently, so small clusters of a paired measurement get the same one.
     """
-    cores = choose_cores(len(nodes) * share)
-    if prefers_one_core and len(nodes) * share < ONE_CORE_SHARE_MAX:
-        cores = cores[-1:]
-    return dict(zip(nodes, cycle(cores), strict=False))
+    limited = [cluster for cluster in clusters if cluster.share < 1]
+    if not limited:
+        return [CoreAllocation({}, ()) for _ in clusters]
+    total = sum(len(cluster.nodes) * cluster.share for cluster in limited)
+    cores = sorted(os.sched_getaffinity(0))[: max(CORES_MIN, ceil(total / UTILISATION_MAX))]
+    shares_one = all(cluster.is_paired for cluster in limited) and total < ONE_CORE_SHARE_MAX
+    load = dict.fromkeys(cores[-1:] if shares_one else cores, 0.0)
+    allocations = {}
+    for position, cluster in sorted(enumerate(clusters), key=lambda item: -item[1].share):
+        by_node = {}
+        for node in cluster.nodes if cluster.share < 1 else ():
+            core = by_node[node] = min(load, key=load.__getitem__)
+            load[core] += cluster.share
+        awake = []
+        if by_node and can_keep_awake(cores, usable_cores):
+            awake = sorted({*cores[:CORES_MIN], *by_node.values()})
+        allocations[position] = CoreAllocation(by_node, awake)
+    return [allocations[position] for position in range(len(clusters))]
 
 
 def can_keep_awake(cores: Sequence[int], usable_cores: float) -> bool:

@@ -82,7 +82,7 @@ class _Driver:
         result = await execute_side(
             plan,
             job.family,
-            self._cluster or create_system(plan, job.family, job.folder),
+            self._cluster or create_system(plan, job.family, job.folder, job.cores),
             job.folder,
             job.earlier,
             self._send,

@@ -9,6 +9,7 @@ from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import Any
 
+from replication.cluster.cores import CoreAllocation
 from replication.history import History
 from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
@@ -28,6 +29,7 @@ class Job:
     reuses_cluster: bool  # it fits the cluster that this process has kept
     clusters: Path | None  # if set, the cluster is kept afterwards; a new one gets a folder there
     takes_turns: bool = False  # see ``Lockstep``
+    cores: CoreAllocation | None = None
 
 
 @dataclass(frozen=True, slots=True)

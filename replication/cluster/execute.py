@@ -5,6 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from replication.backends.registry import has_addons, load_addon, load_backend
+from replication.cluster.cores import CoreAllocation
 from replication.cluster.disk_stalls import probing_disk, stalled_fraction
 from replication.cluster.driver_messages import SideResult
 from replication.cluster.process import has_no_free_space
@@ -67,19 +68,24 @@ def describe_resource_needs(plan: Plan, families: Sequence[Family]) -> Iterator[
             )
 
 
-def create_system(plan: Plan, family: Family, folder: Path) -> System:
+def create_system(
+    plan: Plan, family: Family, folder: Path, cores: CoreAllocation | None = None
+) -> System:
     """Create, but do not start, the cluster of one side of the run in ``folder``."""
     backend = load_backend(plan.backends[family].path)
     if backend.engine is not None:
         database: Callable[..., System] = load_addon("engines.run_process:create_database")
         return database(plan, family, folder)
     folder /= family.value
+    if backend.system is not None:
+        own: System = backend.system(plan, family, folder)
+        return own
     # A control run gets the same disks as the run with the faults.
     with_faults = replace(plan, faults=plan.omitted_faults or plan.faults)
-    if backend.system is None and with_faults.has_power_loss(family) and has_addons():
+    if with_faults.has_power_loss(family) and has_addons():
         create: Callable[..., System] = load_addon("engines.disk.nodes:SimulatedDiskSystem")
-        return create(planned_spec(plan, family, folder))
-    return (backend.system or PlannedProcessSystem)(plan, family, folder)
+        return create(planned_spec(plan, family, folder, cores))
+    return PlannedProcessSystem(plan, family, folder, cores)
 
 
 async def execute_side(

@@ -13,6 +13,7 @@ from typing import Self
 
 from replication.backends.registry import load_backend
 from replication.cluster.control import ControlClient
+from replication.cluster.cores import CoreAllocation
 from replication.cluster.machine import STOP_TIMEOUT_S, LocalMachine, Machine, ProcessStatus
 from replication.cluster.ports import ClientAccess
 from replication.cluster.process import describe_exit_code
@@ -46,7 +47,7 @@ class ClusterSpec:
     cpu_share: float = 1.0  # of one core, for each node; 1: no limit
     access: ClientAccess = field(default_factory=ClientAccess)
     key_stride: int = 1  # the progress of one in this many keys is recorded
-    prefers_one_core: bool = False  # see ``cores.assign_cores``
+    cores: CoreAllocation | None = None  # None: no other cluster needs any
 
     @property
     def arbiters(self) -> tuple[NodeId, ...]:
@@ -101,7 +102,7 @@ class Cluster:
                 spec.folder,
                 spec.cpu_share,
                 spec.access,
-                prefers_one_core=spec.prefers_one_core,
+                cores=spec.cores,
             )
         ]
         self._machine_of = {node: each for each in self._machines for node in each.nodes}

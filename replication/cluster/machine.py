@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import NamedTuple, Protocol
 
-from replication.cluster.cores import assign_cores, can_keep_awake, choose_cores, cores_kept_awake
+from replication.cluster.cores import CoreAllocation, CpuShares, allocate_cores, cores_kept_awake
 from replication.cluster.fork_servers import open_fork_server
 from replication.cluster.ports import ClientAccess, ReservedPorts
 from replication.cluster.process import ForkServerProcess, NodeProcess
@@ -102,11 +102,12 @@ class LocalMachine:
         host: str = LOOPBACK,
         *,
         is_temporary: bool = False,
-        prefers_one_core: bool = False,
+        cores: CoreAllocation | None = None,
     ) -> None:
         """Each node gets the folder ``folder/NODE``, and two ports of the IP address ``host``.
 
         If ``folder`` is temporary, it is deleted by ``close``, or when this process is killed.
+        Without ``cores``, the nodes are taken to be the only ones on this machine.
         """
         self.nodes = nodes
         self._backend = backend
@@ -115,10 +116,9 @@ class LocalMachine:
         self._access = access
         self._host = host
         self._is_temporary = is_temporary
-        self._prefers_one_core = prefers_one_core
+        self._cores = cores or allocate_cores([CpuShares(nodes, cpu_share)], usable_cores())[0]
         self._zygote: ForkServerProcess | None = None
         self._resources = ExitStack()  # the zygote and the ports
-        self._cores: dict[NodeId, int] = {}  # of CPU-limited nodes
         self._on_failure: Callable[[NodeFailed], None] = lambda _failure: None
         self._processes = {
             node: NodeProcess(node, folder / node, self._on_unexpected_exit) for node in nodes
@@ -133,11 +133,8 @@ class LocalMachine:
         # Start the zygote early: its imports take as long as the rest of the startup.
         zygote = open_fork_server(self._backend, self._folder, self._is_temporary)
         self._zygote = self._resources.enter_context(zygote)
-        if self._cpu_share < 1:
-            cores = choose_cores(len(self.nodes) * self._cpu_share)
-            if can_keep_awake(cores, usable_cores()):
-                self._resources.enter_context(cores_kept_awake(cores))
-            self._cores = assign_cores(self.nodes, self._cpu_share, self._prefers_one_core)
+        if self._cores.kept_awake:
+            self._resources.enter_context(cores_kept_awake(self._cores.kept_awake))
         access = self._access
         if access.host:
             self._reserve_ports(access.host, access.first_port)
@@ -163,7 +160,8 @@ class LocalMachine:
 
     def _write_config(self, config: NodeConfig, folder: Path) -> None:
         # Absolute, because the node may run in a different working directory.
-        config = replace(config, folder=str(folder.resolve()), core=self._cores.get(config.node))
+        core = self._cores.by_node.get(config.node)
+        config = replace(config, folder=str(folder.resolve()), core=core)
         path, text = folder / CONFIG_FILE, config.to_json()
         folder.mkdir(parents=True, exist_ok=True)
         path.touch(mode=0o600)  # it holds the secret

@@ -20,7 +20,7 @@ from replication.backends.registry import load_backend
 from replication.client.attempts import AttemptSink
 from replication.client.grpc_client import Pipelines
 from replication.cluster.control import ControlCallFailed, ControlClient
-from replication.cluster.cores import can_keep_awake, choose_cores
+from replication.cluster.cores import CoreAllocation, CpuShares, allocate_cores
 from replication.cluster.cpu_contention import CpuContentionMonitor, idle_core_s, quota_use_s
 from replication.cluster.launcher import Cluster, ClusterSpec
 from replication.cluster.links import AttemptTransport, ClientLink, ClientLinks, LinkFaults
@@ -463,8 +463,7 @@ class ProcessSystem:
     async def resource_usage(self) -> ResourceUsage:
         # With CPU shares, busy loops keep the cores from going idle (see ``cores``).
         usage = ResourceUsage(node_cores=self._spec.cpu_share)
-        cores = choose_cores(len(self._spec.all_nodes) * self._spec.cpu_share)
-        has_busy_loops = self._spec.cpu_share < 1 and can_keep_awake(cores, usable_cores())
+        has_busy_loops = self._spec.cores is not None and self._spec.cores.kept_awake
         if self._is_local and not has_busy_loops:
             usage.idle_s, usage.quota_use_s = idle_core_s(), quota_use_s()
         up = [node for node in self._spec.all_nodes if self.is_up(node)]
@@ -507,8 +506,22 @@ class ProcessSystem:
         return await self._control.command(node, request, timeout_s)
 
 
-def planned_spec(plan: Plan, family: Family, folder: Path) -> ClusterSpec:
-    """Return the cluster of the side ``family`` of a plan, with its files in ``folder``."""
+def allocate_planned_cores(sides: Sequence[tuple[Plan, Family]]) -> list[CoreAllocation]:
+    """Return the cores of each of the ``sides`` that run at the same time."""
+    clusters = []
+    for plan, family in sides:
+        spec = ClusterSpec(plan.nodes, plan.backends[family], family, Path(), spares=plan.spares)
+        clusters.append(CpuShares(spec.all_nodes, plan.cpu_share, plan.slices is not None))
+    return allocate_cores(clusters, usable_cores())
+
+
+def planned_spec(
+    plan: Plan, family: Family, folder: Path, cores: CoreAllocation | None = None
+) -> ClusterSpec:
+    """Return the cluster of the side ``family`` of a plan, with its files in ``folder``.
+
+    Without ``cores``, it is taken to be the only cluster on this machine.
+    """
     choice = plan.backends[family]
     promises = load_backend(choice.path).promises(choice.settings, len(plan.nodes))
     return ClusterSpec(
@@ -523,12 +536,14 @@ def planned_spec(plan: Plan, family: Family, folder: Path) -> ClusterSpec:
         progress=True,
         cpu_share=plan.cpu_share,
         key_stride=progress_key_stride(plan),
-        prefers_one_core=plan.slices is not None,
+        cores=cores or allocate_planned_cores([(plan, family)])[0],
     )
 
 
 class PlannedProcessSystem(ProcessSystem):
     """The node processes of the side ``family`` of a plan, on this machine."""
 
-    def __init__(self, plan: Plan, family: Family, folder: Path) -> None:
-        super().__init__(planned_spec(plan, family, folder))
+    def __init__(
+        self, plan: Plan, family: Family, folder: Path, cores: CoreAllocation | None = None
+    ) -> None:
+        super().__init__(planned_spec(plan, family, folder, cores))

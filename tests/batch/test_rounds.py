@@ -36,9 +36,16 @@ def sizes(*arguments):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("cores", "expected"), [(0, [1] * 6), (1, [1] * 6), (2, [3, 3]), (4, [6])])
-def test_the_number_of_clusters_follows_from_the_cores(cores, expected):
+@pytest.mark.parametrize(
+    ("cores", "expected"), [(0, [1] * 6), (1, [1] * 6), (2, [3, 3]), (64, [3, 3])]
+)
+def test_the_number_of_clusters_follows_from_the_cores_up_to_a_limit(cores, expected):
     assert sizes([*row(turn=1), *row(turn=2)], cores) == expected
+
+
+def test_repetitions_run_at_different_times():
+    runs = [replace(planned("leader", turn=seed), seed=seed) for seed in (1, 2, 3)]
+    assert sizes(runs, 64) == [1, 1, 1]
 
 
 def test_more_load_or_less_memory_gives_fewer_clusters():
@@ -54,13 +61,14 @@ def test_faster_cores_have_room_for_more_load_but_not_for_six_clusters(monkeypat
 
 
 def test_a_pair_in_slices_runs_together_if_it_fits_and_otherwise_alternates():
-    def plan(*overrides, memory_mb=16_000):
+    def plan(*overrides, cores=2, memory_mb=16_000):
         settings = "fault=[]", "workload.slices={}", *overrides
         pair = [planned(side, *settings) for side in ("leader", "leaderless")]
-        return [(len(each.sides), each.alternates) for each in rounds(pair, 2, memory_mb)]
+        return [(len(each.sides), each.alternates) for each in rounds(pair, cores, memory_mb)]
 
     assert plan("cluster.cpu_share=0.05") == [(2, False)]
     assert plan("cluster.cpu_share=0.5") == plan() == [(2, True)]
+    assert plan("cluster.cpu_share=0.25", cores=64) == [(2, True)]
     assert plan(memory_mb=300) == [(1, False), (1, False)]
 
 

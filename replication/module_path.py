@@ -15,6 +15,8 @@ from contextlib import contextmanager
 
 _PARENT = "REPLICATION_PARENT_PATH"  # JSON: the parent's path, and the user's variables
 _CHANGED_VARIABLES = ("PYTHONPATH", "PYTHONSAFEPATH")
+# NumPy's linear algebra, which we don't use, would start a thread with 40 MB for every core.
+SINGLE_THREADED_LIBRARIES = {"OPENBLAS_NUM_THREADS": "1", "MKL_NUM_THREADS": "1"}
 _PACKAGE_ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 _environment_lock = threading.RLock()
 
@@ -36,7 +38,7 @@ def child_environment() -> dict[str, str]:
     environment[_PARENT] = json.dumps([folders, original])
     environment["PYTHONPATH"] = os.pathsep.join(folders[:needed_count])
     environment["PYTHONSAFEPATH"] = "1"
-    return environment
+    return environment | SINGLE_THREADED_LIBRARIES
 
 
 @contextmanager
@@ -44,7 +46,8 @@ def inherited_by_children() -> Iterator[None]:
     """Give ``child_environment`` to the processes that ``multiprocessing`` starts in the block."""
     with _environment_lock:
         environment = child_environment()
-        before = {name: os.environ.get(name) for name in (_PARENT, *_CHANGED_VARIABLES)}
+        names = _PARENT, *_CHANGED_VARIABLES, *SINGLE_THREADED_LIBRARIES
+        before = {name: os.environ.get(name) for name in names}
         _set_variables({name: environment[name] for name in before})
         try:
             yield

@@ -31,6 +31,29 @@ print(json.dumps([sys.path, {name: os.environ[name] for name in names}]))
 """
 
 
+THREADS = """
+import os
+import replication
+{}
+print(os.environ.get("OPENBLAS_NUM_THREADS"))
+"""
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("statement", "threads"),
+    [
+        ("import replication.api", "8"),
+        ("from replication.module_path import *\nwith inherited_by_children(): pass", "8"),
+        ("import replication.cli as cli; cli.main = lambda: None; cli.run()", "1"),
+    ],
+)
+def test_only_our_own_processes_limit_the_threads_of_libraries(statement, threads, monkeypatch):
+    monkeypatch.setenv("OPENBLAS_NUM_THREADS", "8")
+    assert run_in(None, sys.executable, "-c", THREADS.format(statement)).stdout.split() == [threads]
+    assert child_environment()["OPENBLAS_NUM_THREADS"] == "1"
+
+
 @pytest.fixture
 def coursework(tmp_path):
     """A folder with a user's protocol, and with files that have the names of other modules."""

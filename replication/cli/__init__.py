@@ -16,7 +16,7 @@ from replication.cli.commands import ARGUMENTS, COMMANDS, GROUPS, LISTED_COMMAND
 from replication.cli.exit_codes import ErrorHandlingCommand, ExitCode, enable_ascii_fallback
 from replication.errors import ConfigError
 from replication.memory import collect_rarely
-from replication.module_path import child_environment
+from replication.module_path import SINGLE_THREADED_LIBRARIES, child_environment
 from replication.portability import (
     is_linux,
     require_linux,
@@ -193,6 +193,7 @@ def run() -> None:
     randomizes hashes per process, so commands that run simulations first restart the interpreter
     with a fixed PYTHONHASHSEED.
     """
+    os.environ.update(SINGLE_THREADED_LIBRARIES)
     command = expand_aliases(sys.argv[1:])[:1]
     if command in SIMULATING_COMMANDS and os.environ.get("PYTHONHASHSEED") != HASH_SEED:
         restart_interpreter({**child_environment(), "PYTHONHASHSEED": HASH_SEED})

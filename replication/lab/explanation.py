@@ -43,6 +43,7 @@ STEPS_MAX = 30_000  # recorded for a run that does not terminate
 LISTED_STEPS_MAX = 12
 ENDLESS_NS = 1 << 60
 CPU_S = 30  # for two runs, both instrumented
+NO_TRACE_PREFIX = "There is no step-by-step trace: "
 
 
 class TraceResult(msgspec.Struct, frozen=True):
@@ -53,6 +54,15 @@ class TraceResult(msgspec.Struct, frozen=True):
 
     focus_index: int = 0
     trace: Trace | None = None
+    error: str = ""  # why the rerun failed
+
+    def explain_absence(self, miss: PartFailure) -> PartFailure:
+        """Return ``miss``, with the reason if there is no trace."""
+        if self.trace is not None:
+            return miss
+        reason = self.error or "the rerun did not fail in the same way"
+        causes = [*miss.causes, f"{NO_TRACE_PREFIX}{reason}"]
+        return msgspec.structs.replace(miss, causes=causes)
 
 
 def rerun_seed(
@@ -104,7 +114,7 @@ def _explain_schedule(
     if trace is not None and not trace.note and len(trace.rows) <= LISTED_STEPS_MAX:
         steps = TRACE_PREFIX + ". ".join(row.words for row in trace.rows)
         miss = msgspec.structs.replace(miss, causes=[steps])
-    return miss, trace
+    return rerun.explain_absence(miss), trace
 
 
 def _trace_in_sandbox(lab: Lab, work: Callable[..., None], *arguments: Any) -> TraceResult:
@@ -112,8 +122,8 @@ def _trace_in_sandbox(lab: Lab, work: Callable[..., None], *arguments: Any) -> T
     with sandbox(work, *arguments, cpu_s=CPU_S, course=lab.course_folder) as process:
         try:
             return process.receive(TraceResult)
-        except SubmissionError:
-            return TraceResult()
+        except SubmissionError as error:
+            return TraceResult(error=str(error))
 
 
 def explain_failure(
@@ -122,7 +132,7 @@ def explain_failure(
     """Rerun a failed lab part to explain it; return the failure and a step-by-step trace.
 
     If the run has several violations, the one with the shortest trace is reported. The trace is
-    None if none could be recorded.
+    None if none could be recorded. If a rerun was tried, the failure's causes then say why.
     """
     miss, trace = _explain_failure(lab, result, source)
     if trace is not None:
@@ -140,7 +150,7 @@ def _explain_failure(
         return _explain_schedule(lab, result.part, miss, source)
     if miss.script_steps:
         rerun = _trace_in_sandbox(lab, rerun_script, source, miss.script_steps, miss.message)
-        return miss, rerun.trace
+        return rerun.explain_absence(miss), rerun.trace
     candidates, history = failure_focuses(lab, result), miss.history
     if not candidates or result.seed is None:
         return miss, None
@@ -162,7 +172,7 @@ def _explain_failure(
             if finding and finding.witnesses and history:
                 hint = hint_from_witness(history, finding.witnesses[explanation.focus_index])
                 miss = msgspec.structs.replace(miss, witness_hint=hint)
-    return miss, trace
+    return explanation.explain_absence(miss), trace
 
 
 def failure_focuses(lab: Lab, result: PartResult) -> list[TraceFocus]:

@@ -14,7 +14,7 @@ from replication.lab.catalogue import COMMON_SEED, Task
 from replication.lab.check_files import import_course_file, import_starter, load_check_functions
 from replication.lab.courses import find_lab
 from replication.lab.events import Event, Operation, Run, Violation, read_run
-from replication.lab.explanation import explain_failure, write_failure_report
+from replication.lab.explanation import NO_TRACE_PREFIX, explain_failure, write_failure_report
 from replication.lab.scheduling.scheduler import run_schedule
 from replication.lab.scheduling.search import Search
 from replication.lab.scheduling.stepped_cluster import Action, Schedule, SteppedCluster
@@ -114,6 +114,17 @@ def test_failed_schedule_is_shrunk_and_traced(tmp_path: Path) -> None:
     assert failure.causes[0].endswith(trace.rows[-1].words)
     assert "receives Heartbeat" in trace.rows[-1].words
     assert 'id="trace"' in write_failure_report(tmp_path, 4, failure, trace).read_text()
+
+
+@pytest.mark.long
+def test_a_missing_trace_says_why(tmp_path: Path) -> None:
+    (tmp_path / ELECTION.file).write_text(ELECTION.starter_text())
+    [result, *_] = checker.check_lab(ELECTION, Task(ELECTION.name, "ada"), tmp_path, only=1)
+    changed = Source(ELECTION.file, "raise MemoryError")
+    failure, trace = explain_failure(ELECTION, result, changed)
+    assert trace is None
+    assert failure.message == result.failure.message
+    assert failure.causes[-1].startswith(f"{NO_TRACE_PREFIX}MemoryError")
 
 
 @pytest.mark.long

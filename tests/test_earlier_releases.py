@@ -31,7 +31,7 @@ from replication.cli import main
 from replication.errors import ConfigError, CorruptStore
 from replication.history.files import read_history
 from replication.host.store_format import MAGIC, recover_log
-from replication.lab.answers import check_answer, correct_answer
+from replication.lab.answers import check_answer
 from replication.lab.catalogue import Task, read_task
 from replication.lab.courses import find_lab
 from replication.lab.grader import Grade, write_grades
@@ -43,7 +43,7 @@ from replication.report.storage.run_directory import read_findings
 from replication.simulation.execute import simulate
 from replication.v1 import storage_pb2
 from tests.support.harness.dynamo_cluster import SECOND, Cluster, compare_and_set
-from tests.support.labs import copy_with_code
+from tests.support.labs import copy_with_code, correct_answer
 from tests.support.released_runs import digest
 
 EARLIER = Path(__file__).with_name("earlier")

@@ -81,6 +81,7 @@ class Batch:
     clusters: Path | None = None  # the folder for clusters that runs share; None: they share none
     on_run_progress: Callable[[PlannedRun, Progress], None] | None = None  # like ``on_progress``
     is_wanted: Callable[[PlannedRun], bool] = lambda run: True  # asked before a real run begins
+    on_simulation: Callable[[Simulation], None] | None = None  # gets each with its histories
     _fault_targets: dict[Hashable, FaultTargets] = field(default_factory=dict, init=False)
 
     def execute_one(self, run: PlannedRun) -> RunFindings:
@@ -235,7 +236,10 @@ class Batch:
         saves = self.runs is not None
         if saves and self.workers is None and pool.count() == 1 and _has_two_full_sides(run, plan):
             return pool.executor.submit(_simulate_on_two_cores, run, plan, header)
-        return pool.executor.submit(_simulate, run, plan, header, saves, self.saves_all_histories)
+        needs_histories = saves or self.on_simulation is not None
+        return pool.executor.submit(
+            _simulate, run, plan, header, needs_histories, self.saves_all_histories
+        )
 
     def _collect(self, future: "Future[Simulation | RunFindings]") -> Outcome:
         try:
@@ -244,6 +248,8 @@ class Batch:
             return as_outcome(error)
         if isinstance(result, RunFindings):
             return result
+        if self.on_simulation is not None:
+            self.on_simulation(result)
         if self.runs is not None:
             self.save(result, self.runs)
         return result.findings

@@ -329,8 +329,8 @@ def _print_result(
     ``option`` selects the course in the commands that are suggested. With ``graded``, the failure
     is not replayed for an explanation and no report is written.
     """
-    from replication.lab.answers import graded_runs
     from replication.lab.checker import failure_reasons, read_source
+    from replication.lab.experiments import graded_runs
     from replication.lab.explanation import explain_failure, write_failure_report
 
     trace = None

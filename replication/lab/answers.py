@@ -7,12 +7,8 @@ reports format them, so a number copied from a report needs no rounding rule.
 import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from functools import lru_cache
 from math import isfinite
-from pathlib import Path
-from typing import Any
-
-import msgspec
+from typing import Any, NamedTuple
 
 from replication.analysis.analyse import judge, known_checks
 from replication.analysis.findings import SideFindings, Verdict
@@ -26,11 +22,17 @@ from replication.analysis.metrics.lookup import (
 )
 from replication.errors import ConfigError
 from replication.history import History
-from replication.lab.catalogue import FORMAT, Lab, Part, Question
+from replication.lab.catalogue import FORMAT, Lab, Question
+from replication.lab.experiments import (
+    AnalysedSide,
+    Command,
+    accepted_commands,
+    analyse_side,
+    with_scenario_path,
+)
 from replication.lab.legacy.coverage import is_reproduced_question
 from replication.lab.legacy.metrics import (
     LAST_FORMAT_WITH_TOLERANCE,
-    analyse_as_released,
     metric_range_in_earlier_release,
     value_by_earlier_definition,
     value_without_timeouts,
@@ -38,18 +40,13 @@ from replication.lab.legacy.metrics import (
 from replication.lab.legacy.releases import (
     UNBOUNDED_TURNS_RELEASE,
     UNFITTED_RELEASE,
-    as_in_release,
     earlier_releases,
     equivalent_release,
-    overrides_of_release,
-    workload_overrides_of_release,
 )
-from replication.plan.files import read_toml
-from replication.plan.load import find_scenario, load_scenario, split_variant
+from replication.plan.load import load_scenario, split_variant
 from replication.plan.metrics import find_metric, is_fraction, metric_label, unit_ns
 from replication.plan.plan import Plan
 from replication.plan.quantity import with_refused_share
-from replication.plan.scenario import make_plan
 from replication.plan.units import (
     NUMBER,
     format_for_message,
@@ -58,13 +55,24 @@ from replication.plan.units import (
     toml_value,
 )
 from replication.protocol import Family
-from replication.simulation.execute import SimulationResult, simulate
 from replication.wording.amounts import DIGITS
 from replication.wording.phrases import upper_first
 
 _NO_OUTAGE = ("nooutage", "none", "0", "0.0", "0ms", "0s")  # as ``_normalize_number`` returns them
 _PREDICTION_FORMAT = 1  # of ``lab.lock``
 _PREDICTION_KEYS = ("above", "below", "equals", "verdict")
+
+
+class _Run(NamedTuple):
+    """How a student may have run the scenario of a question."""
+
+    seed: int
+    release: int
+    command: Command
+
+    def analyse(self, question: Question, side: str = "") -> AnalysedSide:
+        side = side or question.side
+        return analyse_side(question.scenario, side, self.seed, self.release, self.command)
 
 
 def check_answer(
@@ -76,28 +84,43 @@ def check_answer(
 ) -> str | None:
     """Check a student's answer to ``question``; return an error message, or None if correct.
 
-    The answer is compared with a simulated run on the student's ``seed``. ``lock_format`` is the
-    format version of the student's ``lab.lock``.
+    The answer is compared with what ``replication simulate`` reports for the student's ``seed``.
+    ``lock_format`` is the format version of the student's ``lab.lock``.
 
     No message depends on the correct answer. Labs of format 1 ask for predictions, so an answer may
     also be a table with a range or a verdict. With an earlier format, an answer may also be a value
     that its release, or a later one, could have shown.
     """
-    question = _with_scenario_path(question, lab)
     answer = answers.get(question.name)
     if isinstance(answer, str):
         answer = answer.strip()
     if _is_blank(answer):
         return f"{question.name} has no answer yet{_typo_hint(question.name, answers)}"
+    suggested, *others = accepted_commands(question, lab)
+    question = with_scenario_path(question, lab)
+    problem = _check_against_releases(question, answer, seed, lock_format, suggested)
+    for command in others if problem else ():
+        # Another variant or the other side may be unable to run.
+        with suppress(ConfigError):
+            if not _check_against_releases(question, answer, seed, lock_format, command):
+                return None
+    return problem
+
+
+def _check_against_releases(
+    question: Question, answer: object, seed: int, lock_format: int, command: Command
+) -> str | None:
+    """Return an error unless ``command`` gave the answer in a release that the student may have."""
     for release in earlier_releases(lock_format, question.scenario):
-        if not _check_against_run(question, answer, seed, lock_format, release):
+        if not _check_against_run(question, answer, _Run(seed, release, command), lock_format):
             return None
-    problem = _check_against_run(question, answer, seed, lock_format, FORMAT)
+    run = _Run(seed, FORMAT, command)
+    problem = _check_against_run(question, answer, run, lock_format)
     if (
         problem
         and lock_format <= LAST_FORMAT_WITH_TOLERANCE
         and not (question.needs or question.write)
-        and _matches_earlier_release(question, answer, seed, lock_format)
+        and _matches_earlier_release(question, answer, run, lock_format)
     ):
         return None
     return problem
@@ -109,7 +132,7 @@ def is_certainly_wrong(
     """Return whether the student's release too would refuse an answer that ``check_answer`` did."""
     if lock_format == FORMAT or _is_blank(answers.get(question.name)):
         return True
-    with_path = _with_scenario_path(question, lab)
+    with_path = with_scenario_path(question, lab)
     return is_reproduced_question(with_path, is_own_scenario=with_path != question)
 
 
@@ -119,100 +142,47 @@ def _is_blank(answer: object) -> bool:
     return not answer and not isinstance(answer, int | float)
 
 
-def correct_answer(question: Question, lab: Lab, seed: int) -> str | list[str]:
-    """Return the answer to a question, as the run with ``seed`` reports it.
-
-    Raises ConfigError if the run has no such result.
-    """
-    if question.needs:
-        return question.side
-    name = _metric_name(question)
-    if problem := measure_problem(name):
-        raise ConfigError([f'{lab.name}: the question "{question.name}": {problem}'])
-    side, history = analyse_side(_with_scenario_path(question, lab).scenario, question.side, seed)
+def read_answer(question: Question, side: SideFindings, history: History) -> str | list[str]:
+    """Return the answer to a question about a metric or a violation, as a run reports it."""
     if not question.write:
+        name = metric_name(question)
         return format_metric(name, metric_value(side, name))
     write_ids = {operation.index: operation.write_id for operation in history.operations}
     witnesses = side.findings[question.check].witnesses
     return [*filter(None, map(write_ids.get, witnesses[0].operations if witnesses else ()))][:2]
 
 
-def graded_runs(lab: Lab, part: Part, folder: Path) -> list[tuple[str, ...]]:
-    """Return the arguments of the ``simulate`` commands whose results answer ``part``.
-
-    ``folder`` is the student's, which has the lab's own scenario files. One command runs all
-    ordinary variants of a scenario, as on the sheet.
-    """
-    sides: dict[str, set[str]] = {}
-    for question in (question for each in lab.part for question in each.question):
-        sides.setdefault(split_variant(question.scenario)[0], set()).add(question.side)
-    is_choice = any(question.needs for question in part.question)
-    runs: list[tuple[str, ...]] = []
-    for question in part.question:
-        name, variant = split_variant(question.scenario)
-        plan = load_scenario(_with_scenario_path(question, lab).scenario).plan
-        path = lab.find(name)
-        source = (folder / path.name).as_posix() if path else name
-        if variant in _variants_apart(path or name):
-            source = f"{source}:{variant}"
-        if is_choice or len(sides[name]) > 1 or _needs_leader_side(plan, question.side):
-            runs.append((source,))
-        else:
-            runs.append((source, "--side", question.side))
-    return list(dict.fromkeys(runs))
-
-
-def _variants_apart(scenario: str | Path) -> list[str]:
-    """Return the variants that run only when selected by name, without validating the others."""
-    variants = read_toml(find_scenario(str(scenario))).get("variant", ())
-    return [table["name"] for table in variants if table.get("apart")]
-
-
-def _needs_leader_side(plan: Plan, side: str) -> bool:
-    """Return whether ``side`` is leaderless, and the other side chooses the nodes of a fault."""
-    targets = [target for fault in plan.faults for target in fault.targets.values()]
-    return side != Family.LEADER and ("leader" in targets or "majority" in targets)
-
-
-def _with_scenario_path(question: Question, lab: Lab) -> Question:
-    """Return ``question`` with the path of its scenario, if that is a file of the lab."""
-    name, colon, variant = question.scenario.partition(":")
-    path = lab.find(name)
-    scenario = question.scenario if path is None else f"{path}{colon}{variant}"
-    return msgspec.structs.replace(question, scenario=scenario)
-
-
 def _check_against_run(
-    question: Question, answer: object, seed: int, lock_format: int, release: int
+    question: Question, answer: object, run: _Run, lock_format: int
 ) -> str | None:
-    """Compare an answer with the run of ``release``; return an error, or None."""
+    """Compare an answer with one run; return an error, or None."""
     may_guess = lock_format == _PREDICTION_FORMAT
     if question.needs:
-        return _check_chosen_side(question, answer, seed, release)
+        return _check_chosen_side(question, answer, run)
     if question.write:
-        return _check_violation_writes(question, answer, seed, 1 if may_guess else 2, release)
+        return _check_violation_writes(question, answer, run, 1 if may_guess else 2)
     if isinstance(answer, dict) and may_guess:
-        return _check_prediction(question, answer, seed, release)
-    return _check_measurement(question, answer, seed, release)
+        return _check_prediction(question, answer, run)
+    return _check_measurement(question, answer, run)
 
 
-def _metric_name(question: Question) -> str:
+def metric_name(question: Question) -> str:
     return question.measure or f"findings.{question.check}.violations"
 
 
-def _earlier_range(question: Question, seed: int, lock_format: int) -> tuple[float, float] | None:
+def _earlier_range(question: Question, run: _Run, lock_format: int) -> tuple[float, float] | None:
     """Return the (min, max) that the release with ``lock_format`` could have shown."""
     release = equivalent_release(question.scenario, lock_format)
-    side, history = analyse_side(question.scenario, question.side, seed, release)
-    return metric_range_in_earlier_release(_metric_name(question), side, history)
+    side, history = run._replace(release=release).analyse(question)
+    return metric_range_in_earlier_release(metric_name(question), side, history)
 
 
 def _matches_earlier_release(
-    question: Question, answer: object, seed: int, lock_format: int
+    question: Question, answer: object, run: _Run, lock_format: int
 ) -> bool:
     """Return whether an earlier release could have reported ``answer`` for this seed."""
-    name, text = _metric_name(question), _normalize_number(answer)
-    bounds = _earlier_range(question, seed, lock_format)
+    name, text = metric_name(question), _normalize_number(answer)
+    bounds = _earlier_range(question, run, lock_format)
     try:
         if unit := unit_ns(name):
             value = parse_duration_ns(answer) / unit
@@ -228,21 +198,21 @@ def _matches_earlier_release(
     return low <= value <= high or format_metric(name, value) == format_metric(name, low)
 
 
-def _check_measurement(question: Question, answer: object, seed: int, release: int) -> str | None:
+def _check_measurement(question: Question, answer: object, run: _Run) -> str | None:
     """Compare a measured answer with the run; return an error, or None if it matches."""
-    name = _metric_name(question)
-    side, history = analyse_side(question.scenario, question.side, seed, release)
+    name = metric_name(question)
+    side, history = run.analyse(question)
     value = metric_value(side, name)
     reported = format_metric(name, value)
     accepted = [reported]
     if value is not None and is_request_latency(side, name):
         # The remarks on timeouts and refused requests are optional.
         accepted += (format_metric(name, v) for v in (with_refused_share(value, 0), float(value)))
-    if release <= UNBOUNDED_TURNS_RELEASE:
+    if run.release <= UNBOUNDED_TURNS_RELEASE:
         # Those releases gave the downtime three digits, like every other duration.
         earlier = value_without_timeouts(name, side, history)
         accepted += (format_metric(name, earlier), format_metric(name, earlier, DIGITS))
-    if release == UNFITTED_RELEASE:
+    if run.release == UNFITTED_RELEASE:
         accepted.append(format_metric(name, value_by_earlier_definition(name, side, history)))
     if _normalize_number(answer) in map(_normalize_number, accepted):
         return None
@@ -262,7 +232,7 @@ def _check_measurement(question: Question, answer: object, seed: int, release: i
     row = metric_label(name, [side.slow_request_ns])
     variant = split_variant(question.scenario)[1]
     where = ", ".join(filter(None, (f'"{upper_first(row)}"', variant, side.title)))
-    mismatch = f"Your run with seed {seed} shows another value: {where}"
+    mismatch = f"Your run with seed {run.seed} shows another value: {where}"
     return f"{question.name} is {format_for_message(answer)}. {mismatch}"
 
 
@@ -275,9 +245,7 @@ def _normalize_number(value: object) -> str:
     return text
 
 
-def _check_prediction(
-    question: Question, answer: Mapping[str, Any], seed: int, release: int
-) -> str | None:
+def _check_prediction(question: Question, answer: Mapping[str, Any], run: _Run) -> str | None:
     """Compare a predicted range or verdict with the run; return an error, or None if it holds."""
     for key, value in answer.items():
         if key not in _PREDICTION_KEYS:
@@ -300,11 +268,11 @@ def _check_prediction(
             f"{question.name}: give a range with the bounds above and below, "
             f"at most a factor of {question.spread} apart"
         )
-    side, _ = analyse_side(question.scenario, question.side, seed, release)
+    side, _ = run.analyse(question)
     [result] = judge(plan.expectations, {question.side: side})
     if result.verdict is Verdict.VALID:
         return None
-    if question.measure and (bounds := _earlier_range(question, seed, _PREDICTION_FORMAT)):
+    if question.measure and (bounds := _earlier_range(question, run, _PREDICTION_FORMAT)):
         least, greatest = bounds
         if (
             (expected.above is None or expected.above < greatest)
@@ -331,14 +299,14 @@ def _plan_with_expectations(scenario: str, expect: Sequence[Mapping[str, Any]]) 
     ).plan
 
 
-def _check_chosen_side(question: Question, answer: object, seed: int, release: int) -> str | None:
+def _check_chosen_side(question: Question, answer: object, run: _Run) -> str | None:
     """Return an error unless the answer, "leader" or "leaderless", meets the question's needs."""
     family = str(answer.get("side") if isinstance(answer, dict) else answer)
     if family not in [*Family]:
         return f'{question.name} is {format_for_message(family)}, expected "leader" or "leaderless"'
     needs = [{**need, "side": family} for need in question.needs]
     plan = _plan_with_expectations(question.scenario, needs)
-    side, _ = analyse_side(question.scenario, family, seed, release)
+    side, _ = run.analyse(question, family)
     for result in judge(plan.expectations, {family: side}):
         if result.verdict is not Verdict.VALID:
             requirement = f"the service requires that {result.words}"
@@ -347,7 +315,7 @@ def _check_chosen_side(question: Question, answer: object, seed: int, release: i
 
 
 def _check_violation_writes(
-    question: Question, answer: object, seed: int, min_writes: int, release: int
+    question: Question, answer: object, run: _Run, min_writes: int
 ) -> str | None:
     """Return an error unless the answer names ``min_writes`` or more writes of one violation."""
     given = answer.get("write") if isinstance(answer, dict) else answer
@@ -357,40 +325,10 @@ def _check_violation_writes(
             f"{question.name} is {format_for_message(given)}, "
             f"expected {min_writes} writes of one violation"
         )
-    side, history = analyse_side(question.scenario, question.side, seed, release)
+    side, history = run.analyse(question)
     by_index = {operation.index: operation.write_id for operation in history.operations}
     for witness in side.findings[question.check].witnesses:
         if named <= {by_index[index] for index in witness.operations}:
             return None
     write_ids = " and ".join(sorted(named))
-    return f"{question.name}: no violation in the run with seed {seed} involves {write_ids}"
-
-
-@lru_cache(maxsize=32)
-def analyse_side(
-    scenario: str, side: str, seed: int, release: int = FORMAT
-) -> tuple[SideFindings, History]:
-    """Simulate ``scenario`` with ``seed``; return the findings and history of one cluster.
-
-    ``side`` is "leader" or "leaderless". The result is the same as in the student's own run, except
-    for replication lag, the staleness prediction (PBS), convergence and catch-up. Those need
-    measurements during the workload that can triple the CPU time, so no question may ask for them.
-    """
-    history = _simulate_side(scenario, release, seed, Family(side)).history
-    return analyse_as_released(history, release), history
-
-
-@lru_cache(maxsize=4)
-def _simulate_side(scenario: str, release: int, seed: int, family: Family) -> SimulationResult:
-    overrides = overrides_of_release(scenario, release)
-    loaded = load_scenario(scenario, overrides)
-    if more := workload_overrides_of_release(loaded.plan.scenario, release):
-        loaded = load_scenario(scenario, [*overrides, *more])
-    plan = as_in_release(make_plan(loaded, seed), release)
-    resolved = None
-    if _needs_leader_side(plan, family):
-        resolved = _simulate_side(scenario, release, seed, Family.LEADER).resolved
-    result = simulate(plan, family, resolved=resolved)
-    if result.history.interrupted:  # answers must not be compared with a partial run
-        raise KeyboardInterrupt
-    return result
+    return f"{question.name}: no violation in the run with seed {run.seed} involves {write_ids}"

@@ -6,10 +6,10 @@ from tempfile import TemporaryDirectory
 
 import msgspec
 
-from replication.lab.answers import correct_answer
 from replication.lab.catalogue import ANSWERS, Lab, Part, Task, apply_twist
 from replication.lab.checker import PartResult, check_lab
 from replication.lab.courses import BUILT_IN, Course, find_lab
+from replication.lab.sheet_answers import answers_from_sheet
 from replication.lab.sheets import render_sheet
 from replication.plan.files import read_text
 from replication.plan.units import to_toml
@@ -60,8 +60,7 @@ def _verify(lab: Lab, task: Task) -> Verification:
     if withheld := [part.name for part in lab.part if part.is_withheld]:
         problem = f'the private part "{withheld[0]}" has no checks; is this a student\'s copy?'
         return Verification(lab, problem=problem)
-    questions = [question for part in lab.part for question in part.question]
-    answers = {each.name: correct_answer(each, lab, task.experiment_seed) for each in questions}
+    answers = answers_from_sheet(lab, task.experiment_seed)
     with TemporaryDirectory() as temporary:
         folder = Path(temporary)
         (folder / ANSWERS).write_text(to_toml(answers), encoding="utf-8")

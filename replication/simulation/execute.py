@@ -186,6 +186,7 @@ def simulate_both(
     tell: ProgressCallback | None = None,
     load_only: bool = False,
     recorders: "Mapping[Family, Recorder] | None" = None,
+    closely: bool = True,
 ) -> dict[Family, SimulationResult]:
     """Simulate the plan on the leader cluster, then on the leaderless one with the same faults.
 
@@ -200,7 +201,7 @@ def simulate_both(
             family,
             settings,
             resolved,
-            closely=True,
+            closely=closely,
             tell=tell,
             load_only=load_only,
             recorder=(recorders or {}).get(family),

@@ -15,7 +15,7 @@ from click.testing import CliRunner
 
 from replication.cli import main
 from replication.lab import checker
-from replication.lab.answers import check_answer, correct_answer
+from replication.lab.answers import check_answer
 from replication.lab.catalogue import Lab, Question, Task, Twist
 from replication.lab.checker import PartResult, check_lab
 from replication.lab.courses import find_lab
@@ -33,6 +33,7 @@ from tests.support.labs import (
     KnownBug,
     alternatives,
     apply_edits,
+    correct_answer,
     failures,
     known_bugs,
     read_solution,

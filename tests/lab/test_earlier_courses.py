@@ -13,7 +13,7 @@ from replication.analysis.findings import METRIC_DEFINITIONS
 from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.cli import ExitCode
 from replication.history.files import read_history
-from replication.lab.answers import correct_answer, is_certainly_wrong
+from replication.lab.answers import is_certainly_wrong
 from replication.lab.catalogue import FORMAT, Question, Task
 from replication.lab.checker import check_lab
 from replication.lab.courses import read_course
@@ -22,7 +22,7 @@ from replication.lab.legacy.coverage import is_reproduced_metric, is_reproduced_
 from replication.plan.files import read_toml
 from replication.plan.load import load_scenario
 from tests.support.harness.small_suite import invoke
-from tests.support.labs import LABS, copy_with_code, skip_hidden_seeds
+from tests.support.labs import LABS, copy_with_code, correct_answer, skip_hidden_seeds
 from tests.support.paths import TESTS
 
 EARLIER = TESTS / "earlier"

@@ -10,11 +10,11 @@ from msgspec.structs import replace
 
 from replication.cli import main
 from replication.lab import checker
-from replication.lab.answers import graded_runs
 from replication.lab.catalogue import COMMON_SEED, FORMAT, Lab, Part, Question, Task
 from replication.lab.checker import check_lab, failure_reasons, read_source
 from replication.lab.courses import find_lab
 from replication.lab.diagnosis import LEADER_TIMEOUT_HINT, OWN_HEARTBEAT_HINT, WRONG_KEY_HINT
+from replication.lab.experiments import graded_runs
 from replication.lab.rules import MESSAGES_RULE, RULE_PREFIX, STANDARD_MODULES
 from replication.lab.sheets import render_sheet
 from replication.lab.submission import PRINTED_MAX, OutputBuffer, Source

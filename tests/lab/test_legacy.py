@@ -6,9 +6,10 @@ from shutil import copy
 import pytest
 
 from replication.errors import ConfigError
-from replication.lab.answers import analyse_side, check_answer
+from replication.lab.answers import check_answer
 from replication.lab.catalogue import FORMAT, LOCK, Task, read_task
 from replication.lab.courses import find_lab
+from replication.lab.experiments import analyse_side
 from replication.plan.load import load_scenario
 from tests.support.released_runs import DIGESTS, digest
 

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from replication.lab.answers import analyse_side
 from replication.lab.catalogue import FORMAT
+from replication.lab.experiments import analyse_side
 from tests.support.released_runs import digest
 
 SCENARIO = str(Path(__file__).with_name("slow_follower.toml"))

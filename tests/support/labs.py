@@ -11,9 +11,11 @@ from pathlib import Path
 from shutil import copytree
 
 from replication.lab import checker, sandbox
+from replication.lab.answers import read_answer
 from replication.lab.catalogue import COMMON_SEED, Lab, Task
 from replication.lab.courses import all_labs
 from replication.lab.diagnosis import PartFailure
+from replication.lab.experiments import accepted_commands, analyse_side, with_scenario_path
 from replication.lab.fork_server import PRELOADED
 from replication.lab.submission import Source
 from tests.support.mutation import Mutant, make_mutants
@@ -132,3 +134,14 @@ def copy_with_code(sample: Path, folder: Path) -> Path:
 def cpu_seconds() -> float:
     """Return the CPU time of this process and of its children that have ended."""
     return sum(os.times()[:4])
+
+
+def correct_answer(question, lab, seed):
+    """Return the answer to a question, from the command that ``lab check`` suggests."""
+    if question.needs:
+        return question.side
+    scenario, command = (
+        with_scenario_path(question, lab).scenario,
+        accepted_commands(question, lab)[0],
+    )
+    return read_answer(question, *analyse_side(scenario, question.side, seed, command=command))

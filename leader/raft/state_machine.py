@@ -110,8 +110,12 @@ class StateMachine:
 
     def items(self) -> Iterator[tuple[str, storage_pb2.Version]]:
         """Yield every key and its version, tombstones included, in order of keys."""
-        for key, record in items_in_key_order(self._versions.records):
+        for key, record in self.records():
             yield key, decode_record(record)
+
+    def records(self) -> Iterator[tuple[str, bytes]]:
+        """Like ``items``, but each version is still encoded, for ``decode_record``."""
+        return items_in_key_order(self._versions.records)
 
     def apply(self, index: Index, entry: raft_pb2.Entry) -> Outcome:
         outcome = self._advance_to_entry(index, entry)

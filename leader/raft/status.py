@@ -1,16 +1,20 @@
 """Builds a node's status, election state and key listing for inspection."""
 
 from collections.abc import Iterator, Mapping
+from functools import lru_cache
 from typing import NamedTuple
 
 from leader.raft.election import Candidacy
 from leader.raft.leader import Leader
 from leader.raft.replica import Replica
+from leader.raft.version_map import decode_record
 from leader.v1 import raft_pb2
 from replication.protocol import NodeId
 from replication.v1 import control_pb2, event_pb2
-from replication.values.contents import key_contents
+from replication.values.contents import CACHE_SIZE, key_contents
 from replication.values.writes import versions_written_by
+
+_CACHED_RECORD_BYTES_MAX = 256  # the cache keeps a record alive after its key is overwritten
 
 
 def build_node_status(
@@ -83,5 +87,13 @@ def list_key_contents(
     replica: Replica, first_owner: NodeId | None = None
 ) -> Iterator[control_pb2.KeyContents]:
     owners = tuple(sorted(replica.configuration.members, key=lambda node: node != first_owner))
-    for key, version in replica.machine.items():
-        yield key_contents(key, owners, version)
+    for key, record in replica.machine.records():
+        is_small = len(record) <= _CACHED_RECORD_BYTES_MAX
+        yield (_list_small_record if is_small else _list_record)(key, owners, record)
+
+
+def _list_record(key: str, owners: tuple[NodeId, ...], record: bytes) -> control_pb2.KeyContents:
+    return key_contents(key, owners, decode_record(record))
+
+
+_list_small_record = lru_cache(CACHE_SIZE)(_list_record)

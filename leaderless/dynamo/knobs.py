@@ -17,7 +17,7 @@ class DynamoKnobs:
     # Freeing all decoded keys at once would stall requests.
     evicted_keys_per_step: int = knob(256)
     # Replicas are compared many times a second, and in a small store most keys are unchanged.
-    contents_cache_keys: int = knob(4_096)
+    contents_cache_keys: int = knob(12_000)
 
     # The size of a transfer's messages until it has measured the link. New writes wait behind the
     # first three, and must not time out on a slow link.

@@ -1,14 +1,15 @@
 """Waits for convergence after healing, by comparing the contents of all replicas."""
 
 import asyncio
-from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence, Set
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
+from functools import cache as cache_by_argument
+from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from replication.client.requests import to_seen_version
 from replication.compat import old_names
-from replication.history import ContentsSample, ReplicaContents
+from replication.history import ContentsSample, ReplicaContents, SeenVersion
 from replication.protocol import NodeId
 from replication.runner.operator import Operator
 from replication.system import NO_MAJORITY_LEFT, NoAnswer, NodeFailed, System
@@ -133,10 +134,31 @@ KeyReportCache = dict[int, _KeyReport]  # by ``id()`` of the message, which its 
 _REPLACED = frozenset({("", 0)})  # in place of versions that are not compared; no write has this id
 
 
+_NO_WRITES: frozenset[WriteId] = frozenset()
+_owner_set = lru_cache(maxsize=1_024)(frozenset[NodeId])  # many keys have the same owners
+
+
 def _parse_key_report(message: control_pb2.KeyContents) -> _KeyReport:
-    write_ids = (version.write_id for version in message.versions)
-    ids = frozenset((write_id.client_id, write_id.sequence) for write_id in write_ids)
-    return _KeyReport(message, message.key, frozenset(message.owners), ids, message.stand_in)
+    ids = []
+    for version in message.versions:
+        write_id = version.write_id
+        ids.append((write_id.client_id, write_id.sequence))
+    owners = _owner_set(tuple(message.owners))
+    return _KeyReport(message, message.key, owners, frozenset(ids), message.stand_in)
+
+
+def _distinct_listings(
+    contents: ContentsByNode,
+) -> tuple[list[Sequence[control_pb2.KeyContents]], dict[NodeId, int]]:
+    """Return the listings without consecutive repeats, and the position of each node's listing."""
+    listings: list[Sequence[control_pb2.KeyContents]] = []
+    positions = {}
+    for node, keys in contents.items():
+        if keys is not None:
+            if not listings or keys != listings[-1]:
+                listings.append(keys)
+            positions[node] = len(listings) - 1
+    return listings, positions
 
 
 def compare_replicas(
@@ -163,31 +185,38 @@ def compare_replicas(
     old_cache = {} if cache is None else dict(cache)
     new_cache: KeyReportCache = {} if cache is None else cache
     new_cache.clear()
-    owners: dict[str, set[NodeId]] = defaultdict(set)
-    stored: dict[tuple[str, NodeId], frozenset[WriteId]] = {}
+    listings, positions = _distinct_listings(contents)
+    owners: dict[str, frozenset[NodeId]] = {}
+    stored: list[dict[str, frozenset[WriteId]]] = [{} for _ in listings]
     hinted: dict[str, set[WriteId]] = {}
-    for node, keys in contents.items():
-        for message in keys or ():
+    for keys, ids_by_key in zip(listings, stored, strict=True):
+        for message in keys:
             if (entry := new_cache.get(id(message))) is None:
                 entry = old_cache.get(id(message)) or _parse_key_report(message)
                 new_cache[id(message)] = entry
-                owners[entry.key] |= entry.owners
+                if owners.setdefault(entry.key, entry.owners) is not entry.owners:
+                    owners[entry.key] |= entry.owners
             ids = entry.write_ids if writes is None else entry.write_ids & writes
             if entry.is_fallback:
                 hinted.setdefault(entry.key, set()).update(ids)
             else:
-                stored[entry.key, node] = _REPLACED if entry.write_ids and not ids else ids
+                ids_by_key[entry.key] = _REPLACED if entry.write_ids and not ids else ids
+
+    @cache_by_argument
+    def stores_of(nodes: frozenset[NodeId]) -> list[dict[str, frozenset[WriteId]]]:
+        return [stored[position] for position in {positions[n] for n in nodes if n in positions}]
+
     differing = []
-    answered = {node for node, keys in contents.items() if keys is not None}
-    for name in sorted(owners):
-        answering = owners[name] & answered
-        versions = {stored.get((name, owner), frozenset()) for owner in answering}
+    answered = frozenset(positions)
+    for name, replicas in owners.items():
+        versions = {store.get(name, _NO_WRITES) for store in stores_of(replicas)}
         missing = absent_differ and (
-            len(answering) < len(owners[name])
-            or not hinted.get(name, frozenset()) <= frozenset().union(*versions)
+            not replicas <= answered
+            or (name in hinted and not hinted[name] <= _NO_WRITES.union(*versions))
         )
         if missing or len(versions) > 1:
             differing.append(name)
+    differing.sort()
     unreachable = [node for node, keys in contents.items() if keys is None]
     return ContentsSample(time_ns, len(owners), differing, unreachable)
 
@@ -198,22 +227,27 @@ def replica_contents(contents: ContentsByNode) -> list[ReplicaContents]:
     A node does not report a key that it should store but lacks. It gets an empty record for that
     key if another node's report lists it as a replica.
     """
-    reported = [
-        ReplicaContents(
-            node,
-            key.key,
-            node in key.owners and not key.stand_in,
-            [replace(to_seen_version(version), value=None) for version in key.versions],
-        )
-        for node, keys in contents.items()
-        for key in keys or ()
-    ]
+    listings, positions = _distinct_listings(contents)
+    parsed = [[_parse_stored_key(message) for message in keys] for keys in listings]
+    reported = []
+    for node, position in positions.items():
+        for key, replicas, is_fallback, versions in parsed[position]:
+            reported.append(
+                ReplicaContents(node, key, node in replicas and not is_fallback, versions)
+            )
     present = {(entry.node, entry.key) for entry in reported if entry.owner}
-    owners = {
-        (owner, key.key) for keys in contents.values() for key in keys or () for owner in key.owners
-    }
+    owners = {(owner, key) for keys in parsed for key, replicas, _, _ in keys for owner in replicas}
     lacking = [pair for pair in sorted(owners - present) if contents.get(pair[0]) is not None]
     return reported + [ReplicaContents(node, key, True) for node, key in lacking]
+
+
+def _parse_stored_key(
+    message: control_pb2.KeyContents,
+) -> tuple[str, frozenset[NodeId], bool, list[SeenVersion]]:
+    versions = [to_seen_version(version) for version in message.versions]
+    for version in versions:
+        version.value = None
+    return message.key, _owner_set(tuple(message.owners)), message.stand_in, versions
 
 
 if not TYPE_CHECKING:

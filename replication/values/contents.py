@@ -9,7 +9,8 @@ from replication.protocol import NodeId
 from replication.v1 import control_pb2, storage_pb2
 
 # Replicas are compared many times a second, and most keys are unchanged and equal on all of them.
-CACHE_SIZE = 4_096
+# A listing that does not fit evicts every entry before its reuse, so all preloaded keys must fit.
+CACHE_SIZE = 12_000
 
 T = TypeVar("T")
 

@@ -207,6 +207,7 @@ def _base_plan(
     """Return a side's plan without the variant's own settings; None if it is invalid."""
     overrides = [*experiment.set, *experiment.choices_for(["n1"])[:1]]
     overrides += (f"cluster.{family}={system}" for family, system in request.systems.items())
+    overrides += _cpu_share_overrides(experiment, request)
     overrides += _third_party_overrides(experiment, request, Family(side))
     overrides += request.overrides_of(experiment, variant)
     with suppress(ConfigError):
@@ -411,6 +412,7 @@ def _plan_case(
         return replace(case, unavailable=f"{option} excludes this side")
     chosen = [f"cluster.{family}={request.systems[family]}"] if family in request.systems else []
     source = variant.scenario or experiment.scenario
+    chosen += _cpu_share_overrides(experiment, request)
     if not case.fixed_system:
         chosen += _third_party_overrides(experiment, request, family)
     common = [*experiment.set, *experiment.choices[:1], *chosen]
@@ -478,6 +480,18 @@ def _needs_with_chosen_copies(
     is_chosen = any(path.endswith(f".{key}") for path, key in product(paths, keys))
     is_compared = len({other.needs.n for other in experiment.variants} - {None}) > 1
     return variant.needs.model_copy(update={"n": None} if is_chosen and not is_compared else {})
+
+
+def _cpu_share_overrides(experiment: ExperimentTable, request: Request) -> list[str]:
+    """Return the experiment's CPU share, unless a side cannot have one or has its own machines."""
+    if experiment.cpu_share == 1 or request.workers:
+        return []
+    for name in request.systems.values():
+        with suppress(ConfigError):  # an unknown name is reported when the scenario is loaded
+            backend = load_backend(name)
+            if backend.engine or backend.hosted or backend.system:
+                return []
+    return [f"cluster.cpu_share={experiment.cpu_share}"]
 
 
 def _third_party_overrides(

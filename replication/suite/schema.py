@@ -7,7 +7,7 @@ from typing import Annotated, Literal
 from pydantic import BeforeValidator, Field
 
 from replication.analysis.intervals import SAMPLES_MIN
-from replication.plan.schema.tables import Section
+from replication.plan.schema.tables import CpuShare, Section
 from replication.plan.units import format_for_message
 
 Name = Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]+$")]
@@ -72,6 +72,8 @@ class ExperimentTable(Section):
     # Applied after ``set``, to both sides, if one of the chosen systems is a real database.
     set_for_databases: list[str] = Field(default_factory=list)
     set_for_libraries: list[str] = Field(default_factory=list)  # likewise, for one such as raftos
+    # The share of each node, if both systems can have one and their nodes run on this machine.
+    cpu_share: CpuShare = 1.0
     # Further overrides if the user's are invalid after ``set``.
     set_as_fallback: list[str] = Field(default_factory=list)
     keeps: list[str] = Field(default_factory=list)  # keys and tables that no setup file changes

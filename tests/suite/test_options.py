@@ -4,6 +4,7 @@ from itertools import groupby
 
 import pytest
 
+from replication.suite.cases import Request, plan_cases
 from replication.suite.charts import grid_rows, plan_grid
 from replication.suite.load import load_suite
 from tests.support.harness.sentences import chosen_results, printed_sentences
@@ -115,3 +116,19 @@ def test_a_suite_that_includes_the_capacity_has_every_search(tmp_path):
     path = tmp_path / "mine.toml"
     path.write_text('suite = 1\ninclude = "capacity"\n', encoding="utf-8")
     assert searches_of(plan_suite(load_suite(path))) == {"writes", "mixed", "degraded"}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("choices", "share"),
+    [
+        ({}, 0.25),
+        ({"overrides": ["cluster.cpu_share=50%"]}, 0.5),
+        ({"systems": {"leader": "raftos"}}, 1),
+        ({"workers": ["tcp://127.0.0.1:1"]}, 1),
+    ],
+)
+def test_both_sides_of_the_capacity_report_have_the_same_cpu_share(choices, share):
+    request = Request(**{"command": "", "real": False, "systems": {}, **choices})
+    cases = plan_cases(shipped_suite("capacity"), request)
+    assert {case.scenario.plan.cpu_share for case in cases if case.scenario} == {share}

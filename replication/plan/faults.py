@@ -57,6 +57,10 @@ _ROLES_WITH_KEY = (TargetRole.FIRST_REPLICA, TargetRole.COORDINATOR)
 _ROLES_WITHOUT_KEY = tuple(
     role.value for role in TargetRole if role and role not in _ROLES_WITH_KEY
 )
+# A region of the same name wins over every keyword, except those that won in every release.
+_FIRST_KEYWORDS = ("leader", "follower", "random", "all", "minority-with-leader", "previous")
+YIELDING_KEYWORDS = tuple(word for word in _ROLES_WITHOUT_KEY if word not in _FIRST_KEYWORDS)
+NAME_PREFIX = "name:"  # marks such a name in a target expression
 # The targets other than names.
 TARGET_EXPRESSIONS = (*_ROLES_WITHOUT_KEY, *(f"{word}:KEY" for word in _ROLES_WITH_KEY))
 
@@ -86,7 +90,8 @@ def parse_target(text: str) -> FaultTarget:
     word, colon, key = text.partition(":")
     if colon and word in _ROLES_WITH_KEY:
         return FaultTarget(TargetRole(word), (key,))
-    return FaultTarget(TargetRole.NAMED, tuple(name.strip() for name in text.split(",")))
+    names = (name.strip().removeprefix(NAME_PREFIX) for name in text.split(","))
+    return FaultTarget(TargetRole.NAMED, tuple(names))
 
 
 class UnresolvableTarget(Exception):

@@ -48,6 +48,7 @@ from replication.plan.validation.unused_settings import (
 )
 from replication.portability import memory_limit_bytes
 from replication.protocol import Family
+from replication.wording.notes import Note
 from replication.wording.suggestions import closest_name, same_name
 
 _UNABBREVIATED_PREFIXES = ("simulation.", "swarm.")  # other keys have the same names
@@ -181,6 +182,8 @@ PLAN_FILE = "plan.json"  # in the folder of a run
 _PACKAGE_FOLDER = Path(__file__).resolve().parents[1]
 # A wheel has the scenarios in the package, a checkout next to it.
 SCENARIO_FOLDERS = (_PACKAGE_FOLDER / "scenarios", _PACKAGE_FOLDER.parent / "scenarios")
+# Their subfolder for the scenarios of this release that the next one restructured.
+RESTRUCTURED_RELEASE = "0.5.0"
 
 
 @dataclass(frozen=True, slots=True)
@@ -235,6 +238,8 @@ def find_scenario(name_or_path: str | Path) -> Path:
     path = Path(name_or_path)
     if path.is_file():
         return path
+    if path.parent.name == RESTRUCTURED_RELEASE and (earlier := _earlier_version(path.stem)):
+        return earlier
     shipped = _shipped_scenarios()
     name = _shipped_name(str(name_or_path))
     if name in shipped:
@@ -268,11 +273,57 @@ def load_scenario(
     validated. A time or rate in ``overrides`` turns ``run.stretch`` off, unless they set that too.
     Raises ConfigError with every problem of the file. See ``read_scenario`` for the names that
     expectations may use.
+
+    If ``overrides`` fit only the earlier version of a built-in scenario, that is loaded instead.
     """
     name, variant = str(name_or_path), ""
     if not Path(name).is_file():
         name, variant = split_variant(name)
     path = find_scenario(name)
+
+    def load(path: Path) -> Scenario:
+        scenario = _load_file(path, variant, overrides, families, known_checks, measure_problem)
+        return replace(scenario, source=str(name_or_path))
+
+    earlier = _earlier_version(path.stem) if overrides and is_shipped(path) else None
+    if earlier is None or earlier == path:
+        return load(path)
+    try:
+        scenario = load(path)
+    except ConfigError:
+        with suppress(ConfigError):
+            reason = "because the settings do not fit today's version"
+            return _with_version_note(load(earlier), f"This is {_earlier_name(path)}, {reason}.")
+        raise
+    count, earlier_count = (len(read_toml(each).get("fault", ())) for each in (path, earlier))
+    if count != earlier_count and any(text.lstrip().startswith("fault[") for text in overrides):
+        change = f"{path.stem} had {earlier_count} faults in {RESTRUCTURED_RELEASE}, not {count}."
+        advice = f"If your settings are for that release, run {_earlier_name(path)}."
+        return _with_version_note(scenario, f"{change} {advice}")
+    return scenario
+
+
+def _earlier_version(name: str) -> Path | None:
+    paths = (folder / RESTRUCTURED_RELEASE / f"{name}.toml" for folder in SCENARIO_FOLDERS)
+    return next((path for path in paths if path.is_file()), None)
+
+
+def _earlier_name(path: Path) -> str:
+    return f"{RESTRUCTURED_RELEASE}/{path.stem}"
+
+
+def _with_version_note(scenario: Scenario, text: str) -> Scenario:
+    return replace(scenario, plan=scenario.plan.with_notes(Note("earlier-scenario", text)))
+
+
+def _load_file(
+    path: Path,
+    variant: str,
+    overrides: Sequence[str],
+    families: Sequence[str],
+    known_checks: Collection[str] | None,
+    measure_problem: Callable[[str], str | None] | None,
+) -> Scenario:
     tables = read_toml(path)
     if "suite" in tables:
         raise ConfigError([f"{path.name} is a suite, expected a scenario; {_SUITE_COMMANDS}"])
@@ -328,7 +379,7 @@ def load_scenario(
                 yield read(name).plan
 
     unused = _reportable_unused_settings(runs, siblings(), tables, overrides, families)
-    return replace(scenario, source=str(name_or_path), overrides=tuple(overrides), unused=unused)
+    return replace(scenario, overrides=tuple(overrides), unused=unused)
 
 
 def scenario_tables(source: str, overrides: Sequence[str] = ()) -> dict[str, Any]:
@@ -492,7 +543,8 @@ def read_plan(path: Path) -> Plan:
 
 def is_shipped(path: Path) -> bool:
     """Return whether ``path`` is one of this package's scenario or suite files."""
-    return path.resolve().parent in SCENARIO_FOLDERS
+    folder = path.resolve().parent
+    return (folder.parent if folder.name == RESTRUCTURED_RELEASE else folder) in SCENARIO_FOLDERS
 
 
 def _shipped_scenarios() -> dict[str, Path]:

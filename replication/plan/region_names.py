@@ -7,7 +7,7 @@ All other mentions are rewritten to that spelling before the scenario is validat
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import combinations
 
-from replication.plan.faults import TargetRole, parse_target
+from replication.plan.faults import NAME_PREFIX, YIELDING_KEYWORDS, TargetRole, parse_target
 from replication.plan.parts import client_names, member_names, spare_names
 from replication.plan.regions import (
     REGION_ALIASES,
@@ -23,7 +23,10 @@ _TYPO_SIMILARITY_MIN = 0.8  # "Dubln" is a typing error for Dublin, and "Berlin"
 
 
 def with_resolved_regions(document: ScenarioDocument) -> ScenarioDocument:
-    """Return the scenario with one spelling per region. Unknown names stay as they are."""
+    """Return the scenario with one spelling per region. Unknown names stay as they are.
+
+    A target that is both a region and one of ``YIELDING_KEYWORDS`` is marked as a name.
+    """
     if not document.cluster.regions:
         return document
     regions = _unify_aliases(document.cluster)
@@ -129,6 +132,8 @@ def _resolve_fault_regions(
         return name if name in endpoints else spell_region(name, regions)
 
     def expression(text: str) -> str:
+        if text in YIELDING_KEYWORDS and spelled(text) in regions:
+            return NAME_PREFIX + spelled(text)
         target = parse_target(text)
         return ",".join(map(spelled, target.arguments)) if target.role is TargetRole.NAMED else text
 

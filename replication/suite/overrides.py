@@ -4,12 +4,15 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from replication.backends.registry import load_backend
+from replication.plan.load import overrides_any
 from replication.plan.model_settings import setting_tables
 from replication.plan.scenario import Scenario, unused_setting_notes
 from replication.plan.validation.unused_settings import UNUSED_SETTING, SettingPath
 from replication.protocol import Family
 from replication.suite.cases import Case, Request
 from replication.wording.notes import Note
+
+_OBJECTIVE_KEYS = ("workload.arrival.bound", "workload.arrival.percentile")
 
 
 def unused_override_notes(request: Request, cases: Sequence[Case]) -> list[Note]:
@@ -42,7 +45,16 @@ def unused_override_notes(request: Request, cases: Sequence[Case]) -> list[Note]
         if planned and not any(_takes_effect(override, scenario) for scenario in planned):
             text = f"{override} has no effect: each experiment keeps its own value."
             notes.append(Note(UNUSED_SETTING, text))
+        elif _is_objective(override) and not any(scenario.plan.steps for scenario in planned):
+            text = f"{override} has no effect: no experiment searches for its capacity."
+            if any(scenario.plan.slices for scenario in planned):
+                text += " workload.slices.latency sets the mean latency of a load in slices."
+            notes.append(Note(UNUSED_SETTING, text))
     return notes
+
+
+def _is_objective(override: str) -> bool:
+    return overrides_any([override], _OBJECTIVE_KEYS) and "{" not in override
 
 
 def _takes_effect(override: str, scenario: Scenario) -> bool:

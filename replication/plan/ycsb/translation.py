@@ -39,7 +39,7 @@ OTHER_WORKLOAD_CLASSES = ("TimeSeriesWorkload", "RestWorkload")
 DEFAULT_RECORD_COUNT = 1_000  # as in YCSB's own files
 
 # The bindings with Cassandra's consistency levels, and the levels of each kind of request. The
-# first is the bindings' default.
+# first is the default in YCSB's development branch. In its release 0.17.0, Cassandra's is ONE.
 LEVEL_BINDINGS = ("cassandra", "scylla")
 _LEVELS = ("quorum", "one", "two", "three", "all", "local_one", "local_quorum", "each_quorum")
 LEVELS = {"read": (*_LEVELS, "serial", "local_serial"), "write": (*_LEVELS, "any")}
@@ -335,7 +335,11 @@ class _Translator:
             else:
                 # A serial read runs Paxos.
                 levels[kind] = "linearizable" if "serial" in level else normalize_level_name(level)
-        origin = f"From {join_names([*names.values()], None)}, which are QUORUM by default."
+        origin = f"From {join_names([*names.values()], None)}."
+        if missing := [name for name in names.values() if name not in self._properties]:
+            origin += f" {missing[0]} is taken to be QUORUM, as in YCSB after its release 0.17.0."
+            if binding == "cassandra":
+                origin += " In 0.17.0 the default is ONE."
         if levels:
             self._set("consistency.leaderless", levels, origin)
         if replicas:

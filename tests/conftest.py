@@ -1,12 +1,22 @@
 """Settings of the whole suite."""
 
 import gc
+import os
 import signal
 
 import pytest
 from hypothesis import settings
 
+from replication.module_path import SINGLE_THREADED_LIBRARIES
+
 pytest_plugins = ["pytester", "tests.support.levels"]
+
+os.environ.update(SINGLE_THREADED_LIBRARIES)
+
+# The tests' own gRPC and HTTP clients would ask a proxy for the loopback addresses too.
+_UNPROXIED = os.environ.get("no_proxy") or os.environ.get("NO_PROXY")
+for _name in ("no_proxy", "NO_PROXY", "no_grpc_proxy"):
+    os.environ[_name] = ",".join(filter(None, (_UNPROXIED, "localhost,127.0.0.1,127.0.0.0/8,::1")))
 
 # No deadlines, because test machines are shared. Only the extended level tries new examples.
 settings.register_profile("default-suite", deadline=None, derandomize=True, max_examples=40)

@@ -26,6 +26,7 @@ COMPARED = (
     "compare quick",
     "compare conflicts",
     "compare failover",
+    "compare",
 )
 
 

@@ -18,6 +18,7 @@ from replication.errors import ConfigError
 from replication.history import History
 from replication.lab.catalogue import FORMAT, Lab, Part, Question
 from replication.lab.legacy.runs import analyse_run_of_release
+from replication.plan.fault_kinds import FaultKind
 from replication.plan.faults import TargetRole, parse_target
 from replication.plan.files import read_toml
 from replication.plan.load import find_scenario, split_variant
@@ -51,8 +52,7 @@ def accepted_commands(question: Question, lab: Lab) -> list[Command]:
     if question.needs:
         return commands[:1]
     commands.insert(0 if _suggests_one_side(question, lab) else len(commands), Command.ONE_SIDE)
-    # The leader-based side runs first, so no other run can change its results.
-    return commands[:1] if Family(question.side) is Family.LEADER else commands
+    return commands if _depends_on_other_side(question, lab) else commands[:1]
 
 
 def graded_runs(lab: Lab, part: Part, folder: Path) -> list[tuple[str, ...]]:
@@ -83,16 +83,24 @@ def _runs_with_all_variants(question: Question, lab: Lab) -> bool:
 
 
 def _suggests_one_side(question: Question, lab: Lab) -> bool:
-    """Return whether the lab needs only one side of the scenario, which chooses its own targets."""
+    """Return whether the lab needs only one side of the scenario."""
     name = split_variant(question.scenario)[0]
     questions = (each for part in lab.part for each in part.question)
-    if len({each.side for each in questions if split_variant(each.scenario)[0] == name}) > 1:
-        return False
+    sides = {each.side for each in questions if split_variant(each.scenario)[0] == name}
+    return len(sides) == 1 and not _depends_on_other_side(question, lab)
+
+
+def _depends_on_other_side(question: Question, lab: Lab) -> bool:
+    """Return whether the question's side takes the nodes of a fault from the one before it."""
     if Family(question.side) is Family.LEADER:
-        return True
-    plan = load_scenario(with_scenario_path(question, lab).scenario).plan
-    shared = (fault.targets[Family.LEADER] for fault in plan.faults if fault.shared_target)
-    return all(parse_target(text).role in (TargetRole.NAMED, TargetRole.ALL) for text in shared)
+        return False
+    for fault in load_scenario(with_scenario_path(question, lab).scenario).plan.faults:
+        if fault.shared_target:
+            role = parse_target(fault.targets[Family.LEADER]).role
+            draws_sides = fault.kind is FaultKind.PARTITION and not fault.sides
+            if draws_sides or role not in (TargetRole.NAMED, TargetRole.ALL):
+                return True
+    return False
 
 
 def analyse_side(

@@ -82,6 +82,15 @@ def test_the_grader_has_every_result_of_the_students_command(target: str, tmp_pa
 
 
 @pytest.mark.long
+def test_a_side_with_named_targets_has_the_same_results_alone(tmp_path: Path) -> None:
+    path = tmp_path / "hang.toml"
+    path.write_text(SCENARIO.format(target="all").replace('"random"', '"n2"'))
+    both = simulated(tmp_path / "runs", path, "--seed", 4)["hang"]
+    checked, _ = analyse_side(str(path), "leaderless", 4, FORMAT, Command.ONE_SIDE)
+    assert_equal_results(checked, both.sides["leaderless"])
+
+
+@pytest.mark.long
 def test_the_grader_has_the_results_of_variants_that_share_a_run(tmp_path: Path) -> None:
     path = tmp_path / "hang.toml"
     path.write_text(SCENARIO.format(target="follower") + VARIANTS)

@@ -4,7 +4,7 @@
 
 It has the faults and the systems of the suite `quick`, which are as many as a round may have.
 The two modes alternate for each seed. The medians should agree within five points, and those of
-the downtime within 15 %; otherwise the exit code is 1. It needs an idle machine and seven minutes.
+the downtime within 15 %; otherwise the exit code is 1. It needs an idle machine and six minutes.
 """
 
 import argparse
@@ -36,7 +36,6 @@ COLUMNS = {
     "Raft, leader": ("leader", "leader"),
     "Raft, follower": ("leader", "follower"),
     "Dynamo": ("leaderless", "leader"),
-    "Dynamo W=R=1": ("leaderless", "leader", "w=1", "r=1"),
 }
 assert len(COLUMNS) == CLUSTERS_MAX
 MODES = "together", "serial"
@@ -47,9 +46,9 @@ Samples = dict[tuple[str, str, str], list[SideFindings]]  # by mode, fault and c
 def plan_runs(faults: Sequence[str], seed: int) -> Iterator[PlannedRun]:
     for fault in faults:
         variant, *overrides = FAULTS[fault]
-        for column, (side, target, *own) in COLUMNS.items():
+        for column, (side, target) in COLUMNS.items():
             settings = ["expect=[]", *TIMING, *WORKLOAD, *overrides, f"fault[1].target={target}"]
-            scenario = load_scenario(f"single-fault:{variant}", [*settings, *own], [side])
+            scenario = load_scenario(f"single-fault:{variant}", settings, [side])
             key = fault, column
             yield PlannedRun(scenario, seed, [side], real=True, key=key, group=fault, turn=fault)
 

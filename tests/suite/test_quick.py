@@ -79,13 +79,13 @@ def test_the_labels_and_notes_name_the_regions_that_ran():
 
 
 @pytest.mark.needs("linux")
-def test_two_slow_cores_measure_the_suite_in_eight_rounds(monkeypatch, tmp_path):
+def test_two_slow_cores_measure_the_suite_in_twelve_rounds(monkeypatch, tmp_path):
     monkeypatch.setattr("replication.batch.capacity.core_speed", lambda: 1)
     monkeypatch.setattr(execute, "machine_capacity", lambda: Resources(2 * UTILISATION_MAX, 4096))
     suite, request = shipped_suite("quick"), Request("", True, {})
     cases = plan_cases(suite, request)
     execution = execute.Execution(start_results(suite, request, cases), cases, tmp_path)
-    assert [len(each.runs) for each in execution._expected_rounds] == [3, 3, 4, 4, 4, 4, 4, 4]
+    assert [len(each.runs) for each in execution._expected_rounds] == [3] * 6 + [2] * 6
 
 
 def test_the_table_is_published_without_a_run_of_the_comparison(monkeypatch):

@@ -85,7 +85,7 @@ def test_two_slow_cores_measure_the_suite_in_twelve_rounds(monkeypatch, tmp_path
     suite, request = shipped_suite("quick"), Request("", True, {})
     cases = plan_cases(suite, request)
     execution = execute.Execution(start_results(suite, request, cases), cases, tmp_path)
-    assert [len(each.runs) for each in execution._expected_rounds] == [3] * 6 + [2] * 6
+    assert [len(each.runs) for each in execution._expected_rounds] == [3] * 7 + [1] + [2] * 4
 
 
 def test_the_table_is_published_without_a_run_of_the_comparison(monkeypatch):

@@ -54,7 +54,7 @@ def test_lower_bound_decides_only_a_lower_limit(tmp_path, bound, verdict):
 def test_suite_has_a_row_and_a_curve_for_each_workload(tmp_path):
     settings = [each for each in STEPS if each != "workload.arrival.kind=steps"]
     settings += "workload.arrival.rate_max=60/s", "workload.slices={in_flight=2,curve=[1]}"
-    settings += "workload.clients=12", "workload.keys.count=12"
+    settings += "workload.clients=12", "workload.keys.count=12", "cluster.cpu_share=100%"
     with findings_only():
         result, page = simulate(tmp_path, "capacity", settings, "--workers", "1")
     assert result.exit_code == 0

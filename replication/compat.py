@@ -1,6 +1,7 @@
-"""Aliases for the names of earlier releases. ``docs/python.md`` lists the current names.
+"""Aliases for the names of earlier releases.
 
 An alias is the same object as its target, and is resolved on first use.
+``docs/reference/python-api.md`` lists the current names.
 """
 
 import sys

@@ -31,7 +31,7 @@ EARLIER = ROOT / "tests/earlier"
 
 
 def test_every_name_in_the_manual_resolves_without_an_alias() -> None:
-    manual = (ROOT / "docs/python.md").read_text()
+    manual = (ROOT / "docs/reference/python-api.md").read_text()
     rows = re.findall(r"^\| `(replication[\w.]*)` \| (.*?) \|", manual, re.MULTILINE)
     assert rows
     for module, names in rows:

@@ -2,7 +2,8 @@
 
 Fenced examples in ``docs/``, README and CONTRIBUTING are tested where that is cheap: scenarios and
 suites are validated, SQL runs on the results of a short run, and Python must compile and resolve
-its imports. ``test_docs_commands.py`` tests the commands, and ``test_docs_links.py`` the links.
+its imports. ``test_docs_commands.py`` tests the commands, ``test_docs_outputs.py`` their output,
+and ``test_docs_links.py`` the links.
 """
 
 import ast
@@ -26,11 +27,11 @@ from replication.plan.metrics import METRICS
 from replication.plan.model import DiskEffect, FaultKind, PartitionShape
 from replication.suite import schema
 from tests.support import manual
-from tests.support.lab_pages import FORMAT_PAGE
+from tests.support.lab_pages import FORMAT_PAGE, TEACHING
 from tests.support.paths import files_in
 
-FOLDERS = (manual.DOCS, manual.DOCS / "reference")
-PAGES = [page for page in files_in(manual.DOCS, ".md") if page.parent in FOLDERS]
+SUBPAGE_FOLDERS = (TEACHING / "labs", manual.DOCS / "add-ons/record")
+PAGES = [page for page in files_in(manual.DOCS, ".md") if page.parent not in SUBPAGE_FOLDERS]
 TEXTS = [*PAGES, manual.ROOT / "README.md", manual.ROOT / "CONTRIBUTING.md"]
 ALL = "\n".join(page.read_text(encoding="utf-8") for page in PAGES)
 HOW_TO_REGENERATE = "run: uv run python tests/support/manual.py"
@@ -69,12 +70,9 @@ def test_generated_parts_are_current(page: Path) -> None:
 
 @pytest.mark.long
 def test_lab_pages_are_current() -> None:
-    paths = [
-        manual.DOCS / "teaching.md",
-        manual.DOCS / FORMAT_PAGE,
-        *files_in(manual.DOCS / "labs"),
-    ]
-    pages = {path.relative_to(manual.DOCS).as_posix(): path.read_text("utf-8") for path in paths}
+    paths = [TEACHING / "labs-for-lecturers.md", TEACHING / FORMAT_PAGE]
+    paths += files_in(TEACHING / "labs")
+    pages = {path.relative_to(TEACHING).as_posix(): path.read_text("utf-8") for path in paths}
     assert pages == manual.lab_pages(), HOW_TO_REGENERATE
 
 
@@ -94,11 +92,28 @@ def test_every_name_is_documented(names: list[str]) -> None:
 
 
 def test_every_key_of_a_suite_file_is_documented() -> None:
-    text = (manual.DOCS / "suites.md").read_text(encoding="utf-8")
+    text = (manual.DOCS / "reference/suites.md").read_text(encoding="utf-8")
     tables = [table for name, table in vars(schema).items() if name.endswith(("Table", "Suite"))]
     keys = {key for table in tables for key in table.model_fields}
     assert "simulated_only" in keys
     assert [key for key in keys if not re.search(rf"[`\[.]{key}[`\]]", text)] == []
+
+
+def test_a_file_is_named_after_its_title() -> None:
+    # The index has the name that GitHub shows, and `replication record` names its own page.
+    for page in (page for page in PAGES if page.name not in ("README.md", "record.md")):
+        title = page.read_text(encoding="utf-8").partition("\n")[0]
+        assert page.stem == "-".join(re.findall(r"\w+", title.lower()))
+
+
+def test_only_the_changelog_and_the_upgrade_page_name_an_earlier_release() -> None:
+    changelog = (manual.ROOT / "CHANGELOG.md").read_text(encoding="utf-8")
+    earlier = set(re.findall(r"^## (\d\S+)", changelog, re.MULTILINE)[1:])
+    assert earlier
+    # A database result names the release that measured it.
+    for page in (page for page in TEXTS if page.name not in ("upgrading.md", "record.md")):
+        versions = re.findall(r"\b\d+\.\d+\.\d+\b", page.read_text(encoding="utf-8"))
+        assert earlier.isdisjoint(versions), page.name
 
 
 def names_of_files(folder: Path) -> set[str]:
@@ -106,7 +121,7 @@ def names_of_files(folder: Path) -> set[str]:
 
 
 def undocumented(names: set[str]) -> list[str]:
-    text = (manual.DOCS / "reference/results.md").read_text(encoding="utf-8")
+    text = (manual.DOCS / "reference/files-of-a-run.md").read_text(encoding="utf-8")
     return sorted(name for name in names if not re.search(rf"[`/]{re.escape(name)}`", text))
 
 

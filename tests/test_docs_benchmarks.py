@@ -1,4 +1,4 @@
-"""The benchmarks document themselves, as ``docs/development.md`` says."""
+"""The benchmarks document themselves, as ``docs/contributing/development.md`` says."""
 
 from tests.support.paths import TESTS, files_in
 

@@ -18,6 +18,7 @@ from replication.cli.arguments import CommandOptions, resolve_arguments
 from replication.errors import ConfigError
 from replication.plan.load import find_scenario, find_suite
 from tests.support import manual
+from tests.support.page_outputs import OUTPUT
 from tests.support.pages import DOCS, all_pages, page_id
 from tests.support.paths import ROOT
 
@@ -148,7 +149,8 @@ def test_a_wrong_command_is_noticed(text: str) -> None:
 
 # The tutorial.
 
-TUTORIAL = block_commands((DOCS / "start.md").read_text(encoding="utf-8"))
+# test_docs_outputs.py executes the commands whose output the page shows.
+TUTORIAL = block_commands(OUTPUT.sub("", (DOCS / "guide/getting-started.md").read_text("utf-8")))
 # The first word of the commands that each test executes. The gate itself runs `compare quick`.
 SIMULATIONS, CLUSTER = {"simulate"}, {"up", "status", "kv", "fault", "down"}
 PROGRAM = [sys.executable, "-m", "replication"]

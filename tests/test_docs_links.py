@@ -11,7 +11,7 @@ import pytest
 from replication.addons.record.site import INDEX, read_chapters
 from replication.plan.load import list_scenarios
 from replication.plan.scenario_topics import TOPICS
-from tests.support.pages import DOCS, all_pages, page_id
+from tests.support.pages import all_pages, page_id
 from tests.support.paths import ROOT, files_in
 
 FENCED = re.compile(r"^```.*?^```$", re.DOTALL | re.MULTILINE)
@@ -57,7 +57,7 @@ def test_pages_named_in_messages_reports_sheets_and_comments_exist() -> None:
 def test_the_index_lists_every_page_once() -> None:
     listed = [page for pages in read_chapters(ROOT).values() for page in pages]
     pages = all_pages()
-    parents = {page.with_suffix("") for page in pages if page.parent == DOCS}
+    parents = {page.with_suffix("") for page in pages}
     expected = {page_id(page) for page in pages if page.parent not in parents}
     advice = f"list a new page in {INDEX}, and add it to Git"
     assert sorted(listed) == sorted(expected - {"README.md", INDEX}), advice

@@ -1,4 +1,4 @@
-"""Following ``docs/extend.md`` literally adds a working metric and a working fault.
+"""Following ``docs/contributing/extend.md`` literally adds a working metric and a working fault.
 
 Each ``py`` block of the guide begins with a comment that says where it goes. The tests apply the
 blocks to a copy of the source and run the guide's commands there. The database example is tested
@@ -21,7 +21,7 @@ import pytest
 from replication.plan.metrics.columns import CSV_COLUMNS
 
 ROOT = Path(__file__).resolve().parents[1]
-GUIDE = (ROOT / "docs/extend.md").read_text(encoding="utf-8")
+GUIDE = (ROOT / "docs/contributing/extend.md").read_text(encoding="utf-8")
 
 
 class Edit(NamedTuple):

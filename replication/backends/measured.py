@@ -1,6 +1,6 @@
 """The worst figures of each row of the database results, which ship in ``measured.json``.
 
-The results themselves (``docs/record.json``) are not part of the installed package.
+The results themselves (``docs/add-ons/record.json``) are not part of the installed package.
 ``tests/support/manual.py`` regenerates the file from them.
 """
 

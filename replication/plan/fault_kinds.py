@@ -1,8 +1,8 @@
 """The table of fault kinds, with the properties that all kinds have.
 
 To add a kind, add one entry to ``FaultKind`` and a handler to ``replication.runner.faults``;
-``docs/extend.md`` has an example. A rule about particular kinds names them in its own module, such
-as the faults after which ``replication.batch.sides`` reuses a cluster.
+``docs/contributing/extend.md`` has an example. A rule about particular kinds names them in its
+own module, such as the faults after which ``replication.batch.sides`` reuses a cluster.
 """
 
 from dataclasses import dataclass, field
@@ -123,7 +123,7 @@ class FaultKind(StrEnum):
         if spec is None:
             raise NotImplementedError(
                 f'fault kind "{name}" has no FaultSpec after its name in '
-                "replication/plan/fault_kinds.py; see docs/extend.md"
+                "replication/plan/fault_kinds.py; see docs/contributing/extend.md"
             )
         member = str.__new__(cls, name)
         member._value_, member.spec = name, spec

@@ -45,7 +45,7 @@ def handles(kind: FaultKind) -> Callable[[HandlerFunction], HandlerFunction]:
         if iscoroutinefunction(handler):
             raise NotImplementedError(
                 f'fault kind "{kind}" has no `yield` in its handler, between injecting and '
-                "healing; see docs/extend.md"
+                "healing; see docs/contributing/extend.md"
             )
         HANDLERS[kind] = handler
         return handler

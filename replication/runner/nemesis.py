@@ -44,12 +44,12 @@ for _kind in FaultKind:
     if _kind.is_command and _kind not in COMMANDS:
         raise NotImplementedError(
             f'fault kind "{_kind}" has no method in COMMANDS of replication/runner/operator.py; '
-            "see docs/extend.md"
+            "see docs/contributing/extend.md"
         )
     if _kind.spec.scope is FaultScope.NODES and _kind not in HANDLERS:
         raise NotImplementedError(
             f'fault kind "{_kind}" has no handler in replication/runner/faults.py; add one with '
-            f"@handles(FaultKind.{_kind.name}), see docs/extend.md"
+            f"@handles(FaultKind.{_kind.name}), see docs/contributing/extend.md"
         )
 
 

@@ -23,5 +23,5 @@
     text_grid   a table with fixed columns, whose rows can be printed one by one
     terminal    the same results as text, printed as they finish
 
-``docs/suites.md`` describes the file format.
+``docs/reference/suites.md`` describes the file format.
 """

@@ -2,7 +2,7 @@
 
 A condition is tested once for each pair of runs with the same seed. A run without the metric is
 skipped, and measured runs are never pooled with simulated ones. ``Quantifier`` says how these
-outcomes add up. ``docs/reference/statistics.md`` states the method for users.
+outcomes add up. ``docs/reference/method.md`` states the method for users.
 """
 
 from collections.abc import Callable, Iterator, Sequence

@@ -68,7 +68,7 @@ def test_every_release_has_a_closed_loop_with_stale_reads() -> None:
 
 
 def test_the_manual_describes_the_current_version() -> None:
-    manual = (ROOT / "docs/reference/results.md").read_text(encoding="utf-8")
+    manual = (ROOT / "docs/upgrading.md").read_text(encoding="utf-8")
     assert f"| version {METRIC_DEFINITIONS} |" in manual
 
 

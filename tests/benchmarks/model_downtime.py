@@ -5,8 +5,8 @@
 Both have the product's default timeouts. The leader is isolated and then killed, as if its machine
 had failed. The runs spread that moment over the longest timer, Patroni's loop of 10 s, with an
 offset that also varies its phase in every shorter one. The databases mostly wait, so they run
-concurrently; Cassandra runs alone. ``--write`` rewrites the table in docs/systems.md, unless
-the machine was too busy in any run.
+concurrently; Cassandra runs alone. ``--write`` rewrites the table in docs/reference/models.md,
+unless the machine was too busy in any run.
 """
 
 import argparse
@@ -31,7 +31,7 @@ from replication.simulation.execute import simulate
 from tests.support.harness.model_pairs import PAIRS, Pair, Table, machine_failure, pair_scenario
 from tests.support.paths import ROOT
 
-PAGE = ROOT / "docs" / "systems.md"
+PAGE = ROOT / "docs/reference/models.md"
 TABLE = re.compile(r"(<!-- downtime -->\n).*?(<!-- end -->)", re.DOTALL)
 TIMER_PERIOD_S = 10
 GOLDEN_RATIO = 0.618  # its multiples are spread evenly modulo 1

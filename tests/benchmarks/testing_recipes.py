@@ -82,9 +82,13 @@ def upgrade():
 
 def manual_files(heading: str) -> dict[str, str]:
     """Return the examples of a section whose first line is a comment with their file's name."""
-    section = (ROOT / "docs/testing.md").read_text().partition(f"\n### {heading}\n")[2]
+    section = (
+        (ROOT / "docs/add-ons/test-your-application.md")
+        .read_text()
+        .partition(f"\n### {heading}\n")[2]
+    )
     files = dict(NAMED_EXAMPLE.findall(section.partition("\n##")[0]))
-    assert files, f"docs/testing.md has no example under {heading}"
+    assert files, f"docs/add-ons/test-your-application.md has no example under {heading}"
     return files
 
 

@@ -31,21 +31,21 @@ def test_one_more_execution_falls_within_the_range(count):
 
 
 @pytest.mark.parametrize(
-    ("metric", "executions", "text"),
+    ("metric", "executions", "texts"),
     [
         (
             "ratio.throughput",
             [[1.99], [2.0], [2.0], [2.0], [2.01]],
-            f"2.0{TIMES_SIGN} (1.9 to 2.1)",
+            (f"2.0{TIMES_SIGN}", f"1.9 to 2.1{TIMES_SIGN}"),
         ),
-        ("write-p50", [[152], [152], [153], [153], [153]], "150 ms (130 to 170)"),
-        ("fault-client-downtime", [[0, 0, 57.5e6], [0], [0], [0], [0]], "0 ms (0 to 58)"),
-        ("fault-stale-share", [[0.8], [0.9], [0.9], [0.9], [1]], "90 % (60 to 100)"),
-        ("fault-stale-share", [[0.29]] * 5, "29 %"),
+        ("write-p50", [[152], [152], [153], [153], [153]], ("150 ms", "130 to 170 ms")),
+        ("fault-client-downtime", [[0, 0, 57.5e6], [0], [0], [0], [0]], ("0 ms", "0 to 58 ms")),
+        ("fault-stale-share", [[0.8], [0.9], [0.9], [0.9], [1]], ("90 %", "60 to 100 %")),
+        ("fault-stale-share", [[0.29]] * 5, ("29 %", "29 %")),
     ],
 )
-def test_a_range_has_every_run_and_is_rounded_outward(metric, executions, text):
-    assert format_figure(metric, executions) == text
+def test_a_range_has_every_run_and_is_rounded_outward(metric, executions, texts):
+    assert format_figure(metric, executions) == texts
 
 
 @pytest.mark.parametrize("text", [text for choice in CHOICES for text in choice.conditions])

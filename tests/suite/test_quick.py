@@ -90,9 +90,9 @@ def test_two_slow_cores_measure_the_suite_in_twelve_rounds(monkeypatch, tmp_path
 
 def test_the_table_is_published_without_a_run_of_the_comparison(monkeypatch):
     results, written = chosen_results("quick"), []
-    results.request = Request(published.QUICK_COMMAND, True, {})
+    results.request = Request("replication compare quick", True, {})
     monkeypatch.setattr(published, "write_stored", written.append)
-    published.publish(*published.split_executions([results]))
+    published.publish(*published.split_executions([results]), {})
     [stored] = written
     assert stored == {**published.read_stored(), "quick": published.quick_lines(results)}
     assert stored["quick"] != published.read_stored()["quick"]

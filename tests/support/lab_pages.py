@@ -5,15 +5,17 @@ from collections.abc import Iterator
 from replication.lab.catalogue import Lab
 from replication.lab.courses import all_labs
 from replication.lab.sheets import render_lab_format, render_sheet, render_teaching
+from tests.support.pages import DOCS
 
+TEACHING = DOCS / "teaching"
 MARK = "<!-- Generated from {} by tests/support/manual.py. -->"
-FORMAT_PAGE = "reference/lab-format.md"
+FORMAT_PAGE = "the-format-of-a-lab.md"
 
 
 def lab_pages() -> dict[str, str]:
-    """Return the lecturer's pages and each lab's instructions, by their paths within ``docs/``."""
+    """Return the lecturer's pages and each lab's instructions, by their paths in ``TEACHING``."""
     pages = {
-        "teaching.md": ("replication/lab/guide.md", render_teaching(FORMAT_PAGE)),
+        "labs-for-lecturers.md": ("replication/lab/guide.md", render_teaching(FORMAT_PAGE)),
         FORMAT_PAGE: ("replication/lab/format.md", render_lab_format()),
     }
     for lab in all_labs():

@@ -5,16 +5,14 @@ A part lies between ``<!-- generated: NAME -->`` and ``<!-- end -->``, and NAME 
 ``scenarios/README.md``, which ``replication settings --format md`` prints, the lab pages, and
 ``replication/backends/measured.json``, the figures that ``decide`` takes from the database results.
 
-With ``--measure`` it also reruns the simulations of the parts that begin with ``<!-- measured:``.
-No test compares these: any change of a protocol may change them a little.
+With ``--measure`` it also reruns the simulations: the commands whose output the guide shows (see
+``page_outputs``), and the parts that begin with ``<!-- measured:``, which no test compares.
 """
 
 import ast
 import inspect
-import os
 import re
 import sqlite3
-import subprocess
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -51,7 +49,8 @@ from replication.plan.fault_kinds import FaultKind
 from replication.plan.metrics import METRICS, Metric, PreferredDirection, Unit, find_metric
 from replication.protocol import Backend, Family
 from replication.report.storage import old_columns, results_db
-from tests.support.lab_pages import lab_pages, lab_rows
+from tests.support.lab_pages import TEACHING, lab_pages, lab_rows
+from tests.support.page_outputs import with_current_outputs
 from tests.support.pages import DOCS, table
 from tests.support.paths import ROOT
 
@@ -416,7 +415,7 @@ def format_rows() -> Iterator[str]:
         "`store.log` of a node": store_format.MAGIC[-1],
         "`lab.lock`": catalogue.FORMAT,
         "`course.toml`": courses.COURSE_FORMAT,
-        "`record.json` of [`replication record`](../record.md)": record_runs.FORMAT,
+        "`record.json` of [`replication record`](../add-ons/record.md)": record_runs.FORMAT,
         "`.replication-files.json`": ownership.MANIFEST_FORMAT,
     }
     return table(("file", "format"), ([name, str(number)] for name, number in rows.items()))
@@ -441,16 +440,6 @@ def package_rows() -> Iterator[str]:
 
 
 # Results of simulations.
-
-
-def first_answer() -> Iterator[str]:
-    with TemporaryDirectory() as folder:
-        command = [sys.executable, "-m", "replication", "simulate", "leader-crash"]
-        environment = {**os.environ, "PYTHONPATH": str(ROOT)}
-        done = subprocess.run(
-            command, cwd=folder, env=environment, check=True, capture_output=True, text=True
-        )
-    yield from ("```", *map(str.rstrip, done.stdout.strip().splitlines()), "```")
 
 
 def answers() -> Iterator[str]:
@@ -498,10 +487,7 @@ PARTS: dict[str, Callable[[], Iterable[str]]] = {
     "rooms": package_rows,
     "labs": lab_rows,
 }
-MEASURED: dict[str, Callable[[], Iterable[str]]] = {
-    "first-answer": first_answer,
-    "answers": answers,
-}
+MEASURED: dict[str, Callable[[], Iterable[str]]] = {"answers": answers}
 
 
 def regenerate(text: str, *, measure: bool = False) -> str:
@@ -527,9 +513,10 @@ if __name__ == "__main__":
     reference = CliRunner().invoke(main, ["settings", "--format", "md"])
     assert reference.exit_code == 0, reference.output
     rewrite(ROOT / "scenarios/README.md", reference.stdout)
-    rewrite(measured.FILE, measured.measurements_json(DOCS / "record.json"))
+    rewrite(measured.FILE, measured.measurements_json(DOCS / "add-ons/record.json"))
     for name, text in lab_pages().items():
-        rewrite(DOCS / name, text)
-    for page in sorted(DOCS.rglob("*.md")):
-        before = page.read_text(encoding="utf-8")
-        rewrite(page, regenerate(before, measure="--measure" in sys.argv[1:]))
+        rewrite(TEACHING / name, text)
+    measure = "--measure" in sys.argv[1:]
+    for page in [ROOT / "README.md", *sorted(DOCS.rglob("*.md"))]:
+        text = regenerate(page.read_text(encoding="utf-8"), measure=measure)
+        rewrite(page, with_current_outputs(text) if measure else text)

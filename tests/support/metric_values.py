@@ -25,7 +25,7 @@ EARLIER = TESTS / "earlier"
 FILE = EARLIER / "metric_values.json"
 RAISE_THE_VERSION = (
     "A metric changes only with its version. Undo the change, or raise METRIC_DEFINITIONS, "
-    "describe the change in docs/reference/results.md and CHANGELOG.md, keep lab answers valid "
+    "describe the change in docs/upgrading.md and CHANGELOG.md, keep lab answers valid "
     "(lab/legacy/metrics.py), and run: python -m tests.support.metric_values"
 )
 # "metric_definitions", the names of the "metrics", and their "values" by history and metric.

@@ -1,11 +1,13 @@
-"""The pictures: the comparison's main figure, and the live page.
+"""The pictures: the comparison's main figure, the tops of reports, and the live page.
 
-``tests.support.published`` writes the first. This takes the screenshot, and needs Chromium:
+``tests.support.published`` writes the others. This takes the screenshot of the live page, and needs
+Chromium:
 
     uv run --group test python -m tests.support.pictures
 """
 
 import shutil
+from contextlib import contextmanager
 from importlib.resources import files
 from textwrap import wrap
 from threading import Thread
@@ -15,7 +17,8 @@ from replication.report.charts import svg
 from replication.report.charts.requests import legend_entries
 from tests.support.paths import ROOT
 
-FIGURE, LIVE_PAGE = ROOT / "docs/images/comparison.svg", ROOT / "docs/images/live.png"
+IMAGES = ROOT / "docs/images"
+FIGURE, LIVE_PAGE = IMAGES / "comparison.svg", IMAGES / "live.png"
 MARGIN, LABEL_WIDTH, VALUE_WIDTH, ROW_HEIGHT = 16, 190, 72, 58
 WIDTHS = {"requests": 176, "number": 108, "guarantee": 96}
 STYLE = """
@@ -73,28 +76,44 @@ def svg_file(parts, width, height, title):
     return f"{svg.drawing(parts, width, height, title, xmlns=namespace, class_='file')}\n"
 
 
-def photograph_live_page():
-    """Take a screenshot of the live page after two seconds of virtual time."""
+@contextmanager
+def browser_page(width, height):
     from playwright.sync_api import sync_playwright
 
+    with sync_playwright() as driver:
+        browser = driver.chromium.launch(
+            executable_path=shutil.which("chromium"), args=["--disable-gpu"]
+        )
+        try:
+            page = browser.new_page(viewport={"width": width, "height": height})
+            page.set_default_timeout(120_000)
+            yield page
+        finally:
+            browser.close()
+
+
+def photograph_report(report, name):
+    """Take a screenshot of a suite's report, down to the end of its main figure."""
+    with browser_page(1000, 800) as page:
+        page.goto(report.resolve().as_uri())
+        figure = page.locator("figure").first.bounding_box()
+        top = {"x": 0, "y": 0, "width": 1000, "height": figure["y"] + figure["height"] + MARGIN}
+        page.screenshot(path=IMAGES / name, full_page=True, clip=top)
+
+
+def photograph_live_page():
+    """Take a screenshot of the live page after two seconds of virtual time."""
     from replication.addons.live.server import Server
 
-    with Server() as server, sync_playwright() as driver:
+    with Server() as server, browser_page(1400, 760) as page:
         thread = Thread(target=server.serve_forever, kwargs={"poll_interval": 0.01})
         thread.start()
         try:
-            arguments = ["--no-sandbox", "--disable-gpu"]
-            browser = driver.chromium.launch(
-                executable_path=shutil.which("chromium"), args=arguments
-            )
-            page = browser.new_page(viewport={"width": 1400, "height": 760})
-            page.set_default_timeout(120_000)
             page.goto(server.address)
             page.wait_for_selector(".node circle")
             page.click("#speeds button:last-child")
             page.wait_for_function("parseFloat(document.querySelector('#clock').innerText) > 2")
             page.screenshot(path=LIVE_PAGE)
-            browser.close()
         finally:
             server.shutdown()
             thread.join()

@@ -2,21 +2,24 @@
 
     uv run python -m tests.support.published RUN... [--check]
 
-The README and ``docs/figures.md`` take their figures from ``docs/comparison.json``. This replaces
+The README and the guide take their measured figures from ``docs/comparison.json``. This replaces
 that file's measurements, and the pictures, with the runs of five or more executions of
 `replication compare` with different seeds, and of any further ones with `--section`. It writes
 nothing if they contradict a line of the README's table of choices. An execution of
-`replication compare quick`, alone or among those, replaces the README's first table and its
-sentences. After `replication simulate` it replaces the simulated verdicts and the picture of a
-failover; with ``--check`` it fails if the verdicts differ from the published ones.
+`replication compare` with `quick`, `failover`, `conflicts` or `capacity`, alone or among those,
+replaces the output of that command. The picture of a report needs Chromium. After
+`replication simulate` it replaces the simulated verdicts and the picture of a failover; with
+``--check`` it fails if the verdicts differ from the published ones.
 """
 
 import argparse
 import json
 import re
+import shlex
 import textwrap
 from dataclasses import replace
 from io import StringIO
+from itertools import islice
 from pathlib import Path
 from statistics import median
 
@@ -34,17 +37,24 @@ from replication.suite.results import read_results
 from replication.suite.text import conclusion_lines
 from replication.suite.text_grid import text_grid
 from tests.support.harness.suites import shipped_suite
+from tests.support.page_outputs import execute
 from tests.support.pages import table
 from tests.support.paths import ROOT
-from tests.support.pictures import FIGURE, figure_svg
-from tests.support.published_choices import MINORITY, choice_references, choices_table
+from tests.support.pictures import FIGURE, figure_svg, photograph_report
+from tests.support.published_choices import choice_references, choices_table, ranges_table
 from tests.support.published_failover import write_failover_picture
 
-README, FIGURES, TUTORIAL = ROOT / "README.md", ROOT / "docs/figures.md", ROOT / "docs/start.md"
+README, GUIDE = ROOT / "README.md", ROOT / "docs/guide"
 STORED = ROOT / "docs/comparison.json"
 WIDTH = 80  # of the terminal
-QUICK_COMMAND = "replication compare quick"
-PUBLISH_QUICK = f"uv run {QUICK_COMMAND} && uv run python -m tests.support.published runs/latest"
+PUBLISH = "uv run replication compare {} && uv run python -m tests.support.published runs/latest"
+# For each suite whose output a page shows: the page, and the paragraphs of each of its parts.
+REPORT_PARTS = {
+    "failover": ("failover-and-recovery.md", {"failover": 2, "clients": 1, "recovery": 1}),
+    "conflicts": ("conflicts-and-lost-data.md", {"conflicts": 2}),
+    "capacity": ("throughput.md", {"capacity": 2}),
+}
+REPORT_PICTURES = {"failover": "failover-report.png", "conflicts": "conflict-report.png"}
 ROLES = "measured", "simulated", "controls"
 # A label, a metric, and the variants of Raft and of Dynamo.
 ROWS = (
@@ -52,15 +62,8 @@ ROWS = (
      "ratio.read-p50", "reads.local", "reads.one"),
     ("Consistency: stale reads in a partition, if writes wait for two copies and reads for one",
      "fault-stale-share", "partition.local", "partition.read-one"),
-    ("Conflict handling: items lost when concurrent clients overwrite",
-     "lost-elements-share", "writers.put", "writers.lww"),
-    ("Failover: disruption per client if the leader or a Dynamo node fails silently "
-     "(default client)",
-     "fault-client-downtime", "pause.leader", "pause.leaderless"),
     ("Complexity: messages per write (simulated)",
      "messages", "traffic.leader", "traffic.leaderless"),
-    ("Use case: writes of isolated clients acknowledged (Dynamo with W = 1)",
-     MINORITY, "partition.leader", "partition.one"),
 )  # fmt: skip
 EXAMPLES = "Example systems", "etcd, PostgreSQL, MongoDB, Redis", "Cassandra, ScyllaDB, Riak"
 # A label, and the variants without their number of nodes.
@@ -141,6 +144,12 @@ def quick_lines(results):
     return [*map(plain_text, grid.lines), "", *sentences.getvalue().splitlines()]
 
 
+def report_lines(folder):
+    """Return what the command of a suite printed, up to its last lines with paths and commands."""
+    output = execute(f"replication report {shlex.quote(str(folder.resolve()))}", {})
+    return re.split(r"^(?:Repeat more|Report): ", output, flags=re.M)[0].strip().splitlines()
+
+
 def verdicts(results):
     def describe(verdict):
         if verdict.outcome is not Outcome.ONLY_IF:
@@ -191,21 +200,29 @@ def render_pages(stored):
     wrap = textwrap.TextWrapper(120, "- ", "  ", break_on_hyphens=False).fill
     grid, sentences = "\n".join(stored["quick"]).split("\n\n")
     readme = {"quick": ["```", grid, "```"], "choices": choices_table(stored["values"])}
-    tutorial = {"sentences": ["```", sentences, "```"]}
-    figures = {
+    which_design = {
         "answer": map(wrap, stored["answer"]),
-        "commands": ["```", *stored["commands"], "```"],
         "table": table(("", "Leader-based: Raft", "Leaderless: Dynamo"), [*rows, EXAMPLES]),
+        "ranges": ranges_table(stored["values"]),
         "verdicts": table(
             ("claim", "verdict", "with `replication simulate`"),
             (verdict_row(*item) for item in stored["verdicts"].items()),
         ),
-        "scaling": table(
-            ("system", "3 nodes", "7 nodes", "gain", "median latency, 3 nodes", "7 nodes"),
-            (row for row in scaling if all(row)),
-        ),
     }
-    pages = {README: readme, FIGURES: figures, TUTORIAL: tutorial}
+    headings = "system", "3 nodes", "7 nodes", "gain", "median latency, 3 nodes", "7 nodes"
+    pages = {
+        README: readme,
+        GUIDE / "getting-started.md": {"sentences": ["```text", sentences, "```"]},
+        GUIDE / "which-design.md": which_design,
+        GUIDE / "throughput.md": {"scaling": table(headings, (row for row in scaling if all(row)))},
+        ROOT / "docs/reference/method.md": {"commands": ["```", *stored["commands"], "```"]},
+    }
+    for name, (page, counts) in REPORT_PARTS.items():
+        paragraphs = iter("\n".join(stored["reports"][name]).split("\n\n"))
+        for part, count in counts.items():
+            text = "\n\n".join(islice(paragraphs, count))
+            pages.setdefault(GUIDE / page, {})[part] = ["```text", text, "```"]
+        assert next(paragraphs, None) is None, f"{page} has no part for the end of the output"
     return {page: with_parts(page, parts) for page, parts in pages.items()}
 
 
@@ -222,15 +239,16 @@ def with_parts(page, parts):
 
 
 def split_executions(executions):
-    """Return the executions of the comparison, a whole one first, and those of the quick suite."""
-    quick = [each for each in executions if each.suite.title == shipped_suite("quick").title]
-    others = [each for each in executions if not any(each is other for other in quick)]
+    """Return the executions of the comparison, a whole one first, and the others by suite."""
+    names = {shipped_suite(name).title: name for name in ("quick", *REPORT_PARTS)}
+    reports = {names[each.suite.title]: each for each in executions if each.suite.title in names}
+    others = [each for each in executions if each.suite.title not in names]
     others.sort(key=lambda each: each.suite.figure is None)
     if others and others[0].suite.figure is None:
         raise SystemExit("expected the folder of at least one whole comparison")
-    for each in quick:
-        if each.command != QUICK_COMMAND:
-            raise SystemExit(f"the README shows `{QUICK_COMMAND}`, not `{each.command}`")
+    for name, each in reports.items():
+        if each.command != (shown := f"replication compare {name}"):
+            raise SystemExit(f"the manual shows `{shown}`, not `{each.command}`")
         if each.missing:
             raise SystemExit(f"`{each.command}` did not finish; run it again")
     if len({each.request.real for each in executions}) > 1:
@@ -238,7 +256,7 @@ def split_executions(executions):
     for each in executions:
         if each.request.real and any(note.text == BUSY_WARNING.text for note in each.notes):
             raise SystemExit(f"the machine was too busy for `{each.command}`; run it again")
-    return others, quick
+    return others, reports
 
 
 def check_verdicts(executions):
@@ -250,11 +268,17 @@ def check_verdicts(executions):
         raise SystemExit("the verdicts differ; if that is right, publish without --check")
 
 
-def publish(executions, quick):
-    """Replace the stored results that these executions have, and keep the others."""
+def publish(executions, reports, folders):
+    """Replace the stored results that these executions have, and keep the others.
+
+    ``folders`` has the folder of each execution, by its command.
+    """
     stored = read_stored()
-    if quick:
-        stored["quick"] = quick_lines(quick[0])
+    for name, results in reports.items():
+        if name == "quick":
+            stored["quick"] = quick_lines(results)
+        else:
+            stored["reports"][name] = report_lines(folders[results.command])
     if executions and executions[0].request.real:
         results = pool(executions)
         stored["commands"] = [each.command for each in executions]
@@ -267,6 +291,8 @@ def publish(executions, quick):
         write_stored(stored)
     if executions:
         write_failover_picture()
+    for name in reports.keys() & REPORT_PICTURES.keys():
+        photograph_report(folders[reports[name].command] / "report.html", REPORT_PICTURES[name])
 
 
 def main():
@@ -274,11 +300,12 @@ def main():
     parser.add_argument("folders", type=Path, nargs="+")
     parser.add_argument("--check", action="store_true")
     options = parser.parse_args()
-    executions, quick = split_executions([read_results(folder) for folder in options.folders])
+    found = {folder: read_results(folder) for folder in options.folders}
+    executions, reports = split_executions([*found.values()])
     if options.check:
         check_verdicts(executions)
     else:
-        publish(executions, quick)
+        publish(executions, reports, {each.command: folder for folder, each in found.items()})
 
 
 if __name__ == "__main__":

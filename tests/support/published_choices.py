@@ -1,7 +1,8 @@
 """The README's table of when to choose which design, from the stored executions of the comparison.
 
-Each figure has the range in which one more execution is expected to fall. Each line has conditions,
-in the syntax of a suite, and is not published unless every stored execution meets them.
+The guide has a second table, with the ranges in which one more execution is expected to fall. Each
+line has conditions, in the syntax of a suite, and is not published unless every stored execution
+meets them.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -42,11 +43,12 @@ class Choice:
 
     need: str
     design: str
+    # Here and in the conditions, "{raft}" and "{dynamo}" stand for the two figures.
+    why: str
     label: str
     metric: str
     cases: tuple[str, str]
     command: str
-    # "{raft}" and "{dynamo}" stand for the two figures.
     when: tuple[str, ...]
 
     @property
@@ -63,6 +65,7 @@ CHOICES = (
     Choice(
         need="more write throughput from more nodes",
         design="Dynamo",
+        why="Seven nodes had {dynamo} the throughput of three. Raft had {raft}.",
         label="throughput of 7 nodes relative to 3, each with 5 % of a core",
         metric="ratio.throughput",
         cases=("scaling.leader7", "scaling.leaderless7"),
@@ -71,7 +74,8 @@ CHOICES = (
     ),
     Choice(
         need="… and linearizability",
-        design="sharded Raft, with a leader for each key range",
+        design="sharded Raft",
+        why="Each key range has its own leader, so seven nodes had {raft}.",
         label="the same, with Raft sharded",
         metric="ratio.throughput",
         cases=("scaling.sharded7", "scaling.leaderless7"),
@@ -80,8 +84,9 @@ CHOICES = (
     ),
     Choice(
         need="writes on both sides of a partition",
-        design="either, if one copy is enough: multi-leader, or Dynamo with W=1",
-        label="their writes acknowledged on the minority side (Raft and W=2 had none)",
+        design="multi-leader, or Dynamo with W=1",
+        why="One copy is enough. The price is stale reads and lost updates.",
+        label="minority side's writes acknowledged by multi-leader, and by Dynamo with W=1",
         metric=MINORITY,
         cases=("partition.multi", "partition.one"),
         command=f"{COMPARISON} --section 'Use case'",
@@ -95,7 +100,8 @@ CHOICES = (
     Choice(
         need="no stale reads in a partition",
         design="either, if reads ask a majority",
-        label="stale reads if they ask one copy instead (a majority had none)",
+        why="Reads of one copy were stale in both designs.",
+        label="stale reads if they ask one copy (a majority had none)",
         metric="fault-stale-share",
         cases=("partition.local", "partition.read-one"),
         command=f"{COMPARISON} --section Consistency",
@@ -109,6 +115,7 @@ CHOICES = (
     Choice(
         need="fast writes from every region",
         design="Dynamo",
+        why="A write needs no trip to the leader, but is not linearizable.",
         label="median write from eu-west; leader in us-east",
         metric="regions.2.writes.p50_ms",
         cases=("wan.leader", "wan.leaderless"),
@@ -118,6 +125,7 @@ CHOICES = (
     Choice(
         need="no wait for a failover after a crash",
         design="Dynamo",
+        why="The other replicas still form quorums, without an election.",
         label="disruption per client if the leader or a Dynamo node crashes",
         metric="fault-client-downtime",
         cases=("crash.leader", "crash.leaderless"),
@@ -127,6 +135,7 @@ CHOICES = (
     Choice(
         need="low latency despite a slow node",
         design="Dynamo, with a client that leaves that node",
+        why="No client can avoid a slow leader.",
         label="lasting cost if the leader or a Dynamo node is slow",
         metric=LASTING_COST,
         cases=("slow.leader", "slow.leaderless"),
@@ -134,8 +143,9 @@ CHOICES = (
         when=("{raft} > 50%", "{dynamo} < 10%"),
     ),
     Choice(
-        need="… with a plain client",
-        design="neither, but a slow leader costs more",
+        need="… with a plain client, which keeps sending to every node",
+        design="neither",
+        why="A slow leader delays all requests, and a Dynamo node its own.",
         label="the same, if the client keeps sending to every node",
         metric=LASTING_COST,
         cases=("slow.leader-plain", "slow.leaderless-plain"),
@@ -145,6 +155,7 @@ CHOICES = (
     Choice(
         need="few timeouts while a node hangs",
         design="either, with a client that leaves that node",
+        why="A plain client keeps sending to it, in both designs.",
         label="lasting cost with a plain client, if a follower or a Dynamo node hangs",
         metric=LASTING_COST,
         cases=("pause.follower-plain", "pause.leaderless-plain"),
@@ -158,8 +169,9 @@ CHOICES = (
     ),
     Choice(
         need="no lost updates, without merging siblings",
-        design="either, with compare-and-set; it adds round trips only in Dynamo",
-        label="latency of such an update across regions, relative to one with a put",
+        design="either, with compare-and-set",
+        why="It adds round trips only in Dynamo, which runs Paxos for it.",
+        label="latency of a compare-and-set update across regions, relative to a put",
         metric="ratio.write-p50",
         cases=("wan-cas.cas", "wan-cas.paxos"),
         command=f"{COMPARISON} --section 'Cost of compare-and-set'",
@@ -199,8 +211,8 @@ def expected_range(executions: Sequence[Sequence[float]]) -> tuple[float, float]
     return max(0, min(low, *values)), max(high, *values)
 
 
-def format_figure(metric: str, executions: Sequence[Sequence[float]]) -> str:
-    """Return the median with its expected range, which is rounded outward to two digits."""
+def format_figure(metric: str, executions: Sequence[Sequence[float]]) -> tuple[str, str]:
+    """Return the median and its expected range, which is rounded outward to two digits."""
     low, high = expected_range(executions)
     typical = median(map(median, executions))
     if metric.startswith(RATIO):
@@ -220,7 +232,7 @@ def format_figure(metric: str, executions: Sequence[Sequence[float]]) -> str:
 
     middle = rounded(typical) + unit
     ends = rounded(low, ROUND_FLOOR), rounded(high, ROUND_CEILING)
-    return middle if ends[0] == ends[1] else f"{middle} ({ends[0]} to {ends[1]})"
+    return middle, middle if ends[0] == ends[1] else f"{ends[0]} to {ends[1]}{unit}"
 
 
 def _executions(values: Values, reference: Reference) -> list[list[float]]:
@@ -248,6 +260,11 @@ def _holds_in_every_execution(text: str, values: Values) -> bool:
     return all(a.satisfies(condition.comparison, b, condition.factor) for a, b in pairs)
 
 
+def _figures(choice: Choice, values: Values) -> list[tuple[str, str]]:
+    references = map(parse_reference, choice.figures)
+    return [format_figure(choice.metric, _executions(values, each)) for each in references]
+
+
 def choices_table(values: Values) -> list[str]:
     """Return the lines of the table; raise SystemExit if the results don't support one."""
     rows = []
@@ -256,8 +273,15 @@ def choices_table(values: Values) -> list[str]:
             if not _holds_in_every_execution(text, values):
                 problem = f'the results do not support "{choice.need}: {choice.design}"'
                 raise SystemExit(f"{problem}, which needs {text}; change the line in {__file__}")
-        references = map(parse_reference, choice.figures)
-        figures = [format_figure(choice.metric, _executions(values, each)) for each in references]
-        rows.append([choice.need, choice.design, choice.label, *figures, f"`{choice.command}`"])
-    headings = "if you need", "choose", "metric", "leader-based", "leaderless", "command"
-    return [*table(headings, rows)]
+        (raft, _), (dynamo, _) = _figures(choice, values)
+        rows.append([choice.need, choice.design, choice.why.format(raft=raft, dynamo=dynamo)])
+    return [*table(("if you need", "choose", "why"), rows)]
+
+
+def ranges_table(values: Values) -> list[str]:
+    """Return the lines of the table with each choice's expected ranges and its command."""
+    rows = []
+    for choice in CHOICES:
+        (_, raft), (_, dynamo) = _figures(choice, values)
+        rows.append([choice.need, choice.label, raft, dynamo, f"`{choice.command}`"])
+    return [*table(("if you need", "metric", "leader-based", "leaderless", "command"), rows)]

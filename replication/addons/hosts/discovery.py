@@ -17,7 +17,9 @@ def require_built_in(backends: Iterable[str]) -> None:
     for backend in map(load_backend, backends):
         if backend.engine is not None or backend.system is not None:
             problem = f"--hosts runs only built-in protocols and models, not {backend.title}"
-            raise ConfigError([f"{problem}; for a cluster of your own, see docs/attach.md"])
+            raise ConfigError(
+                [f"{problem}; for a cluster of your own, see docs/add-ons/your-own-cluster.md"]
+            )
 
 
 def find_hosts(scheduler: str, plans: Sequence[tuple[Plan, Sequence[Family]]]) -> list[str]:

@@ -1,5 +1,6 @@
 """Renders the page of one database: each configuration with its results, causes and commands."""
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from replication.addons.record import recount
@@ -17,10 +18,10 @@ from replication.addons.record.experiments import (
 )
 from replication.addons.record.page import (
     PAGE,
-    count_runs_by_tool,
     describe_release,
     prose,
     published_blocks,
+    tool_version,
 )
 from replication.addons.record.runs import Run
 from replication.report.documents.model import Block, Bullets, Command, Document, Heading, Paragraph
@@ -35,14 +36,11 @@ _STALE_READ_CAUSES = {
 
 
 def database_page(database: Database, results: Results) -> Document:
-    version, day, support = describe_release(database, results)
+    version, support = describe_release(database, results)
     components = results.database_runs(database)[0].components
     releases = ",".join(f"{name}={number}" for name, number in reversed(components.items()))
-    counts = count_runs_by_tool(database, results)
-    tools = [f"{tool} for {pluralize(number, 'run')}" for tool, number in counts.items()]
     tested = (
-        f"Version {version}, tested on {day}: {support}. "
-        f"Measured with replication {join_names(tools, None)}. "
+        f"Version {version}: {support}. "
         f"[Database results](../{PAGE}) compares all databases and explains the experiments."
     )
     parts: list[Block] = [Paragraph(prose(tested)), Paragraph(prose(database.introduction.strip()))]
@@ -86,14 +84,23 @@ def _experiment_section(row: Row, experiment: Experiment, results: Results) -> I
         if column.experiment is experiment:
             cell = results.cell(row, column)
             lines.append(" ".join(filter(None, _describe_cell(cell, results))))
-    yield Bullets([*map(prose, lines)])
     runs = results.runs(row, experiment)
+    yield Bullets([*map(prose, [*lines, _describe_origin(runs)])])
     seeds = [run.seed for run in runs]
     if experiment.awaits_failover and not all(map(is_unsampled, runs)):
         for seed in seeds:
             yield Command(f"{row.command(experiment, seed)} --seed {seed}")
     else:
         yield Command(f"{row.command(experiment, 1)} --seeds {min(seeds)}-{max(seeds)}")
+
+
+def _describe_origin(runs: Sequence[Run]) -> str:
+    counts = Counter((run.date, tool_version(run)) for run in runs)
+    origins = [
+        f"{pluralize(number, 'run')} on {day} with replication {tool}"
+        for (day, tool), number in sorted(counts.items())
+    ]
+    return f"Measured in {join_names(origins, None)}."
 
 
 def _describe_downtime(row: Row, results: Results) -> str:

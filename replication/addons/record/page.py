@@ -1,7 +1,6 @@
 """Renders the main page of the database results: the headline, three tables and the method."""
 
-from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import date
 
 from replication.addons.engines.install.support import support_note
@@ -9,6 +8,7 @@ from replication.addons.record import experiments
 from replication.addons.record.cells import RUNS_MIN, Result, Results, is_unsampled
 from replication.addons.record.databases import Database, Row
 from replication.addons.record.experiments import Column
+from replication.addons.record.runs import Run
 from replication.history.record import WAITED_SHARE_MAX
 from replication.report.documents.model import (
     Block,
@@ -53,7 +53,7 @@ FAILOVER = """\
 - **Partition.** The leader and its clients are isolated for the detection timeout plus 9 to 15 s,
   so a database with a longer timeout gets a longer partition.
 - **Power loss.** All nodes lose power at once, and their
-  [simulated disks](databases.md#power-loss-and-disk-faults) discard unsynced writes.
+  [simulated disks](real-databases.md#power-loss-and-disk-faults) discard unsynced writes.
 - **Second check.** Every write has its own key. Losses are counted from the clients' final reads,
   and again by separate code that looks for each acknowledged write in the nodes' own final
   contents. If the counts differ, the cell says "not confirmed". The other tables have no second
@@ -82,7 +82,8 @@ _TOTAL_WRONG = "Even with locks or conditional writes, transfers showed a wrong 
 _NAIVE_CLIENT = "A deliberately incorrect client, which uses neither, lost updates on {}."
 VERSIONS = """\
 A run has the clients and the metric definitions of the version of this tool that measured it.
-Another version can give other figures."""
+Another version can give other figures. Each database's page has the date and the version
+of every result."""
 REPRODUCE = """\
 Each database's page has the commands that install its release and repeat each cell.
 `replication record FOLDER` does all runs that FOLDER lacks, and writes these pages."""
@@ -102,10 +103,7 @@ def summary_page(results: Results) -> Document:
     failover = {"Detection timeout": _detection_timeout, "Write downtime": results.downtime}
     client = {"Recommended client": _transfer_client}
     published = [f"**{_link(d)}.** {d.published[0]}" for d in results.databases if d.published]
-    versions: list[list[Cell]] = [
-        [prose(_link(d)), *describe_release(d, results), _tool_versions(d, results)]
-        for d in results.databases
-    ]
+    versions = [_version_row(database, results) for database in results.databases]
     hidden = (
         f"`record.json` also has {pluralize(results.hidden_runs, 'run')} of older releases or "
         "earlier experiments, which these pages do not show."
@@ -122,7 +120,7 @@ def summary_page(results: Results) -> Document:
         _table(results, client, experiments.TRANSFER_COLUMNS, TRANSFERS),
         *published_blocks(published),
         Heading("Versions"),
-        Table(["", "version", "tested", "support", "measured with replication"], versions),
+        Table(["", "version", "support", "measured on", "with replication"], versions),
         *(Paragraph(prose(note)) for note in notes),
     ]
     return Document("Database results", blocks)
@@ -221,29 +219,37 @@ def _table(
             if row is rows[0]:
                 name = ", ".join(filter(None, [_link(database), row.label]))
             cells = [results.text(results.cell(row, column)) for column in columns]
+            cells.append(_dates(run for c in columns for run in results.runs(row, c.experiment)))
             lines.append([*map(prose, [name, *(fact(row) for fact in facts.values()), *cells])])
-    return Table(["", *facts, *(column.heading for column in columns)], lines, note=prose(note))
+    headings = ["", *facts, *(column.heading for column in columns), "Measured on"]
+    return Table(headings, lines, note=prose(note))
 
 
-def describe_release(database: Database, results: Results) -> tuple[str, str, str]:
-    """Return the tested versions of ``database``, the date of its last run and its support."""
+def _dates(runs: Iterable[Run]) -> str:
+    """Return the date of ``runs``, or the first and the last if they differ."""
+    first, *later = sorted({run.date for run in runs})
+    return f"{first} to {later[-1]}" if later else first
+
+
+def describe_release(database: Database, results: Results) -> tuple[str, str]:
+    """Return the tested versions of ``database``, and their support on the day of its last run."""
     last = max(results.database_runs(database), key=lambda run: run.date)
     versions = [f"{name} {version}" for name, version in last.components.items()]
     others = f" ({', '.join(versions[1:])})" if len(versions) > 1 else ""
     if database.is_built_in:
-        return last.version, last.date, "a teaching implementation, not a product"
+        return last.version, "a teaching implementation, not a product"
     day = date.fromisoformat(last.date)
     notes = (support_note(name, version, day) for name, version in last.components.items())
-    return last.version + others, last.date, "; ".join(filter(None, notes)) or "supported"
+    return last.version + others, "; ".join(filter(None, notes)) or "supported"
 
 
-def count_runs_by_tool(database: Database, results: Results) -> Counter[str]:
-    """Return how many runs of ``database`` each version and commit of this tool measured."""
+def tool_version(run: Run) -> str:
+    """Return the version and the commit of this tool that measured ``run``."""
+    return run.measured_with or _UNRECORDED_VERSION
+
+
+def _version_row(database: Database, results: Results) -> list[Cell]:
     runs = sorted(results.database_runs(database), key=lambda run: (run.date, run.measured_with))
-    return Counter(run.measured_with or _UNRECORDED_VERSION for run in runs)
-
-
-def _tool_versions(database: Database, results: Results) -> str:
-    """Return the versions of this tool that measured ``database``, without their commits."""
-    versions = (tool.partition(" (")[0] for tool in count_runs_by_tool(database, results))
-    return ", ".join(dict.fromkeys(versions))
+    tools = dict.fromkeys(tool_version(run).partition(" (")[0] for run in runs)
+    release = describe_release(database, results)
+    return [prose(_link(database)), *release, _dates(runs), ", ".join(tools)]

@@ -18,7 +18,7 @@ from replication.errors import ConfigError
 
 REPORTS = "reports"  # the site's folder that has one subfolder for each suite's report
 INDEX = "docs/README.md"  # lists the pages of the manual in the order of the menu
-REPORTS_AFTER = "docs/reports.md"  # the page that the suites' reports follow in the menu
+REPORTS_AFTER = "docs/guide/throughput.md"  # the page that the suites' reports follow in the menu
 # HTML links, because these pages are not built by Sphinx.
 BROWSER_LINKS = (
     '**In your browser:** <a href="labs.html">Labs</a> · <a href="labs.html#scenario">Scenarios</a>'
@@ -53,7 +53,7 @@ SETTINGS: dict[str, Any] = {
 
 def has_manual(root: Path) -> bool:
     """Return whether ``root`` is a clone of the repository, which alone has the manual."""
-    return all((root / name).is_file() for name in (INDEX, "docs/start.md", "scenarios/README.md"))
+    return all((root / name).is_file() for name in (INDEX, REPORTS_AFTER, "scenarios/README.md"))
 
 
 def require_sphinx() -> None:
@@ -110,7 +110,7 @@ def _collect_sources(
     (source / "_static" / "record.css").write_text(STYLE)
     (source / "_static" / "icon.svg").write_text(ICON)
     if labs:
-        _keep_sheets(source / "docs", labs)
+        _keep_sheets(source / "docs/teaching", labs)
     for page in source.rglob("*.md"):
         _adapt_page(source, page)
     title, _, body = (root / "README.md").read_text(encoding="utf-8").partition("\n")
@@ -122,13 +122,13 @@ def _collect_sources(
     (source / "index.md").write_text("\n\n".join(parts), encoding="utf-8")
 
 
-def _keep_sheets(docs: Path, labs: Sequence[str]) -> None:
+def _keep_sheets(folder: Path, labs: Sequence[str]) -> None:
     """Delete the sheets of all other labs, and their rows in the table of labs."""
-    lines = (docs / "labs.md").read_text(encoding="utf-8").splitlines(keepends=True)
-    for sheet in (page for page in docs.glob("labs/*.md") if page.stem not in labs):
+    lines = (folder / "labs.md").read_text(encoding="utf-8").splitlines(keepends=True)
+    for sheet in (page for page in folder.glob("labs/*.md") if page.stem not in labs):
         sheet.unlink()
         lines = [line for line in lines if f"](labs/{sheet.name})" not in line]
-    (docs / "labs.md").write_text("".join(lines), encoding="utf-8")
+    (folder / "labs.md").write_text("".join(lines), encoding="utf-8")
 
 
 def _adapt_page(source: Path, page: Path) -> None:

@@ -39,7 +39,7 @@ def choose_figure(sides: Sequence[SideFindings], measures: Sequence[str]) -> Met
 
 
 def _candidates(sides: Sequence[SideFindings], measures: Sequence[str]) -> Iterator[Metric]:
-    """Yield the figures in the order that docs/reference/output.md gives."""
+    """Yield the figures in the order that docs/reference/commands.md gives."""
     if measures and (asked := find_metric(measures[0])):
         if asked.unit is Unit.RATE:
             # An update is one operation on some systems and two on others, so count the updates.

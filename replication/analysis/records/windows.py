@@ -28,7 +28,7 @@ class RequestMetrics:
     unknown: int = 0
     ok_share: float | None = None  # success rate of the due requests, 0 to 1
     latency: Percentiles = field(default_factory=Percentiles)  # of all that were not refused
-    undecided: int = 0  # only in earlier releases: requests that the success rate left out
+    undecided: int = 0  # up to metric definitions 6: requests left out of the success rate
 
 
 @dataclass(slots=True)

@@ -1,4 +1,4 @@
-"""``up`` names the leader, and the client of ``docs/api.md`` works on the clusters it starts."""
+"""``up`` names the leader, and the clients of the manual work on the clusters it starts."""
 
 import re
 import sys
@@ -19,7 +19,10 @@ pytestmark = pytest.mark.processes
 
 STORE, CLIENT, TRANSACTIONS = re.findall(
     r"^```python\n(.*?)^```$",
-    (ROOT / "docs/api.md").read_text(encoding="utf-8"),
+    "".join(
+        (ROOT / "docs/reference" / name).read_text(encoding="utf-8")
+        for name in ("python-client.md", "grpc-api.md")
+    ),
     re.DOTALL | re.MULTILINE,
 )
 RELEASED_CLIENTS = {

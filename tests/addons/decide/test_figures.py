@@ -14,7 +14,7 @@ from replication.backends import measured
 from tests.support.advice_sample import THREE_CONTINENTS, design_of, fake_trials
 from tests.support.paths import ROOT
 
-RESULTS = ROOT / "docs/record.json"
+RESULTS = ROOT / "docs/add-ons/record.json"
 
 
 def test_shipped_measurements_are_current() -> None:

@@ -73,7 +73,7 @@ FAULTS = {
     "dynamo": [*PROCESS_FAULTS, *OTHER_FAULTS, WIPE],
     "raftos": [{**fault, "target": "follower"} for fault in PROCESS_FAULTS],
 }
-# With more writes, a raftos follower does not catch up, on one machine either (docs/systems.md).
+# With more writes, a raftos follower does not catch up, on one machine either.
 OPTIONS = {"raftos": ("--set", "workload.mix.get=0.9", "--set", "workload.mix.put=0.1")}
 
 

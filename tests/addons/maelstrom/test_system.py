@@ -31,7 +31,7 @@ from replication.plan.scenario import Scenario, read_scenario
 from tests.support.paths import ROOT, TESTS
 
 pytestmark = pytest.mark.processes
-MANUAL = ROOT / "docs" / "extend.md"
+MANUAL = ROOT / "docs/contributing/extend.md"
 Write = Callable[[str], Path]
 KILL = {"kind": "kill", "target": "n1", "at": "150ms", "for": "200ms"}
 SETS = {"kind": "set", "update": {"leaderless": "type"}, "mix": {"get": 0.5, "add": 0.5}}

@@ -1,5 +1,6 @@
 """The pages of the database results, and the files that must be left alone."""
 
+import re
 import shutil
 from dataclasses import replace
 
@@ -50,8 +51,8 @@ def test_an_edited_page_is_not_overwritten(tmp_path):
 
 
 def test_the_published_pages_are_taken_over(tmp_path):
-    shutil.copytree(ROOT / "docs/record", tmp_path / "record")
-    shutil.copy(ROOT / "docs/record.md", tmp_path)
+    shutil.copytree(ROOT / "docs/add-ons/record", tmp_path / "record")
+    shutil.copy(ROOT / "docs/add-ons/record.md", tmp_path)
     files.write_pages(tmp_path, load_databases())
     assert list((tmp_path / "record").iterdir()) == []
 
@@ -87,20 +88,34 @@ def test_file_of_the_user_is_never_overwritten(name, tmp_path):
 
 @pytest.mark.long
 def test_published_pages_are_those_of_the_published_runs(tmp_path):
-    shutil.copy(ROOT / "docs" / runs.FILE, tmp_path)
+    shutil.copy(ROOT / "docs/add-ons" / runs.FILE, tmp_path)
     files.write_pages(tmp_path, load_databases())
 
     def pages(folder):
         paths = [folder / "record.md", *(folder / "record").iterdir()]
         return {path.name: path.read_text(encoding="utf-8") for path in paths}
 
-    assert pages(tmp_path) == pages(ROOT / "docs")
+    assert pages(tmp_path) == pages(ROOT / "docs/add-ons")
 
 
-def test_the_pages_name_each_version_of_the_tool_that_measured_a_database(tmp_path):
+def test_each_result_has_the_date_and_the_version_of_its_own_runs(tmp_path):
     old, *new = failures(LOSSY, 0, 0, 0)
     tool = "9.1.0 (commit 0123456789ab)"
-    runs.write_runs(tmp_path, [old, *(replace(run, measured_with=tool) for run in new)])
-    main = files.write_pages(tmp_path, [REDIS])
-    assert "| 0.4.0 or earlier, 9.1.0 |" in main.read_text(encoding="utf-8")
-    assert f"{tool} for 2 runs" in (tmp_path / "record" / REDIS.page).read_text(encoding="utf-8")
+    stored = [replace(run, date="2031-02-03", measured_with=tool) for run in new]
+    stored.append(replace(old, date="2030-01-02"))
+    stored += [replace(run, scenario="real-stale-reads", date="2032-03-04") for run in new]
+    runs.write_runs(tmp_path, stored)
+
+    main = files.write_pages(tmp_path, [REDIS]).read_text(encoding="utf-8")
+    page = (tmp_path / "record" / REDIS.page).read_text(encoding="utf-8")
+
+    failover, stale_reads, versions = (
+        re.findall(r"203\d-\d\d-\d\d", line) for line in main.splitlines() if "| 203" in line
+    )
+    assert failover == ["2030-01-02", "2031-02-03"]
+    assert stale_reads == ["2032-03-04"]
+    assert versions == ["2030-01-02", "2032-03-04"]
+    failure, no_fault = page.split("\n### ")[1:]
+    assert f"2 runs on 2031-02-03 with replication {tool}" in failure
+    assert "1 run on 2030-01-02 with replication 0.4.0 or earlier" in failure
+    assert re.findall(r"203\d-\d\d-\d\d", no_fault) == ["2032-03-04"]

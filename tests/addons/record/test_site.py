@@ -24,8 +24,8 @@ def test_site_has_no_broken_links_or_external_resources(
     front_page = (site / "index.html").read_text(encoding="utf-8")
     assert front_page.count('href="reports/mine/report.html"') >= 2  # in the menu and in the text
     menu = re.findall(r'class="toctree-l1[^"]*"><a [^>]*href="([^"]+)"', front_page)
-    assert menu[:2] == ["docs/README.html", "docs/start.html"]
-    assert menu[menu.index("docs/reports.html") + 1] == "reports/mine/report.html"
+    assert menu[:2] == ["docs/README.html", "docs/guide/install.html"]
+    assert menu[menu.index("reports/mine/report.html") - 1].startswith("docs/guide/")
     assert 'href="labs.html"' in front_page
     assert "Lab 10: Choosing a design" in front_page
     assert "It is never down." in (site / "reports/mine/report.html").read_text(encoding="utf-8")

@@ -164,7 +164,9 @@ def test_the_full_stop_may_be_inside_or_outside_the_brackets(ending: str) -> Non
 
 
 def test_the_template_of_the_manual_gives_the_headline_of_the_manual() -> None:
-    page = (Path(__file__).parents[3] / "docs/reference/metrics.md").read_text(encoding="utf-8")
+    page = (Path(__file__).parents[3] / "docs/guide/your-own-scenario.md").read_text(
+        encoding="utf-8"
+    )
     example = re.search(r'```toml\n(answer = .*?)```\s+This gives "(.*?)"', page, re.DOTALL)
     assert example
     result = sides()

@@ -377,7 +377,7 @@ def test_many_concurrent_appends_need_no_search(tmp_path: Path) -> None:
     assert "without 0, although process 0 had appended 0 (line 2) before that" in finding.summary
 
 
-MANUAL = (ROOT / "docs" / "histories.md").read_text(encoding="utf-8")
+MANUAL = (ROOT / "docs/add-ons/histories.md").read_text(encoding="utf-8")
 
 
 def test_the_loggers_in_the_manual_write_valid_histories(tmp_path: Path) -> None:

@@ -1,4 +1,7 @@
-"""The site file: a TOML description of an attached cluster (example in docs/attach.md)."""
+"""The site file: a TOML description of an attached cluster.
+
+docs/add-ons/your-own-cluster.md has an example.
+"""
 
 import os
 import ssl

@@ -77,10 +77,11 @@ def test_a_published_report_has_the_current_rows_and_sentences_of_its_suite(name
         assert found, advice
         printed = printed[found.end() :]
     conclusions = [
-        pattern(f"{each.topic} {each.text}")
+        f"{re.escape(each.topic)}:? {pattern(text)}"
         + "".join(f"( {pattern(clause.text)})?" for clause in each.clause)
-        + r"( \(measured\))?"
+        + r"( \(measured\).*)?"
         for each in suite.conclusion
+        for text in filter(None, (each.text, each.otherwise))
     ]
     for sentence in re.split(r"\n(?! )", sentences):
         assert any(re.fullmatch(each, " ".join(sentence.split())) for each in conclusions), advice

@@ -73,7 +73,7 @@ def test_an_outage_of_zero_is_no_outage(outages_ns, expected):
 
 @pytest.mark.long
 def test_losses_invented_in_a_copy_of_the_published_results_are_not_confirmed():
-    databases, real = load_databases(), read_runs(ROOT / "docs")
+    databases, real = load_databases(), read_runs(ROOT / "docs/add-ons")
     invented = [
         replace(run, figures={**run.figures, "lost-writes": 7})
         if run.row in ("etcd", "dynamo") and "lost-writes" in run.figures
@@ -93,7 +93,7 @@ def test_losses_invented_in_a_copy_of_the_published_results_are_not_confirmed():
 
 
 def test_every_published_cell_is_conclusive_and_every_anomaly_is_explained():
-    results = Results(load_databases(), read_runs(ROOT / "docs"))
+    results = Results(load_databases(), read_runs(ROOT / "docs/add-ons"))
     assert len(results.databases) == len(load_databases())
     for row in (row for database in results.databases for row in database.rows):
         for column in COLUMNS:

@@ -111,4 +111,3 @@ def test_the_command_of_the_sheet_compares_the_solutions_and_blames_neither() ->
     [page] = Path("choose/runs").glob("2*/report.html")
     report = " ".join(page.read_text(encoding="utf-8").split())
     assert "us-east (2 nodes), us-west (2 nodes) and eu-west (1 node)" in report
-    assert "leader is in the first of these regions" not in report

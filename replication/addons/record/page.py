@@ -62,7 +62,8 @@ STALE_READS = """\
 A read is stale if it misses a write that was acknowledged before the read began. Without a fault,
 one client reads and writes one key without pausing, each time at the next node, as behind a load
 balancer. It has a separate connection or session at each node, so the test says nothing about
-read-your-writes within a session. In the partition, a read that misses a lost write counts too."""
+read-your-writes within a session. In the partition, a read that misses a lost write counts too.
+Other load on the machine delays replication, and can multiply the counts without a fault."""
 TRANSFERS = """\
 Concurrent clients move money between ten accounts, without a fault. A lost update leaves a final
 total other than 1,000, and a wrong sum is a read of all accounts with another total. The

@@ -416,6 +416,9 @@ class AsyncCore:
             origin: min(number, *(peer.applied.get(origin, 0) for peer in self.peers.values()))
             for origin, number in self.log.applied.items()
         }
+        # A snapshot may be on its way, and installing it needs the records that follow it.
+        if self._is_catching_up():
+            everywhere = {}
         records_max = self._settings.log_entries_max
         # Otherwise a peer would need the next snapshot as soon as it has installed one.
         if any(map(self._is_receiving_transfer, self.peers.values())):

@@ -12,6 +12,7 @@ from google.protobuf.message import Message
 from leader.multi_leader.keys import KeyStore
 from leader.multi_leader.log import (
     Log,
+    Origin,
     Positions,
     vector_from_messages,
     vector_includes,
@@ -169,13 +170,18 @@ class SnapshotTransfers:
         them, although they are not among the writes that follow it.
         """
         later_writes: dict[str, list[Siblings]] = {}
+        truncated: list[Origin] = []
         for origin, number in self._log.applied.items():
             covered = upto.get(origin, 0)
             if not self._log.has_records_after(origin, covered):
-                return  # any value may be one that the sender has not seen yet
+                truncated.append(origin)
+                continue
             for record in self._log.records_after(origin, covered, number):
                 later_writes.setdefault(record.key, []).append(decode(record.siblings))
         for key, stored in [*self._keys.siblings_by_key.items()]:
+            # This key may have a write that the sender has not seen yet, and the log has dropped.
+            if any(stored.vector.max_counter(origin) for origin in truncated):
+                continue
             writes = later_writes.get(key, [])
             sources = [state.get(key, EMPTY_SIBLINGS), *writes]
             live = [dot for dot, version in stored.versions.items() if not version.tombstone]

@@ -87,6 +87,43 @@ def test_a_restored_leader_drops_what_was_deleted_and_purged_and_keeps_its_new_w
     assert cluster.read_all_nodes("rewritten") == [[b"new"]] * 3
 
 
+@pytest.mark.parametrize(
+    ("writer", "key", "settings"),
+    [
+        ("n3", "new", {}),
+        ("n3", "gone", {}),
+        ("n3", "new", {"log_entries_max": 1}),
+        ("n2", "new", {"causal": False}),
+    ],
+)
+def test_a_deleted_value_does_not_return_if_the_snapshot_is_older_than_new_writes(
+    writer, key, settings
+):
+    """The snapshot is delayed until every leader has the new writes."""
+
+    def is_page(envelope):
+        return envelope.message.HasField("page")
+
+    cluster = MultiLeaderCluster(versions=Versions.DVV, **settings)
+    cluster.write("n1", "gone", b"old", "c")
+    cluster.run(200 * MS)
+    backup = deepcopy(cluster.disks["n3"])
+    request = delete("gone", "d", 1)
+    request.context = cluster.replies[cluster.submit("n1", get("gone", local=True))].context
+    cluster.submit("n1", request)
+    cluster.run(SECOND)
+    assert cluster.cores["n1"].status().keys == 0
+    restore_n3(cluster, backup)
+    cluster.run(200 * MS, is_page)
+    cluster.write(writer, key, b"1", "e")
+    cluster.write(writer, "other", b"1", "f")
+    cluster.run(300 * MS, is_page)
+    cluster.run(5 * SECOND)
+    assert cluster.cores["n3"].status().counters["resyncs"] == 1
+    assert cluster.read_all_nodes("gone") == [[b"1"] if key == "gone" else []] * 3
+    assert cluster.read_all_nodes(key) == [[b"1"]] * 3
+
+
 def test_an_old_report_of_any_process_lifetime_does_not_move_the_progress_back():
     cluster = MultiLeaderCluster()
     cluster.start("n3")

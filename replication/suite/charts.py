@@ -63,7 +63,7 @@ def _draw(chart: ChartTable, title: str, all_series: list[Series]) -> Chart | No
 def plan_grid(chart: ChartTable, results: Results) -> Grid:
     """Return the cells of a chart of the kind "grid"."""
     rows = [row for _, row in grid_rows(chart, results)]
-    title, caption = grid_title(chart, results), plain_label(chart.caption, results)
+    title, caption = grid_title(chart, results), grid_caption(chart, results)
     return build_grid(title, grid_columns(chart, results), rows, caption)
 
 
@@ -85,6 +85,27 @@ def grid_title(chart: ChartTable, results: Results) -> str:
         return text.replace("{", "(").replace("}", ")")
 
     return plain_label(OWN_SETUP.sub(quote, chart.title), results)
+
+
+def grid_caption(chart: ChartTable, results: Results) -> str:
+    """Return a grid's caption. That of the main figure names the first leader's region.
+
+    A variant that places its leader is left out, because its row has a note if that failed.
+    """
+    shown = results.suite.case_ids(chart.selectors) if chart is results.suite.figure else []
+    regions: dict[str, set[str]] = {}
+    for experiment in results.suite.experiment:
+        for variant in experiment.variants:
+            case_id = f"{experiment.name}.{variant.name}"
+            if case_id in shown and not variant.needs.leader:
+                series = results.series[case_id]
+                for run in series.runs:
+                    regions.setdefault(series.system, set()).update(run.side.leader_regions[:1])
+    sentences = [plain_label(chart.caption, results)]
+    for system, names in regions.items():
+        if names:
+            sentences.append(f"{system}'s first leader was in {' or '.join(sorted(names))}.")
+    return " ".join(filter(None, sentences))
 
 
 def grid_columns(chart: ChartTable, results: Results) -> list[Column]:

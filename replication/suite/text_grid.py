@@ -25,9 +25,10 @@ from replication.report.charts.grid import (
 from replication.report.documents.cells import align_center, align_left, align_right, wrap_cells
 from replication.report.documents.formats import NO_BREAK_SPACE, join_units
 from replication.report.documents.model import Line, Span, Style
-from replication.report.documents.tables import source_note
+from replication.report.documents.tables import UNKNOWN_OUTAGE, UNKNOWN_OUTAGE_REASON, source_note
 from replication.report.pages.capacity import CAPACITY
 from replication.suite.charts import (
+    grid_caption,
     grid_columns,
     grid_rows,
     grid_title,
@@ -39,6 +40,8 @@ from replication.suite.results import Results
 from replication.suite.schema import ChartTable
 
 PENDING, NO_VALUE = "...", "n/a"
+_NO_VALUE_LEGEND = f"{NO_VALUE}: no result; the report says why."
+_UNKNOWN_LEGEND = f"{UNKNOWN_OUTAGE}: {UNKNOWN_OUTAGE_REASON}; raise the rate."
 _GAP = 2
 _NARROW_VALUE, _WIDE_VALUE = len("100 %"), len(NO_OUTAGE)
 _DURATION_VALUE = len("410 ms")
@@ -72,7 +75,8 @@ def text_grid(
     compact = [*_heading_lines(columns, widths)]
     lines += compact
     is_waiting = not pending.isdisjoint(results.suite.case_ids(chart.selectors))
-    final_count, is_final, group, lacks_value = 0, True, "", False
+    final_count, is_final, group = 0, True, ""
+    legend: set[str] = set()
     has_worst_runs = False
     for (written, _), row in zip(listed, rows, strict=True):
         case_ids = written.case_ids(len(columns))
@@ -83,7 +87,8 @@ def text_grid(
             anomalies.append(None if is_pending else cell.anomaly)
             causes.append(() if is_pending else cell.causes)
             refusals.append("" if is_pending else cell.refused.strip(" ()"))
-            lacks_value |= not is_pending and cell.is_missing
+            if not is_pending and cell.is_missing:
+                legend.add(_UNKNOWN_LEGEND if cell.is_unknown_outage else _NO_VALUE_LEGEND)
         heading = _wrapped(row.group, width, "note") if row.group != group else []
         first, *rest = _row_lines(row, values, widths)
         rest += _cause_lines(causes, widths)
@@ -103,8 +108,7 @@ def text_grid(
         notes = [source_note(ran), describe_repetitions(ran)]
         if has_worst_runs:
             notes.append("Anomalies show the worst run.")
-        notes.append(plain_label(chart.caption, results))
-        notes += [f"{NO_VALUE}: no result; the report says why."] if lacks_value else []
+        notes += [grid_caption(chart, results), *sorted(legend)]
         lines += _wrapped(" ".join(filter(None, notes)), width, "note")
         final_count = len(lines)
     return TextGrid(lines, final_count, caption_start, compact)
@@ -239,7 +243,7 @@ def _label(label: str, note: str) -> str:
 def _short(cell: GridCell) -> Span:
     """Return a value without the explanation that the report gives in its cell."""
     if cell.is_missing:
-        return Span(NO_VALUE, "note")
+        return Span(UNKNOWN_OUTAGE if cell.is_unknown_outage else NO_VALUE, "note")
     text = cell.value.text.removesuffix(cell.refused)
     return Span(NO_OUTAGE if cell.is_no_outage else text, cell.value.style)
 

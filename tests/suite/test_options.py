@@ -4,9 +4,11 @@ from itertools import groupby
 
 import pytest
 
+from replication.report.documents.model import plain_text
 from replication.suite.cases import Request, plan_cases
 from replication.suite.charts import grid_rows, plan_grid
 from replication.suite.load import load_suite
+from replication.suite.text_grid import text_grid
 from tests.support.harness.sentences import chosen_results, printed_sentences
 from tests.support.harness.suites import part_of_suite, plan_suite, run_suite, shipped_suite
 
@@ -25,18 +27,52 @@ def test_a_loss_in_any_cell_of_the_failover_table_rules_out_zero_data_loss():
 
 
 def test_the_failover_table_counts_the_updates_that_several_leaders_lose(tmp_path):
-    suite = part_of_suite("failover", ["partition.leader"])
-    suite.experiment[0] = suite.experiment[0].model_copy(update={"control": False})
-    [run] = run_suite(suite, tmp_path, seeds=[1], leader="multi_leader").runs().values()
+    results = failover_results(tmp_path, "partition.leader", leader="multi_leader")
+    [run] = results.series["partition.leader"].runs
     lost = run.side.conflicts.lost_update_count
     assert lost > run.side.conflicts.lost_count == 0
+    *_, (_, cells) = plan_grid(results.suite.figure, results).rows
+    assert [cell.value.text for cell in cells] == [str(lost), "not run", "not run"]
 
-    results = chosen_results("failover", leader="multi_leader")
+
+def failover_results(folder, case_id, overrides=(), **systems):
+    """Return the results of the failover suite with a run of only one variant."""
+    suite = part_of_suite("failover", [case_id])
+    suite.experiment[0] = suite.experiment[0].model_copy(update={"control": False})
+    simulated = run_suite(suite, folder, overrides, seeds=[1], **systems)
+    results = chosen_results("failover", **systems)
     for series in results.series.values():
         series.simulated = []
-    results.series["partition.leader"].simulated = [run]
-    *_, (_, cells) = plan_grid(results.suite.figure, results).rows
-    assert [cell.value.text for cell in cells] == [str(lost), "not run", "not run", ""]
+    results.series[case_id] = simulated.series[case_id]
+    return results
+
+
+def test_every_run_of_the_failover_table_has_its_downtime():
+    figure = shipped_suite("failover").figure
+    shown = {case_id for row in figure.row if row.metric == "write-outage" for case_id in row.of}
+    assert shown == {*figure.selectors}
+
+
+@pytest.mark.parametrize(
+    ("w", "rate", "downtime"), [(2, 70, "no outage"), (3, 70, "at least"), (3, 10, "unknown")]
+)
+def test_dynamo_has_downtime_if_its_writes_need_the_crashed_node(tmp_path, w, rate, downtime):
+    overrides = [f"w={w}", f"workload.arrival.rate={rate}/s"]
+    results = failover_results(tmp_path, "crash.leaderless", overrides)
+    rows = plan_grid(results.suite.figure, results).rows
+    [(row, cells)] = [(row, cells) for row, cells in rows if row.metric == "write-outage"]
+    assert cells[-1].value.text.startswith(downtime)
+    lines = map(plain_text, text_grid(results.suite.figure, results, 120).lines)
+    assert downtime in next(line for line in lines if line.startswith(row.label))
+
+
+@pytest.mark.parametrize("region", ["Dublin", "Paris"])
+def test_the_main_figure_names_the_region_of_the_first_leader(tmp_path, region):
+    regions = ["Frankfurt", "Dublin", "Paris"]
+    overrides = [f"cluster.regions={regions}", f"leader.raft.priority={region}"]
+    results = failover_results(tmp_path, "crash.leader", overrides)
+    caption = plan_grid(results.suite.figure, results).caption
+    assert [name for name in regions if name in caption] == [region]
 
 
 def test_a_users_quorum_applies_to_every_cell_of_the_failover_tables():

@@ -33,6 +33,7 @@ from replication.report.documents.series import (
     comparable,
 )
 from replication.report.documents.tables import (
+    is_unknown_outage,
     notable_control,
     source_note,
     value_cell,
@@ -106,6 +107,7 @@ class GridCell:
     drawing: Markup | None = None
     interval: str = ""  # the value's confidence interval or why it has none, or its frequency
     is_no_outage: bool = False  # ``value`` says so, and goes on to count the failed requests
+    is_unknown_outage: bool = False  # ``value`` says so, and goes on to give the reason
     anomaly: WorstRun | None = None  # if the value is an anomaly that some of several runs had
     causes: Sequence[str] = ()  # of a violation
     refused: str = ""  # the end of ``value``, if it says how many requests were refused
@@ -193,7 +195,8 @@ def value_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Ite
             finding = series.runs[0].side.findings.get(column.metric)
             yield GridCell(Span("yes" if finding and finding.promised else "no", "strong"))
         elif (figure := series.figure(column.metric)) is None:
-            yield GridCell(value_cell(series, column.metric))
+            is_unknown = is_unknown_outage(series, column.metric)
+            yield GridCell(value_cell(series, column.metric), is_unknown_outage=is_unknown)
         else:
             value, number = figure.shown.value, figure.number()
             interval, worst = figure.estimate.spread, figure.worst

@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Iterable, Sequence
 
+from replication.analysis.metrics.lookup import longest_possible_outage
 from replication.analysis.worst_run import WORST_RUN_NOTE
 from replication.plan.metrics import find_metric, metric_path
 from replication.plan.metrics import metric_label as catalogue_label
@@ -20,6 +21,8 @@ from replication.wording.phrases import lower_first, upper_first
 
 LabelledMetric = tuple[str, str]  # the label to print, and the name or path of the metric
 Result = tuple[str, Series, str]  # the label to print, a series and one of its metrics
+UNKNOWN_OUTAGE = "unknown"
+UNKNOWN_OUTAGE_REASON = "too few requests to prove or rule out an outage"
 _CONTROL_SHARE_MIN = 0.01
 
 
@@ -52,9 +55,18 @@ def value_cell(series: Series, metric: str) -> Span:
         return Span("not run", "note")
     if figure := series.figure(metric):
         return figure.number()
+    if is_unknown_outage(series, metric):
+        return Span(f"{UNKNOWN_OUTAGE}: {UNKNOWN_OUTAGE_REASON}", "note")
     known = find_metric(metric)
     is_hidden = known and known.builtin_only and series.runs[0].side.is_external
     return Span("not observable" if is_hidden else "does not apply", "note")
+
+
+def is_unknown_outage(series: Series, metric: str) -> bool:
+    """Return whether a metric is an outage that no run has measured, but one may have had."""
+    if series.figure(metric) is not None:
+        return False
+    return any(longest_possible_outage(run.side, metric) for run in series.runs)
 
 
 def _cell_with_frequency(series: Series, metric: str) -> Cell:

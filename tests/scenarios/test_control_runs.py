@@ -15,7 +15,7 @@ from tests.support import reports
 from tests.support.harness.shipped_runs import WITH_FAULTS, simulate
 
 RATE_MAX = 100
-NEED_THEIR_RATE = {"two-joins"}  # its anomaly is rare
+NEED_THEIR_RATE = {"non-monotonic-reads", "two-joins"}  # their anomalies are rare
 # Their headline equals that of the control: the fault is tolerated, or the anomaly needs none.
 NO_EFFECT = {
     *("add-and-remove-node", "crash-loop", "follower-crash", "lagging-follower", "late-answers"),

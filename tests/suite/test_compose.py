@@ -222,8 +222,12 @@ def test_a_run_with_a_failover_has_its_own_failover_report(finished):
     assert not (crashed / "conflicts.html").exists()
 
 
+# The aim is 40. The cost of compare-and-set and the table of two clients don't fit into that.
+SUMMARY_LINES_MAX = {"quick": 41, "failover": 48, "conflicts": 40}
+
+
 @pytest.mark.extended
-@pytest.mark.parametrize("name", ["quick", "failover", "conflicts"])
+@pytest.mark.parametrize("name", SUMMARY_LINES_MAX)
 def test_the_conclusions_of_a_shipped_suite_hold_with_another_seed(name, tmp_path):
     result = invoke("simulate", name, "--seed", 41, "--out", tmp_path, "--workers", 1)
     assert result.exit_code == 0, result.output
@@ -245,7 +249,7 @@ def test_the_conclusions_of_a_shipped_suite_hold_with_another_seed(name, tmp_pat
             assert 2 * sum(evaluation.outcomes) > len(evaluation.outcomes), evaluation.condition
             assert evaluation.truth is not Truth.FALSE, evaluation.condition
     # The number of progress lines on standard error depends on the machine's speed.
-    assert result.stdout.count("\n") <= 40
+    assert result.stdout.count("\n") <= SUMMARY_LINES_MAX[name]
     if name == "conflicts":
         assert "Version vector" in (tmp_path / "latest" / "report.md").read_text()
 

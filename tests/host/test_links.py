@@ -22,6 +22,7 @@ from replication.node.link_faults import (
     group_faults_by_link,
     validate_link_faults,
 )
+from replication.plan.hardware import ProcessorSettings
 from replication.v1 import control_pb2, event_pb2, peer_pb2
 from tests.support.harness.host_cluster import (
     SECRET,
@@ -665,3 +666,8 @@ def test_peer_that_is_heard_during_the_handshake_leaves_no_timer() -> None:
         assert all(timer.cancelled() for timer in timers)
 
     asyncio.run(scenario())
+
+
+def test_a_paused_simulated_node_loses_messages_as_late_as_a_real_one() -> None:
+    stall_s = links_module.SILENCE_SECONDS + links_module.STALL_SECONDS
+    assert ProcessorSettings().stall_ns == stall_s * 1e9

@@ -5,7 +5,6 @@ import pytest
 from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import metrics_row
 from replication.fuzz.seeds import plan_for_seed
-from replication.host import links
 from replication.lab.legacy.releases import INFERRED_LOSSES_RELEASE, as_in_release
 from replication.plan.hardware import ProcessorSettings
 from replication.plan.load import load_scenario, read_plan
@@ -67,10 +66,6 @@ def test_first_hints_reach_a_node_that_returns(kind: str) -> None:
     fault = {"kind": kind, "target": "n1", "at": "200ms", "for": "1300ms"}
     for seed in range(1, 5):
         assert measure(Family.LEADERLESS, [fault], "fast", seed)["converged"] < 250
-
-
-def test_paused_node_loses_messages_as_late_as_a_real_one() -> None:
-    assert ProcessorSettings().stall_ns == (links.SILENCE_SECONDS + links.STALL_SECONDS) * 1e9
 
 
 @pytest.mark.parametrize(

@@ -31,9 +31,11 @@ ICON = """<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16">
 STYLE = """
 td:first-child, th:first-child { position: sticky; left: 0; }
 td:first-child { background: var(--color-background-primary); }
-td strong, td strong a { color: #b21f38; text-decoration: none; }
+#database-results td :is(strong, strong a) { color: #b21f38; text-decoration: none; }
 td code { overflow-wrap: anywhere; }
-@media (prefers-color-scheme: dark) { td strong, td strong a { color: #ff8a9a; } }
+@media (prefers-color-scheme: dark) {
+  #database-results td :is(strong, strong a) { color: #ff8a9a; }
+}
 """
 SETTINGS: dict[str, Any] = {
     "project": "replication",

@@ -30,6 +30,8 @@ T = TypeVar("T")
 OK, FAIL, UNKNOWN = 0, 1, 2  # the codes of Columns.outcome
 NEVER = np.iinfo(np.int64).max  # completion of an unfinished operation
 _OUTCOME_CODES = {Outcome.OK: OK, Outcome.FAIL: FAIL, Outcome.UNKNOWN: UNKNOWN}
+# The workloads in which a key's new value depends on its old one.
+_UPDATE_WORKLOADS = ("counter", "set", "append", "transfers", "on-call")
 
 
 # Sort key: invocation time.
@@ -198,22 +200,47 @@ class View:
             version.write_id for key in self.by_key for version in self.final_versions(key) or ()
         }
 
+    @property
+    def has_updates(self) -> bool:
+        """Whether each write is an update: a read-modify-write, or one that the store applies."""
+        return self.history.read_modify_write or self.history.workload in _UPDATE_WORKLOADS
+
+    @cached_property
+    def has_read_modify_writes(self) -> bool:
+        """Whether a client reads a key before each write, and replaces the value that it read.
+
+        That holds for ``read_before_write``, transfers and on-call, and for counters, sets and
+        lists unless the store applies their updates.
+        """
+        return self.has_updates and all(op.update is None for op in self.operations)
+
+    @cached_property
+    def update_reads(self) -> dict[int, Operation]:
+        """The read with which each update began, by the index of its write.
+
+        Of the updates that the store applies, only the removal from a set begins with a read.
+        """
+        reads: dict[int, Operation] = {}
+        latest: dict[tuple[str, str], Operation] = {}  # by client and key
+        for operation in self.operations if self.has_updates else ():
+            place = operation.client, operation.key
+            if not operation.kind.is_write:
+                latest[place] = operation
+            elif place in latest and (operation.update is None or operation.is_removal):
+                reads[operation.index] = latest.pop(place)
+        return reads
+
     def _scheduled_start_times(self, operations: Iterable[Operation]) -> Iterator[int]:
         """Yield the scheduled start time of each operation, from which latency is measured.
 
         In a read-modify-write, the load generator schedules the write only when the read has ended.
         Measuring from there would hide every stall that the read absorbed (coordinated omission),
-        so the write's time is moved back by the latency of its read.
+        so the write's time is moved back by the latency of its read. The reads and the writes of a
+        transaction are requests of their own.
         """
-        history = self.history
-        # Histories up to format 3 name only the data type.
-        reads_first = history.read_modify_write or history.workload in ("counter", "set", "append")
-        previous: dict[str, Operation] = {}  # by client
         for operation in operations:
-            read, previous[operation.client] = previous.get(operation.client), operation
-            needs_read = operation.update is None or operation.is_removal
-            depends = reads_first and operation.kind.is_write and needs_read
-            if depends and read and not read.kind.is_write and read.key == operation.key:
+            read = self.update_reads.get(operation.index)
+            if read is not None and operation.transaction is None:
                 yield operation.intended_ns - (end_ns(read) - read.intended_ns)
             else:
                 yield operation.intended_ns

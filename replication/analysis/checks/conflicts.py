@@ -91,12 +91,7 @@ def can_lose_to_conflict(view: View) -> bool:
 
 
 def _writes_depend_on_reads(view: View) -> bool:
-    return is_read_modify_write(view) or elements.uses_only_cas(view)
-
-
-def is_read_modify_write(view: View) -> bool:
-    """Return whether the workload is read-modify-write: a set, a list or a counter."""
-    return elements.is_collection_workload(view) or elements.is_counter_workload(view)
+    return elements.accumulates_updates(view) or elements.uses_only_cas(view)
 
 
 def uses_last_write_wins(view: View) -> bool:
@@ -118,7 +113,7 @@ def writes_lost_to_conflicts(view: View) -> list[Operation]:
         if finals is None:
             continue
         kept = {version.write_id for version in finals}
-        superseded = ancestor_writes(view, kept) if is_read_modify_write(view) else coverers
+        superseded = ancestor_writes(view, kept) if elements.accumulates_updates(view) else coverers
         writes += [
             write
             for write in operations
@@ -184,7 +179,7 @@ def _winning_write_id(view: View, write: Operation) -> str | None:
     key's next acknowledged write (under last-write-wins only), or else the newest of the key's
     final versions.
     """
-    if is_read_modify_write(view) and (discard := find_discard(view, write)):
+    if elements.accumulates_updates(view) and (discard := find_discard(view, write)):
         return discard.winner.write_id
     dropped = view.cached(find_sibling_sets).dropped.get(write.write_id or "")
     if dropped is not None:

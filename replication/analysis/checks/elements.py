@@ -230,6 +230,11 @@ def is_counter_workload(view: View) -> bool:
     return view.history.workload == "counter"
 
 
+def accumulates_updates(view: View) -> bool:
+    """Return whether a value consists of all updates of its key: a set, a list or a counter."""
+    return is_collection_workload(view) or is_counter_workload(view)
+
+
 def uses_only_cas(view: View) -> bool:
     kinds = {kind for kind, _ in view.tally if kind.is_write}
     return kinds <= {OperationKind.COMPARE_AND_SET}

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from replication.analysis.checks import conflicts, convergence
+from replication.analysis.checks import conflicts, convergence, elements
 from replication.analysis.checks.lineage import (
     SiblingSet,
     describe_resolution,
@@ -64,7 +64,7 @@ def build_conflict_report(view: View, *, is_linearizable: bool = False) -> Confl
     discarded = view.cached(discarded_writes)
     lost_or_discarded = {write.index for write in losses.lost}
     # In a linearizable history, a discarded blind put was overwritten as on a single node.
-    if not is_linearizable or conflicts.is_read_modify_write(view):
+    if not is_linearizable or elements.accumulates_updates(view):
         lost_or_discarded.update(write.index for write in discarded)
     lower_bounds = []
     if not view.cached(find_lost_writes).is_complete:

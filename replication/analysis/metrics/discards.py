@@ -34,7 +34,7 @@ def discarded_writes(view: View) -> list[Operation]:
         return []
     newer = view.cached(writes_newer_than_final_state)
     missing = newer | {op.index: op for op in view.cached(conflicts.writes_lost_to_conflicts)}
-    may_race = conflicts.is_read_modify_write(view) and not elements.uses_only_cas(view)
+    may_race = elements.accumulates_updates(view) and not elements.uses_only_cas(view)
     discarded = []
     for index, write in missing.items():
         if may_race and index not in newer and view.cached(_build_update_race_predicate)(write):

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import pairwise
 
-from replication.analysis.checks import conflicts, elements
+from replication.analysis.checks import elements
 from replication.analysis.checks.last_write_wins import timestamps_by_write_id
 from replication.analysis.checks.lineage import Lineage, purged_deletes, replaced_writes
 from replication.analysis.checks.lost_writes import find_lost_writes
@@ -28,7 +28,7 @@ class LostUpdates:
 def find_lost_updates(view: View) -> LostUpdates | None:
     """Return the lost updates of a run; None if its writes do not depend on reads."""
     history = view.history
-    if not (history.read_modify_write or conflicts.is_read_modify_write(view)):
+    if not view.has_read_modify_writes:
         return None
     if not history.promises.keeps_siblings:
         kept = _kept_updates(view)

@@ -74,9 +74,8 @@ def _concurrent_writes(view: View, writes: Sequence[Operation]) -> Iterator[Oper
 
 def _read_modify_writes(view: View) -> set[int]:
     """Return the indexes of the writes that replace what their client had just read."""
-    history = view.history
     # In a random mix of gets and puts, a put follows a get of its key only by chance.
-    if history.workload == "register" and not (history.read_modify_write or history.is_explicit):
+    if not (view.has_read_modify_writes or view.history.is_explicit):
         return set()
     indexes = set()
     for operations in view.by_key.values():

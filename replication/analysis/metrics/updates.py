@@ -1,6 +1,7 @@
 """Measures updates from end to end, in the same way for every conflict strategy.
 
-An update is a read-modify-write with its retries, or one write that the store applies itself.
+An update is a read-modify-write with its retries, or one write that the store applies itself. A
+transfer is two updates, one of each account.
 """
 
 from collections.abc import Iterator
@@ -8,7 +9,6 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from replication.analysis.checks.conflicts import is_read_modify_write
 from replication.analysis.metrics.latency import censored_percentiles, throughput_per_s
 from replication.analysis.metrics.timeouts import timed_out_mask
 from replication.analysis.records.service import Percentiles, Updates
@@ -26,7 +26,7 @@ class _Update:
 
 def measure_updates(view: View, findings: dict[str, Finding]) -> Updates | None:
     """Return the cost and the losses of the updates; None if the workload has no updates."""
-    if not (view.history.read_modify_write or is_read_modify_write(view)):
+    if not view.has_updates:
         return None
     measured = [update for update in _group_updates(view) if update.first.phase is Phase.LOAD]
     latency = _update_latency(view, measured)
@@ -89,13 +89,6 @@ def _group_updates(view: View) -> list[_Update]:
 
 def writes_with_reads(view: View) -> Iterator[tuple[Operation, Operation]]:
     """Yield (the read that a write is based on, the write); a write without a read is both."""
-    last_reads: dict[str, Operation] = {}  # by client
     for operation in view.columns.operations:
         if operation.kind.is_write:
-            read = last_reads.pop(operation.client, operation)
-            depends = (
-                operation.update is None or operation.is_removal
-            ) and read.key == operation.key
-            yield read if depends else operation, operation
-        else:
-            last_reads[operation.client] = operation
+            yield view.update_reads.get(operation.index, operation), operation

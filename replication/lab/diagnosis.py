@@ -13,7 +13,11 @@ from replication.lab.catalogue import FORMAT, Part
 from replication.lab.check_files import reporting_errors
 from replication.lab.legacy.convergence import with_earlier_convergence
 from replication.lab.legacy.coverage import is_reproduced_failure
-from replication.lab.legacy.metrics import LAST_FORMAT_BEFORE_VERSION_6, analyse_as_released
+from replication.lab.legacy.metrics import (
+    LAST_FORMAT_BEFORE_VERSION_6,
+    LAST_FORMAT_BEFORE_VERSION_7,
+    analyse_as_released,
+)
 from replication.lab.scheduling.stepped_cluster import Schedule
 from replication.plan.metrics import metric_label, metric_path
 from replication.plan.model import Expectation
@@ -123,8 +127,8 @@ def diagnose_history(
     # Many drawn faults wait for an event that never happens, which makes a verdict unknown.
     accepted = (Verdict.VALID, Verdict.UNKNOWN) if part.swarm else (Verdict.VALID,)
     if release != FORMAT:
-        # Code is graded by the earlier convergence in the later releases too.
-        is_later = release > LAST_FORMAT_BEFORE_VERSION_6
+        # Code is graded by the earlier convergence in the releases of version 6 too.
+        is_later = LAST_FORMAT_BEFORE_VERSION_6 < release <= LAST_FORMAT_BEFORE_VERSION_7
         graded = with_earlier_convergence(history) if is_later else history
         findings.sides[side] = analyse_as_released(graded, release)
         findings.expectations = judge(plan.expectations, findings.sides)

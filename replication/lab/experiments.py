@@ -17,6 +17,8 @@ from replication.batch.sweeps import Variant, expand_variants, plan_runs
 from replication.errors import ConfigError
 from replication.history import History
 from replication.lab.catalogue import FORMAT, Lab, Part, Question
+from replication.lab.legacy.metrics import analyse_as_released
+from replication.lab.legacy.releases import SAME_RUNS_RELEASE
 from replication.lab.legacy.runs import analyse_run_of_release
 from replication.plan.fault_kinds import FaultKind
 from replication.plan.faults import TargetRole, parse_target
@@ -116,7 +118,7 @@ def analyse_side(
     """
     family = Family(side)
     families = (family,) if command is Command.ONE_SIDE else tuple(Family)
-    if release < FORMAT:
+    if release < SAME_RUNS_RELEASE:
         sides = analyse_run_of_release(scenario, families, seed, release)
     elif command is Command.ALL_VARIANTS:
         sides = _execute(_runs_among_variants(scenario, family, seed))
@@ -124,7 +126,10 @@ def analyse_side(
         sides = _execute(_run_alone(scenario, families, seed))
     if family not in sides:
         raise ConfigError([f"{scenario} with seed {seed} has no results for the {family} side"])
-    return sides[family]
+    findings, history = sides[family]
+    if SAME_RUNS_RELEASE <= release < FORMAT:
+        findings = analyse_as_released(history, release)
+    return findings, history
 
 
 def shared_variant(scenario: str, family: Family) -> Variant:

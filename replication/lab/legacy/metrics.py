@@ -1,4 +1,4 @@
-"""The metrics that earlier releases reported (lock formats 1 to 8).
+"""The metrics that earlier releases reported (lock formats 1 to 9).
 
 In formats 1 and 2, the definition of an outage, Dynamo's coordinator and Dynamo's clients differ
 from format 3, so the same seed gives different numbers, which get a tolerance. Leader-based runs
@@ -20,7 +20,9 @@ from replication.analysis.metrics.staleness import (
     newest_returned_version_time_ns,
     stale_reads,
 )
+from replication.analysis.records.data import Staleness
 from replication.analysis.records.windows import DURING
+from replication.checker.verdicts import versions_identify_writes
 from replication.checker.view import View, end_ns
 from replication.history import History, Outcome
 from replication.lab.legacy.convergence import with_earlier_convergence
@@ -38,6 +40,7 @@ LAST_FORMAT_WITH_TOLERANCE = 2  # of ``lab.lock``
 LAST_FORMAT_BEFORE_VERSION_5 = 5  # of ``metric_definitions``; format 6 has version 5
 LAST_FORMAT_BEFORE_VERSION_6 = 6
 LAST_FORMAT_BEFORE_VERSION_7 = 8
+LAST_FORMAT_BEFORE_VERSION_8 = 9
 
 # Tolerances for the leaderless side; guide.md states them.
 OUTAGE_TOLERANCE_NS = 200_000_000
@@ -51,8 +54,10 @@ def analyse_as_released(history: History, release: int) -> SideFindings:
 
     That holds for the metrics in ``coverage`` and for convergence.
     """
-    if release > LAST_FORMAT_BEFORE_VERSION_7:
+    if release > LAST_FORMAT_BEFORE_VERSION_8:
         return analyse(history)
+    if release > LAST_FORMAT_BEFORE_VERSION_7:
+        return _analyse_in_version_7(history)
     if release > LAST_FORMAT_BEFORE_VERSION_6:
         return _analyse_in_version_6(history)
     side, view = _analyse_in_version_6(with_earlier_convergence(history)), View(history)
@@ -79,9 +84,17 @@ def analyse_as_released(history: History, release: int) -> SideFindings:
     return side
 
 
+def _analyse_in_version_7(history: History) -> SideFindings:
+    side = analyse(history)
+    if not versions_identify_writes(View(history)):
+        # Reads of the store's own counters and sets were never stale.
+        side.staleness = Staleness()
+    return side
+
+
 def _analyse_in_version_6(history: History) -> SideFindings:
     history = replace(history, slow_request_ns=SLOW_REQUEST_NS)
-    side, view = analyse(history), View(history)
+    side, view = _analyse_in_version_7(history), View(history)
     for index, window in enumerate(side.windows):
         if window.name == DURING:
             side.windows[index] = window_in_version_6(window, view)

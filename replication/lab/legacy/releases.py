@@ -28,13 +28,14 @@ from replication.protocol import Family, Instant, Membership
 from replication.runner.load import session_factory
 from replication.simulation.network import VirtualLink
 
-# A release is identified by the format of its ``lab.lock``. The runs of these six are reproduced.
+# A release is identified by the format of its ``lab.lock``. The runs of these seven are reproduced.
 UNFITTED_RELEASE = 3
 FITTED_RELEASE = 4
 UNBOUNDED_TURNS_RELEASE = 5  # it has today's links, and today's routing in Dynamo nodes
 FREE_FORWARDING_RELEASE = 6  # it also has today's CPU costs and turns
 STAGGERED_CRASHES_RELEASE = 7  # it differs from the next only in the scenario ``majority-lost``
 INFERRED_LOSSES_RELEASE = 8  # it has slow restarts, and version 6 of the metric definitions
+SAME_RUNS_RELEASE = 9  # it has today's runs, and version 7 of the metric definitions
 
 EARLIER_SLOW_REQUEST = "50ms"  # up to ``INFERRED_LOSSES_RELEASE``, also between regions
 # Stating this cost selects all of ``replication.plan.hardware.UNFITTED_PROCESSOR``.
@@ -60,7 +61,7 @@ def earlier_releases(lock_format: int, scenario: str = "") -> list[int]:
 
     A release that ran ``scenario`` like the next one is left out.
     """
-    releases = [*range(max(lock_format, UNFITTED_RELEASE), INFERRED_LOSSES_RELEASE + 1)]
+    releases = [*range(max(lock_format, UNFITTED_RELEASE), SAME_RUNS_RELEASE + 1)]
     if STAGGERED_CRASHES_RELEASE in releases and not _is_majority_lost(scenario):
         releases.remove(STAGGERED_CRASHES_RELEASE)
     return releases

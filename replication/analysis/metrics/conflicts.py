@@ -71,6 +71,9 @@ def build_conflict_report(view: View, *, is_linearizable: bool = False) -> Confl
         lower_bounds += ["lost_count", "lost_or_discarded_count"]
     if losses.updates is not None and not losses.updates.is_complete:
         lower_bounds.append("lost_update_count")
+    unexplained_count = None
+    if losses.updates is not None and view.history.version_graph is None:
+        unexplained_count = len(losses.updates.unexplained)
     diagram = None
     if worst:
         key = worst[0].key
@@ -90,6 +93,7 @@ def build_conflict_report(view: View, *, is_linearizable: bool = False) -> Confl
         read_repairs=_count_read_repairs(view),
         lost_count=len(losses.lost),
         lost_update_count=None if losses.updates is None else len(losses.overwritten),
+        unexplained_count=unexplained_count,
         lower_bounds=lower_bounds,
         lww_discarded_count=len(discarded),
         lost_or_discarded_count=len(lost_or_discarded),

@@ -1,7 +1,7 @@
 """The two harms to an application's data, by the same rules for every system.
 
 - **Lost write** (``checks.lost_writes``): the store dropped an acknowledged write.
-- **Lost update** (``lost_updates``): a read-modify-write replaced one that it had not seen.
+- **Lost update** (``checks.lost_updates``): a read-modify-write replaced one that it had not seen.
 
 A write counts once. A blind put that a later or overlapping put replaced is neither.
 """
@@ -9,8 +9,8 @@ A write counts once. A blind put that a later or overlapping put replaced is nei
 from dataclasses import dataclass
 
 from replication.analysis.checks.loss_causes import lost_write_cause
+from replication.analysis.checks.lost_updates import LostUpdates, find_lost_updates
 from replication.analysis.checks.lost_writes import find_lost_writes, lost_writes
-from replication.analysis.metrics.lost_updates import LostUpdates, find_lost_updates
 from replication.checker.verdicts import versions_identify_writes
 from replication.checker.view import View, by_completion
 from replication.history import Operation

@@ -119,6 +119,8 @@ class ConflictReport:
     read_repairs: int = 0
     lost_count: int | None = None  # acknowledged writes that the store dropped
     lost_update_count: int | None = None  # lost updates; None: no read-modify-writes
+    # Missing updates of unknown cause; None: no read-modify-writes, or nodes report their versions.
+    unexplained_count: int | None = field(default=None, kw_only=True)
     lww_discarded_count: int | None = None  # acknowledged writes discarded by last-write-wins
     # Writes in lost_count or lww_discarded_count, without blind puts of a linearizable run.
     lost_or_discarded_count: int | None = field(default=None, kw_only=True)

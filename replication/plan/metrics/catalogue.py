@@ -165,6 +165,8 @@ METRICS: tuple[Metric, ...] = (
                "conflicts.lost_update_count", is_primary=True, counts_anomalies=True,
                denominator=_OF_ACKNOWLEDGED,
                absence=Absence("lost updates", check="conflicts", cause=Cause.CONTENTION)),
+        Metric("unexplained-losses", "updates missing for an unknown cause",
+               "conflicts.unexplained_count", counts_anomalies=True, denominator=_OF_ACKNOWLEDGED),
         Metric("lww-discarded", "writes discarded by last-write-wins",
                "conflicts.lww_discarded_count", counts_mechanism=True, counts_anomalies=True,
                denominator=_OF_ACKNOWLEDGED,

@@ -23,6 +23,8 @@ from replication.plan.fault_kinds import fault_spec
 class LostUpdates:
     writes: list[Operation]  # in order of acknowledgement
     is_complete: bool  # if false, more updates may be lost
+    # The missing updates that may be lost updates or lost writes, in order of acknowledgement.
+    unexplained: list[Operation]
 
 
 def find_lost_updates(view: View) -> LostUpdates | None:
@@ -36,19 +38,22 @@ def find_lost_updates(view: View) -> LostUpdates | None:
     else:
         missing = _increments_lost_in_merges(view) if elements.is_counter_workload(view) else []
     dropped = view.cached(find_lost_writes)
-    lost, is_complete = [], True
+    lost, unexplained, is_complete = [], [], True
     for write in missing:
         if write.outcome is not Outcome.OK or write.index in dropped.by_index:
             continue
         if write.write_id in view.cached(_blind_write_ids):
             continue
-        if view.final_versions(write.key) is None or (
-            not dropped.is_complete and _may_be_lost_write(view, write)
-        ):
+        if view.final_versions(write.key) is None:
             is_complete = False
+        elif not dropped.is_complete and _may_be_lost_write(view, write):
+            unexplained.append(write)
         else:
             lost.append(write)
-    return LostUpdates(sorted(lost, key=by_completion), is_complete and not _hidden_deletes(view))
+    is_complete = is_complete and not unexplained and not _hidden_deletes(view)
+    return LostUpdates(
+        sorted(lost, key=by_completion), is_complete, sorted(unexplained, key=by_completion)
+    )
 
 
 def _preceding_reads(view: View) -> dict[str, Operation]:

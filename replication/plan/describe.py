@@ -238,7 +238,11 @@ def _describe_writes(workload: GeneratedWorkload) -> str:
 def _describe_read_before_write(plan: Plan) -> str:
     think_ns = plan.clients[0].think_ns
     pause = f", and then wait for {duration_text(think_ns)}" if think_ns else ""
-    return f"Before each write, clients read the key{pause}."
+    text = f"Before each write, clients read the key{pause}."
+    for family, kind in plan.update_kinds.items():
+        if kind is OperationKind.COMPARE_AND_SET and family in plan.families:
+            text += f" On the {family} side, each put is a compare-and-set."
+    return text
 
 
 def _describe_updates(plan: Plan, update: Update) -> str:

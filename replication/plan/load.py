@@ -369,7 +369,9 @@ def _load_file(
         try:
             runs.append(read(variant_name).plan)
         except ConfigError as error:
-            problems += error.problems
+            # The overrides need not fit a variant that does not run.
+            if not (overrides and variant_name in scenario.apart):
+                problems += error.problems
     if problems:
         raise ConfigError(problems)
 

@@ -50,7 +50,7 @@ from replication.plan.regions import (
     merge_round_trips,
 )
 from replication.plan.schema.simulation import DelayTable, ScenarioDocument, SimulationTable
-from replication.plan.schema.tables import Document, FaultTable, TargetTable
+from replication.plan.schema.tables import Document, FaultTable, TargetTable, WorkloadSection
 from replication.plan.set_removals import SetWorkloadWithRemovals
 from replication.plan.transfers import TransferWorkload, combine_operations
 from replication.plan.triggers import StepEffects, Trigger, parse_event
@@ -309,13 +309,25 @@ def build_workload(document: Document) -> Workload:
     return drawn
 
 
+def workload_update(table: WorkloadSection) -> Update | None:
+    """Return how each write depends on its key's value; None if the writes are blind.
+
+    Such a write is a read-modify-write, unless the store applies it. ``View.has_updates`` says the
+    same of a history.
+    """
+    if table.kind in UPDATE_BY_WORKLOAD:
+        return UPDATE_BY_WORKLOAD[table.kind]
+    is_single_key = table.kind not in (*TRANSACTIONAL_WORKLOADS, WorkloadKind.EXPLICIT)
+    return Update.REPLACE if table.read_before_write and is_single_key else None
+
+
 def server_side_update_families(document: Document) -> tuple[Family, ...]:
     """Return the sides (leader, leaderless) that update counters or sets on the server."""
     table = document.workload
     return tuple(
         family
         for family in Family
-        if table.kind in UPDATE_BY_WORKLOAD and getattr(table.update, family) == NATIVE_TYPE_UPDATE
+        if workload_update(table) and getattr(table.update, family) == NATIVE_TYPE_UPDATE
     )
 
 

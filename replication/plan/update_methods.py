@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 
 from replication.history import OperationKind
-from replication.plan.parts import UPDATE_BY_WORKLOAD, server_side_update_families
+from replication.plan.parts import UPDATE_BY_WORKLOAD, server_side_update_families, workload_update
 from replication.plan.schema.tables import Document
 from replication.plan.settings import SelectedBackend
 from replication.plan.validation.support import refusals
@@ -16,10 +16,12 @@ def update_method(document: Document, family: Family, chosen: SelectedBackend) -
 
     By default, the clients of leaderless consensus compare and set, like those of a leader, and
     those of a system without compare-and-set put. So do all clients of YCSB F, whose write is
-    unconditional, unless the scenario asks them to retry conflicts.
+    unconditional, unless the scenario asks them to retry conflicts. ``read_before_write`` puts.
     """
     workload, update = document.workload, document.workload.update
     if family not in update.model_fields_set:
+        if workload.kind not in UPDATE_BY_WORKLOAD:
+            return OperationKind.PUT
         if workload.kind is WorkloadKind.YCSB_F and not workload.conflict_retries:
             return OperationKind.PUT
         refused = refusals(chosen.backend, chosen.choice.settings)
@@ -38,12 +40,16 @@ def update_kinds(
 ) -> dict[Family, OperationKind]:
     """Return, for each side, the kind of operation that writes in a read-modify-write.
 
-    The result is empty if the workload has no read-modify-writes. ``held_open`` lists the sides
-    that keep a transaction open from the read to the write. A put is enough on those sides, because
-    the transaction detects conflicting writes. ``recommended`` lists the sides that use the
-    recommended transfer client, which compares unless it holds locks.
+    The result is empty if the workload has no read-modify-writes, or only the default puts of
+    ``read_before_write``. ``held_open`` lists the sides that keep a transaction open from the read
+    to the write. A put is enough on those sides, because the transaction detects conflicting
+    writes. ``recommended`` lists the sides that use the recommended transfer client, which compares
+    unless it holds locks.
     """
     table, plain = document.workload, (*server_side_update_families(document), *held_open)
+    has_method = table.kind in UPDATE_BY_WORKLOAD or "update" in table.model_fields_set
+    if not (has_method and workload_update(table)):
+        return {}
 
     def update_kind(family: Family) -> OperationKind:
         if family in plain or table.transfer == "naive":
@@ -52,4 +58,4 @@ def update_kinds(
             return OperationKind.COMPARE_AND_SET
         return OperationKind(update_method(document, family, backends[family]))
 
-    return {family: update_kind(family) for family in Family if table.kind in UPDATE_BY_WORKLOAD}
+    return {family: update_kind(family) for family in Family}

@@ -133,8 +133,11 @@ class GeneratedWorkload:
 
     @property
     def operation_kinds(self) -> set[OperationKind]:
-        """The kinds of operations that the workload contains."""
-        return {kind for kind, share in self.mix if share}
+        """The kinds of operations in the workload, including the reads of its updates."""
+        kinds = {kind for kind, share in self.mix if share}
+        if self.reads_before_each_write:
+            kinds.add(OperationKind.GET)
+        return kinds
 
     @property
     def reads_before_each_write(self) -> bool:

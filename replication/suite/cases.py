@@ -32,6 +32,7 @@ from replication.suite.schema import (
 from replication.suite.setup import describe_setup, fill_label
 from replication.suite.setup_file import SetupFile
 from replication.suite.setup_overrides import setup_overrides
+from replication.suite.update_overrides import applicable_overrides, require_updates
 
 RUNS_MAX = 1_500  # not counting repeats on real processes
 NEEDS_SEEDS = "it runs only with --seeds"
@@ -70,7 +71,7 @@ class Request:
     def overrides_of(self, experiment: ExperimentTable, variant: VariantTable) -> list[str]:
         """Return the user's overrides for a variant: the setup file's, then the command line's."""
         from_file = setup_overrides(self.setup, experiment, variant) if self.setup else []
-        return [*from_file, *self.overrides]
+        return applicable_overrides([*from_file, *self.overrides], experiment, variant)
 
     def for_experiment(self, experiment: ExperimentTable) -> "Request":
         """Return the request without its settings, if the experiment accepts none."""
@@ -161,6 +162,7 @@ def plan_cases(suite: Suite, request: Request, place: str = "") -> list[Case]:
         raise ConfigError([*dict.fromkeys(problems)])
     if not any(case.scenario for case in cases):
         raise ConfigError([f"{place}no experiment can run: {cases[0].unavailable}"])
+    require_updates(request.overrides, [c.scenario.plan for c in cases if c.scenario], place)
     titles = {case.family: case.system for case in cases if case.system and not case.fixed_system}
     baselines = _simulated_baselines(suite, cases)
     in_summary = _shown_cases(suite, suite.summary, cases)

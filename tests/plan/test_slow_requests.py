@@ -4,7 +4,11 @@ import pytest
 
 from replication.analysis.metrics.lookup import metric_value
 from replication.errors import ConfigError
-from replication.lab.legacy.releases import earlier_releases, overrides_of_release
+from replication.lab.legacy.releases import (
+    INFERRED_LOSSES_RELEASE,
+    UNFITTED_RELEASE,
+    overrides_of_release,
+)
 from replication.plan.load import load_scenario
 from replication.plan.metrics import metric_label
 from replication.plan.scenario import read_scenario
@@ -55,7 +59,7 @@ def test_a_threshold_must_be_a_positive_duration(value):
 
 
 def test_the_labs_of_earlier_releases_keep_their_threshold():
-    for release in earlier_releases(1):
+    for release in range(UNFITTED_RELEASE, INFERRED_LOSSES_RELEASE + 1):
         overrides = overrides_of_release("wan-three-regions", release)
         assert load_scenario("wan-three-regions", overrides).plan.timing.slow_request_ns == 50 * MS
 

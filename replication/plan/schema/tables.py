@@ -275,7 +275,7 @@ class UpdateTable(Section):
     leader: UpdateMethod = schema_field(
         "compare-and-set",
         "leader side: kind of write; type uses the store's native counter or set; "
-        "the default is put if the system has no compare-and-set",
+        "the default is put with read_before_write, or if the system has no compare-and-set",
     )
     leaderless: UpdateMethod = schema_field(
         "put", "leaderless side: kind of write; with epaxos the default is compare-and-set"

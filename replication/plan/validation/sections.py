@@ -29,6 +29,7 @@ from replication.plan.parts import (
     server_side_update_families,
     value_size_bytes,
     workload_keys,
+    workload_update,
 )
 from replication.plan.regions import (
     builtin_cities,
@@ -161,7 +162,7 @@ def check_workload(document: Document, problems: Problems, backends: SelectedBac
                 here.add(("mix", REMOVE_OPERATION), f"needs the store's native sets; {advice}")
     for family in server_side_update_families(document):
         update_problems = here.at("update", family.value)
-        if UPDATE_BY_WORKLOAD[workload.kind] not in (Update.COUNT, Update.ADD):
+        if workload_update(workload) not in (Update.COUNT, Update.ADD):
             update_problems.add((), '"type" applies only to kind = "counter" or "set"')
         if family in running and not running[family].promises.counters_and_sets:
             update_problems.add((), _describe_missing_types(running[family]))
@@ -181,9 +182,7 @@ def _describe_missing_types(chosen: SelectedBackend) -> str:
 
 def _has_single_key_updates(workload: WorkloadSection) -> bool:
     """Return whether every write follows a read of its key, outside a transaction."""
-    if workload.kind in (*TRANSACTIONAL_WORKLOADS, WorkloadKind.EXPLICIT):
-        return False
-    return workload.kind in UPDATE_BY_WORKLOAD or workload.read_before_write
+    return workload_update(workload) is not None and workload.kind not in TRANSACTIONAL_WORKLOADS
 
 
 def _check_generated_workload(document: Document, here: Problems) -> None:
@@ -194,8 +193,9 @@ def _check_generated_workload(document: Document, here: Problems) -> None:
     if workload.kind is WorkloadKind.YCSB_E:
         message = "YCSB E scans ranges of keys, which the storage API does not offer"
         here.add("kind", f"{message}, expected A to F without E")
-    if workload.kind not in UPDATE_BY_WORKLOAD and "update" in workload.model_fields_set:
-        here.add("update", f"applies only to kind = {format_alternatives(UPDATE_BY_WORKLOAD)}")
+    if not workload_update(workload) and "update" in workload.model_fields_set:
+        kinds = format_alternatives(UPDATE_BY_WORKLOAD)
+        here.add("update", f"applies only to kind = {kinds}, or with read_before_write")
     if workload.kind is WorkloadKind.ON_CALL and workload.keys.count < 2:
         here.add(("keys", "count"), f"{workload.kind} works on pairs of keys, expected 2 or more")
     if workload.kind is WorkloadKind.TRANSFERS and workload.keys.count > ACCOUNTS_MAX:
@@ -214,8 +214,7 @@ def _check_generated_workload(document: Document, here: Problems) -> None:
             if key in arrival.model_fields_set:
                 arrival_problems.add(key, 'applies only to kind = "open"')
     elif arrival.kind == "open":
-        has_updates = workload.kind in UPDATE_BY_WORKLOAD or _has_single_key_updates(workload)
-        if arrival.think is not None and not has_updates:
+        if arrival.think is not None and not workload_update(workload):
             message = (
                 'applies only to kind = "closed", or between the read and the write of an '
                 "update, as with read_before_write"

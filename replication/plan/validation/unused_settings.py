@@ -93,7 +93,7 @@ def _overridden_by_workload(
     """Yield (setting name, reason) for each backend default that all requests override."""
     kinds = plan.workload.operation_kinds
     if family in plan.update_kinds:
-        kinds = {OperationKind.GET, plan.update_kinds[family]}
+        kinds = kinds - {OperationKind.PUT} | {plan.update_kinds[family]}
     reads = _overriding_workload_keys(plan, family, kinds & {OperationKind.GET})
     writes = _overriding_workload_keys(plan, family, kinds - {OperationKind.GET})
     if reads and promises.read_level:

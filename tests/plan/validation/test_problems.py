@@ -246,7 +246,7 @@ WORKLOAD = [
     (
         'update = { leader = "put" }',
         'workload.update: applies only to kind = "counter", "set", "append", "ycsb-f", '
-        '"transfers" or "on-call"',
+        '"transfers" or "on-call", or with read_before_write',
     ),
     ("mix = { get = 0.5, put = 0.4 }", "workload.mix: the fractions sum to 0.9, expected 1"),
     ("mix = { get = 2 }", "workload.mix.get: 2 is too large, expected at most 1"),

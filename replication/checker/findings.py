@@ -88,8 +88,15 @@ class Finding:
     coverage: Coverage = field(default_factory=Coverage)
     witnesses: list[Witness] = field(default_factory=list)  # the first few violations
     violations: int = 0  # total number of violations
-    promised: bool = True  # the side guarantees this property, so a violation fails the run
+    promised: bool = True  # the verdict counts for the run, so a violation fails it
     counts: dict[str, int] = field(default_factory=dict)  # named counts for use in expectations
     seconds: float = 0.0  # run time of the check in seconds; ignored when analyses are compared
     reason: str = ""  # why the verdict is UNKNOWN; empty for other verdicts
     beyond_tolerance: str = ""  # the fault for which a violated property is not guaranteed
+    # Whether the settings and the requested levels guarantee the property; None: not recorded.
+    guaranteed: bool | None = field(default=None, kw_only=True)
+
+    @property
+    def is_guaranteed(self) -> bool:
+        """``guaranteed``, or ``promised`` in the findings of an earlier release."""
+        return self.promised if self.guaranteed is None else self.guaranteed

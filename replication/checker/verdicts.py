@@ -11,6 +11,7 @@ from replication.checker.findings import Coverage, Finding, Verdict, Witness
 from replication.checker.view import FaultWindow, Mask, View
 from replication.compat import with_old_keywords
 from replication.history import FaultRecord, History, Operation, OperationKind, Outcome
+from replication.history.record import WRITE_RETRIES
 from replication.promises import Promises
 
 WITNESSES_MAX = 5  # for each check
@@ -35,6 +36,8 @@ class Check:
     applies: Callable[[View], bool] = lambda view: view.cached(versions_identify_writes)
     # False if a store with these guarantees never guarantees the property.
     may_be_guaranteed: Callable[[Promises], bool] = field(default=lambda _: True, kw_only=True)
+    # Whether a write that takes effect twice can violate the property.
+    needs_idempotence: bool = field(default=True, kw_only=True)
 
     def judge(self, view: View) -> Finding:
         """Run the check, and downgrade VALID to UNKNOWN if the history is inconclusive.
@@ -42,6 +45,7 @@ class Check:
         A run that lost a machine gets no verdict, since that may have caused a violation too.
         """
         finding = self.look(view)
+        self._decide_guarantee(view, finding)
         if (failure := view.history.machine.failure) and finding.verdict is Verdict.VIOLATED:
             finding.verdict, finding.reason = Verdict.UNKNOWN, failure
         doubts = [*view.problems[:3], *view.cached(inconclusive_reasons)]
@@ -51,6 +55,18 @@ class Check:
             doubts.append(unserved_reason)
         doubts += [f"the run failed: {problem}" for problem in view.history.problems[:1]]
         return _apply_caveats(finding, doubts)
+
+    def _decide_guarantee(self, view: View, finding: Finding) -> None:
+        """Set ``guaranteed``, which never depends on what happened in the run.
+
+        ``promised`` may hold without it: the strong reads of a run with weak ones must still be
+        right, and so must a run in which no write was resent. Only a failure of that counts.
+        """
+        finding.guaranteed = finding.is_guaranteed
+        if self.needs_idempotence and view.cached(may_apply_write_twice):
+            finding.guaranteed = False
+        if finding.verdict is Verdict.VALID and not finding.guaranteed:
+            finding.promised = False
 
     def run(self, history: History) -> Finding:
         """Run only this check on ``history``."""
@@ -70,6 +86,20 @@ def is_weak_read(view: View, read: Operation) -> bool:
         return read.consistency in _WEAK_LEVELS
     promises = view.history.promises
     return promises.one_order and not promises.fresh
+
+
+def weak_read_indexes(view: View) -> frozenset[int]:
+    """Return the reads whose level allows staleness. Call this through ``View.cached``."""
+    reads = (operation for operation in view.operations if operation.kind is OperationKind.GET)
+    return frozenset(read.index for read in reads if is_weak_read(view, read))
+
+
+def may_apply_write_twice(view: View) -> bool:
+    """Return whether the clients may resend a write to a store that does not recognise it."""
+    if view.history.promises.idempotent:
+        return False
+    retries = view.history.client_policy.get(WRITE_RETRIES, "0")
+    return retries != "0" or any(operation.repeats for operation in view.operations)
 
 
 def guarantees_durability(view: View) -> bool:

@@ -21,6 +21,8 @@ from replication.promises import Promises, WipeTolerance
 
 # The threshold of a slow request within one region: far above the usual latency there.
 LOCAL_SLOW_REQUEST_NS = 50_000_000
+# The topic of ``History.client_policy`` that says how often clients resend a write.
+WRITE_RETRIES = "Retries of a write with unknown outcome"
 
 
 def extra_client_name(client: str, number: int) -> str:

@@ -7,6 +7,7 @@ Timeouts, failover to another node and read retries are the same for both cluste
 from collections.abc import Mapping
 
 from replication.history import OperationKind
+from replication.history.record import WRITE_RETRIES
 from replication.plan.model import Route
 from replication.plan.plan import Plan
 from replication.plan.workload import GeneratedWorkload
@@ -17,7 +18,6 @@ READ_MODIFY_WRITE = "Read-modify-write"
 TRANSACTIONS = "Multi-key operations"
 TRANSFER_CLIENT = "Transfer client"
 CONSISTENCY = "Requested consistency"
-WRITE_RETRIES = "Retries of a write with unknown outcome"
 ITEMS_MAX = "Items that a client keeps in a set"
 CONFLICT_RETRIES = "Retries of a read-modify-write after a conflict"
 REFUSED_REQUESTS = "Requests refused for lack of a leader or quorum"

@@ -173,12 +173,13 @@ def check_causal(view: View) -> Finding:
     finding = _check_causal_by_session(view, attrgetter("client"))
     if not view.history.promises.causal:
         return finding
+    finding.guaranteed = True
     if finding.verdict is Verdict.VIOLATED:
         per_node = _check_causal_by_session(view, _client_node_session)
         if per_node.verdict is not Verdict.VIOLATED:
             finding.coverage.notes.append("only clients that switched nodes missed a write")
             return finding
-        finding = per_node
+        finding = replace(per_node, guaranteed=True)
     finding.promised = True
     return finding
 
@@ -339,4 +340,5 @@ CHECK = Check(
     "Ahamad et al. 1995; Bouajjani, Enea, Guerraoui and Hamza 2017 (POPL), bad patterns",
     check_causal,
     may_be_guaranteed=lambda promises: promises.causal,
+    needs_idempotence=False,
 )

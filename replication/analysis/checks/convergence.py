@@ -218,4 +218,5 @@ CHECK = Check(
     "Terry et al. 1995 (Bayou): eventual consistency; Raft §5.3",
     check_convergence,
     lambda _: True,
+    needs_idempotence=False,
 )

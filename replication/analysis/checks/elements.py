@@ -36,6 +36,7 @@ from replication.checker.verdicts import (
     guarantees_durability,
     is_weak_read,
     versions_identify_writes,
+    weak_read_indexes,
 )
 from replication.checker.view import View, end_ns
 from replication.history import Operation, OperationKind, Outcome, Phase
@@ -289,7 +290,8 @@ def _elements_in_transit(view: View, key: str, outcomes: ElementOutcomes) -> set
     return held.union(*((write.value or "").split(",") for write in writes))
 
 
-def _check_elements(view: View) -> Finding:
+def element_outcomes(view: View) -> dict[str, ElementOutcomes]:
+    """Classify the elements of each key's set or list. Call this through ``View.cached``."""
     ordered = view.history.workload == "append" and view.history.promises.one_order
     by_key = {
         key: classify_elements(
@@ -306,6 +308,11 @@ def _check_elements(view: View) -> Finding:
         result.lost = [loss for loss in result.lost if loss[0].element not in held]
         if _may_lose_unacknowledged_writes(view):
             result.lost = [loss for loss in result.lost if loss[0].complete_ns is not None]
+    return by_key
+
+
+def _check_elements(view: View) -> Finding:
+    by_key, removals = view.cached(element_outcomes), view.cached(find_removals)
     counts = {"acknowledged": sum(result.acknowledged for result in by_key.values())}
     for name in ("lost", "late", "stale", "never_read", "duplicated", "unexpected", "reordered"):
         counts[name] = sum(len(getattr(result, name)) for result in by_key.values())
@@ -408,25 +415,44 @@ def _check_counters(view: View) -> Finding:
     violations.sort(key=lambda violation: (violation[1].invoke_ns, violation[1].operation))
     judged = sum(map(len, looks.values()))
     too_high = sum(read.number > upper for _, read, _, upper in violations)
-    counts = {"out_of_bounds": len(violations), "too_high": too_high}
+    duplicated = _duplicated_increments(violations)
+    counts = {"out_of_bounds": len(violations), "too_high": too_high, "duplicated": duplicated}
     summary = f"{len(violations):,} of {pluralize(judged, 'read')} out of bounds"
     if (lost := _lost_increments(view)) is not None:
         counts["lost"] = lost
         summary += f", {pluralize(lost, 'acknowledged increment')} lost" if lost else ""
+    if duplicated:
+        summary += f", {pluralize(duplicated, 'increment')} too many"
     witnesses = (_out_of_bounds_witness(view, *violation) for violation in violations)
     covered = coverage(view, reads=True, checked=judged)
     if view.cached(convergence.keys_differing_after_final_reads):
         note = "the replicas had not converged, so increments that are late do not count as lost"
         covered.notes.append(f"{note}; {convergence.SETTLE_ADVICE}")
     has_bounds = _reads_are_fresh(view)
+    keeps_increments = _guarantees_no_lost_additions(view)
+    has_weak_reads = view.history.promises.one_order and bool(view.cached(weak_read_indexes))
+    is_guaranteed = keeps_increments and has_bounds and not has_weak_reads
     if violations and view.history.promises.one_order:
         # A read at a weak level may lag, but must not count an increment twice.
         has_bounds = any(
             read.number > upper or not is_weak_read(view, view.by_index[read.operation])
             for _, read, _, upper in violations
         )
-    promised = _guarantees_no_lost_additions(view) and has_bounds
-    return build_finding(COUNTER, summary, covered, witnesses, len(violations), promised, **counts)
+    promised, count = keeps_increments and has_bounds, len(violations)
+    finding = build_finding(COUNTER, summary, covered, witnesses, count, promised, **counts)
+    finding.guaranteed = is_guaranteed
+    return finding
+
+
+def _duplicated_increments(violations: Iterable[tuple[str, ReadResult, int, int]]) -> int:
+    """Return the sum over all counters of the most by which a read exceeded its upper bound.
+
+    This is a lower bound, since an increment that is lost, or that timed out, hides a duplicate.
+    """
+    excess: dict[str, int] = {}
+    for key, read, _, upper in violations:
+        excess[key] = max(excess.get(key, 0), read.number - upper)
+    return sum(excess.values())
 
 
 def _out_of_bounds_witness(view: View, key: str, read: ReadResult, low: int, high: int) -> Witness:
@@ -445,7 +471,7 @@ def _lost_increments(view: View) -> int | None:
     """
     shortfalls = []
     for key, operations in view.by_key.items():
-        final = _final_counter_value(view, key)
+        final = final_counter_value(view, key)
         if final is not None:
             increments = (write for write in operations if write.kind.is_write)
             acknowledged = sum(write.outcome is Outcome.OK for write in increments)
@@ -453,7 +479,7 @@ def _lost_increments(view: View) -> int | None:
     return sum(shortfalls) if shortfalls else None
 
 
-def _final_counter_value(view: View, key: str) -> int | None:
+def final_counter_value(view: View, key: str) -> int | None:
     """Return the final value of a counter, the greatest among siblings; None if it is unknown."""
     if view.cached(versions_identify_writes):
         versions = view.final_versions(key)

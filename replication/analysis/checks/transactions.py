@@ -8,7 +8,6 @@ transaction of its own.
 
 from collections.abc import Iterable, Sequence
 
-from replication.analysis.checks.lineage import reapplied_writes
 from replication.checker import phrases
 from replication.checker.findings import Finding, Verdict
 from replication.checker.linearizability.models import NO_RESULT, returned_write_id
@@ -21,7 +20,12 @@ from replication.checker.transactions.history import (
 )
 from replication.checker.transactions.isolation import Level
 from replication.checker.transactions.levels import check_transactions
-from replication.checker.verdicts import Check, coverage, guarantees_durability
+from replication.checker.verdicts import (
+    Check,
+    coverage,
+    guarantees_durability,
+    may_apply_write_twice,
+)
 from replication.checker.view import NEVER, View, end_ns
 from replication.history import Operation, Outcome, Phase
 
@@ -49,7 +53,7 @@ def guaranteed_level(view: View) -> Level:
         return Level.NONE
     may_be_stale = any(operation.consistency == "local" for operation in view.operations)
     level = Level.from_option(promises.isolation)
-    if view.cached(reapplied_writes):
+    if view.cached(may_apply_write_twice):
         # A write that is applied again can overwrite part of a later transaction.
         return min(level, Level.READ_COMMITTED)
     if not view.cached(guarantees_durability):
@@ -149,4 +153,5 @@ CHECK = Check(
     _check_isolation,
     has_transactions,
     may_be_guaranteed=lambda promises: promises.transactions,
+    needs_idempotence=False,  # ``guaranteed_level`` allows for retries
 )

@@ -42,8 +42,8 @@ from replication.checker.verdicts import (
     Check,
     coverage,
     guarantees_durability,
-    is_weak_read,
     versions_identify_writes,
+    weak_read_indexes,
 )
 from replication.checker.view import NEVER, View, end_ns
 from replication.history import Operation, OperationKind, Outcome
@@ -71,19 +71,16 @@ def check_linearizability_with_coverage(
     """Check the operations of ``view`` for linearizability, and report ``covered`` as coverage.
 
     ``covered`` may count more operations than ``view`` has, if those are already known to be
-    linearizable. Reads that requested a weaker consistency level are checked too. If only such
-    reads violate linearizability, no guarantee is broken, and the finding's ``promised`` is false.
+    linearizable. Reads that requested a weaker consistency level are checked too. With them,
+    linearizability is not guaranteed, but a violation among the other operations fails the run.
     """
     judgement = view.cached(_check_keys) if budget is None else _check_keys(view, budget)
     finding = _build_finding(covered, judgement)
     # If acknowledged writes may be lost, one read shows a write and the next does not.
     finding.promised = view.history.promises.one_order and guarantees_durability(view)
+    weak = view.cached(weak_read_indexes)
+    is_guaranteed = finding.promised and not weak
     if finding.promised and finding.verdict is not Verdict.VALID:
-        weak = frozenset(
-            operation.index
-            for operation in view.operations
-            if operation.kind is OperationKind.GET and is_weak_read(view, operation)
-        )
         strong = _check_keys(view, skip=weak) if weak else judgement
         if weak and strong.violation_count:
             finding = _build_finding(covered, strong)
@@ -97,6 +94,7 @@ def check_linearizability_with_coverage(
                 f"{pluralize(len(weak), 'read')} requested a weaker consistency level; "
                 f"without such reads {rest}"
             )
+    finding.guaranteed = is_guaranteed
     return finding
 
 

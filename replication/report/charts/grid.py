@@ -193,7 +193,7 @@ def value_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Ite
             yield GridCell(Span(""))
         elif column.draw == "guarantee" and series.runs:
             finding = series.runs[0].side.findings.get(column.metric)
-            yield GridCell(Span("yes" if finding and finding.promised else "no", "strong"))
+            yield GridCell(Span("yes" if finding and finding.is_guaranteed else "no", "strong"))
         elif (figure := series.figure(column.metric)) is None:
             is_unknown = is_unknown_outage(series, column.metric)
             yield GridCell(value_cell(series, column.metric), is_unknown_outage=is_unknown)

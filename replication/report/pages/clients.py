@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.metrics.control import headline_metrics
 from replication.analysis.records.service import Availability
+from replication.history.record import WRITE_RETRIES
 from replication.plan import client_policy
 from replication.plan.metrics import MetricGroup
 from replication.report.pages.variants import columns_of
@@ -15,7 +16,7 @@ CAUSE = "cause"  # the kind of note on why requests were slow or failed
 _HINTS_BY_POLICY = {
     client_policy.READ_MODIFY_WRITE: "Set workload.update to choose each side's method.",
     client_policy.TRANSACTIONS: "Set workload.atomic = false to remove the difference.",
-    client_policy.WRITE_RETRIES: "Set workload.retries = 0 to remove the difference.",
+    WRITE_RETRIES: "Set workload.retries = 0 to remove the difference.",
 }
 _SERVICE_GROUPS = (MetricGroup.CLIENTS, MetricGroup.FAULTS, MetricGroup.SERVICE)
 

@@ -24,6 +24,7 @@ from replication.analysis.findings import (
     SideFindings,
 )
 from replication.analysis.headline.compose import build_headline
+from replication.analysis.metrics.applied_updates import report_applied_updates
 from replication.analysis.metrics.atomicity import with_atomicity
 from replication.analysis.metrics.background import (
     gossip_report,
@@ -40,7 +41,6 @@ from replication.analysis.metrics.conflicts import build_conflict_report
 from replication.analysis.metrics.consensus import measure_consensus
 from replication.analysis.metrics.failover import failovers
 from replication.analysis.metrics.fault_impacts import fault_impacts
-from replication.analysis.metrics.key_history import key_history
 from replication.analysis.metrics.latency import (
     availability,
     driver_lag_fraction,
@@ -70,7 +70,6 @@ from replication.analysis.metrics.staleness import analyse_pbs, staleness
 from replication.analysis.metrics.traffic import bytes_between_regions, messages_per_s
 from replication.analysis.metrics.updates import measure_updates
 from replication.analysis.metrics.windows import fault_windows
-from replication.analysis.records.data import ConflictReport, Staleness
 from replication.analysis.tolerance import excluding_fault, fault_beyond_tolerance
 from replication.checker.findings import Finding, Verdict, worst_verdict
 from replication.checker.verdicts import Check, low_success_reason, versions_identify_writes
@@ -173,13 +172,13 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         gossip=gossip_report(view),
         conflicts=build_conflict_report(view, is_linearizable=is_linearizable)
         if has_write_ids
-        else ConflictReport(example=key_history(view)),
+        else report_applied_updates(view, findings),
         convergence=view.cached(convergence.convergence_report),
         faults=list(history.faults),
         roles=view.cached(role_periods),
         latency_points=points,
         request_charts=request_charts(view),
-        staleness=with_atomicity(view, staleness(view)) if has_write_ids else Staleness(),
+        staleness=with_atomicity(view, staleness(view)) if has_write_ids else staleness(view),
         replication_lag=replication_lag(history.replication_lag),
         ladder=consistency_hierarchy(findings),
         pbs=analyse_pbs(view),

@@ -58,9 +58,9 @@ def with_refused_share(value: float, share: float) -> float:
 
 
 def is_none_seen(metric: str, value: float | None) -> bool:
-    """Return whether a value counts the losses that reads prove, and they proved none."""
-    is_loss = metric_path(metric).startswith("conflicts.")
-    return is_loss and value == 0 and isinstance(value, LowerBound)
+    """Return whether a value counts the anomalies that reads prove, and they proved none."""
+    is_anomaly = metric_path(metric).startswith(("conflicts.", "staleness."))
+    return is_anomaly and value == 0 and isinstance(value, LowerBound)
 
 
 def upper_limit(value: float) -> float:

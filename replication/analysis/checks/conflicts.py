@@ -3,9 +3,9 @@
 An acknowledged write **vanished** if it is not among the final versions of its key, and no write
 that had seen it replaced it. Which writes can vanish depends on the store's guarantees:
 
-- In read-modify-write workloads (counters, sets, lists, compare-and-set), every store is checked
-  alike. An addition survives in the writes derived from it. If a later writer erased it without
-  having read it, that is the classic lost update.
+- With read-modify-writes, every store is checked alike: each lost update (``lost_updates``) is a
+  violation. So is a lost write of a store without a total order, such as one that last-write-wins
+  discarded for an older one.
 - If siblings are kept, a write is stored next to those that its writer had not read, so none may
   vanish.
 - If last-write-wins decides between blind puts, a write vanished if it was discarded for one that
@@ -14,8 +14,9 @@ that had seen it replaced it. Which writes can vanish depends on the store's gua
 - With a total order per key, a later blind put always overwrites, as the API specifies. So nothing
   can vanish, and there is nothing to count.
 
-Stores that keep siblings guarantee that nothing vanishes. So do stores with a total order, if every
-write is a compare-and-set. ``loss_causes`` says why each write vanished.
+Stores that keep siblings guarantee that nothing vanishes, unless their clients continue from only
+one of the siblings. So do stores with a total order, if every write is a compare-and-set.
+``loss_causes`` says why each write vanished.
 
 A delete counts like a put, except that it succeeded if the key ends empty or its tombstone was
 purged. It did not succeed if a version that it had read is back. A write lost in a failover was not
@@ -37,7 +38,9 @@ from replication.analysis.checks.loss_causes import (
     LossCause,
     find_loss_cause,
 )
+from replication.analysis.checks.lost_updates import find_lost_updates
 from replication.analysis.checks.lost_writes import lost_writes
+from replication.analysis.checks.sibling_choice import clients_drop_siblings
 from replication.analysis.records.data import LostConflictWrite
 from replication.checker import phrases
 from replication.checker.findings import Finding, Verdict, Witness
@@ -54,7 +57,7 @@ from replication.wording.phrases import pluralize
 
 
 def check_conflicts(view: View) -> Finding:
-    gone, promises = view.cached(writes_lost_to_conflicts), view.history.promises
+    gone, promises = view.cached(vanished_writes), view.history.promises
     acknowledged = sum(view.tally[kind, Outcome.OK] for kind in OperationKind if kind.is_write)
     finding = build_finding(
         CHECK,
@@ -67,6 +70,10 @@ def check_conflicts(view: View) -> Finding:
         and (promises.keeps_siblings or (promises.one_order and elements.uses_only_cas(view))),
         vanished=len(gone),
     )
+    if promises.keeps_siblings and clients_drop_siblings(view):
+        # Only what the store itself dropped is its fault.
+        finding.guaranteed = False
+        finding.promised &= bool(view.cached(writes_lost_to_conflicts))
     looked_at_all = all(
         view.final_versions(write.key) is not None
         for write in view.writes.values()
@@ -76,7 +83,30 @@ def check_conflicts(view: View) -> Finding:
         finding.verdict = Verdict.UNKNOWN
         finding.reason = "some keys were not read at the end, so their final values are unknown"
         finding.coverage.notes.append(finding.reason)
+    elif not gone and (updates := view.cached(find_lost_updates)) and updates.unexplained:
+        missing = pluralize(len(updates.unexplained), "update")
+        finding.verdict = Verdict.UNKNOWN
+        finding.reason = f"the reads lack {missing}, which a conflict or a fault may have lost"
+        finding.coverage.notes.append(finding.reason)
     return finding
+
+
+def vanished_writes(view: View) -> list[Operation]:
+    """Return the writes that violate the check, in acknowledgement order.
+
+    Call this through ``View.cached``.
+    """
+    replaced_unread = view.cached(writes_lost_to_conflicts)
+    updates = view.cached(find_lost_updates)
+    if updates is None:
+        return replaced_unread
+    if view.history.promises.one_order:
+        return updates.writes
+    if not view.history.promises.keeps_siblings:
+        dropped = {write.index for write in (*view.cached(lost_writes), *updates.unexplained)}
+        replaced_unread = [write for write in replaced_unread if write.index in dropped]
+    writes = {write.index: write for write in (*updates.writes, *replaced_unread)}
+    return sorted(writes.values(), key=by_completion)
 
 
 def can_lose_to_conflict(view: View) -> bool:
@@ -85,6 +115,10 @@ def can_lose_to_conflict(view: View) -> bool:
     They cannot if every put is meant to overwrite the previous value, or if the store merges
     updates.
     """
+    return view.has_read_modify_writes or _can_replace_unread(view)
+
+
+def _can_replace_unread(view: View) -> bool:
     return view.cached(versions_identify_writes) and (
         not view.history.promises.one_order or _writes_depend_on_reads(view)
     )
@@ -99,11 +133,12 @@ def uses_last_write_wins(view: View) -> bool:
 
 
 def writes_lost_to_conflicts(view: View) -> list[Operation]:
-    """Return the acknowledged writes that were lost in conflicts, in acknowledgement order.
+    """Return the acknowledged writes that the store replaced unread, in acknowledgement order.
 
-    Call this through ``View.cached``.
+    This is what last-write-wins does. Unless a value accumulates its updates, it omits the races of
+    clients, and a write that another one had read. Call this through ``View.cached``.
     """
-    if not can_lose_to_conflict(view):
+    if not _can_replace_unread(view):
         return []
     coverers = view.cached(replacing_writes)
     purged = view.cached(purged_deletes)
@@ -184,8 +219,9 @@ def _winning_write_id(view: View, write: Operation) -> str | None:
     dropped = view.cached(find_sibling_sets).dropped.get(write.write_id or "")
     if dropped is not None:
         return dropped
-    if uses_last_write_wins(view) and write.write_id in view.cached(_next_write_ids):
-        return view.cached(_next_write_ids)[write.write_id]
+    following = view.writes.get(view.cached(_next_write_ids).get(write.write_id) or "")
+    if uses_last_write_wins(view) and following and not _had_read(view, following, write):
+        return following.write_id
     finals = view.final_versions(write.key) or []
     if write.kind is OperationKind.DELETE:
         # If a version that it had deleted is back, that is the winner.
@@ -197,6 +233,11 @@ def _winning_write_id(view: View, write: Operation) -> str | None:
         return version.timestamp_ns or 0, begun_ns, version.write_id
 
     return max(finals, key=rank).write_id if finals else None
+
+
+def _had_read(view: View, update: Operation, write: Operation) -> bool:
+    read = view.update_reads.get(update.index)
+    return read is not None and any(version.write_id == write.write_id for version in read.seen)
 
 
 def _next_write_ids(view: View) -> dict[str | None, str | None]:

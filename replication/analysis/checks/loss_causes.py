@@ -110,7 +110,9 @@ def _conflict_cause(view: View, write: Operation, winner: Operation) -> LossCaus
         return LossCause.CLOCK_SKEW
     if were_separated_by_partition(view, write, winner):
         return LossCause.PARTITION
-    began_later = winner.invoke_ns > end_ns(write)
+    # A client's next write may begin at the instant at which its previous one ended.
+    is_clients_next = winner.client == write.client and winner.index > write.index
+    began_later = winner.invoke_ns > end_ns(write) or is_clients_next
     return LossCause.OVERWRITTEN_UNREAD if began_later else LossCause.CONCURRENT
 
 

@@ -14,6 +14,7 @@ from replication.analysis.checks.last_write_wins import timestamps_by_write_id
 from replication.analysis.checks.lineage import Lineage, purged_deletes, replaced_writes
 from replication.analysis.checks.lost_writes import find_lost_writes
 from replication.analysis.checks.proven_losses import data_losing_faults
+from replication.analysis.checks.sibling_choice import writes_behind_first_siblings
 from replication.checker.view import NEVER, View, by_completion, end_ns
 from replication.history import Operation, OperationKind, Outcome
 from replication.plan.fault_kinds import fault_spec
@@ -35,8 +36,10 @@ def find_lost_updates(view: View) -> LostUpdates | None:
     if not history.promises.keeps_siblings:
         kept = _kept_updates(view)
         missing = [write for write_id, write in view.writes.items() if write_id not in kept]
+    elif elements.is_counter_workload(view):
+        missing = _increments_lost_in_merges(view)
     else:
-        missing = _increments_lost_in_merges(view) if elements.is_counter_workload(view) else []
+        missing = writes_behind_first_siblings(view)
     dropped = view.cached(find_lost_writes)
     lost, unexplained, is_complete = [], [], True
     for write in missing:

@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import numpy as np
 
-from replication.analysis.metrics.staleness import missed_writes, stale_reads
+from replication.analysis.metrics.staleness import missed_writes, reads_of_old_versions
 from replication.analysis.records.data import KeyAtomicity, Staleness
 from replication.checker.linearizability.keys import register_columns
 from replication.checker.linearizability.models import register_histories
@@ -40,7 +40,7 @@ def key_atomicity(view: View) -> list[KeyAtomicity]:
     keys with compare-and-set, and reads that returned siblings.
     """
     missed: dict[str, int] = {}
-    for read, _ in view.cached(stale_reads):
+    for read, _ in view.cached(reads_of_old_versions):
         missed[read.key] = max(missed.get(read.key, 0), len(missed_writes(view, read)))
     deltas = _least_deltas(
         [

@@ -42,7 +42,7 @@ from replication.analysis.records.data import (
     UnacknowledgedWrite,
 )
 from replication.checker.view import NEVER, View, by_invocation, end_ns
-from replication.history import Operation, Outcome, SeenVersion
+from replication.history import Operation, OperationKind, Outcome, SeenVersion
 
 LISTED_MAX = 100  # entries in each list of the report
 KEYS_MAX = 10
@@ -55,7 +55,7 @@ CONTEXT_WALK_MAX = 512
 def build_conflict_report(view: View, *, is_linearizable: bool = False) -> ConflictReport:
     sibling_sets, losses = view.cached(find_sibling_sets), view.cached(classify_losses)
     siblings = view.cached(classify_siblings)
-    vanished_writes = view.cached(conflicts.writes_lost_to_conflicts)
+    vanished_writes = view.cached(conflicts.vanished_writes)
     vanished = [conflicts.describe_lost_write(view, write) for write in vanished_writes]
     pairs = view.cached(concurrent_pairs_by_key).values()
     appeared = _visible_unacknowledged_writes(view)
@@ -69,6 +69,9 @@ def build_conflict_report(view: View, *, is_linearizable: bool = False) -> Confl
     lower_bounds = []
     if not view.cached(find_lost_writes).is_complete:
         lower_bounds += ["lost_count", "lost_or_discarded_count"]
+    undone_count = _count_undone_deletes(view, losses.lost)
+    if undone_count is not None and "lost_count" in lower_bounds:
+        lower_bounds.append("undone_delete_count")
     if losses.updates is not None and not losses.updates.is_complete:
         lower_bounds.append("lost_update_count")
     unexplained_count = None
@@ -94,6 +97,7 @@ def build_conflict_report(view: View, *, is_linearizable: bool = False) -> Confl
         lost_count=len(losses.lost),
         lost_update_count=None if losses.updates is None else len(losses.overwritten),
         unexplained_count=unexplained_count,
+        undone_delete_count=undone_count,
         lower_bounds=lower_bounds,
         lww_discarded_count=len(discarded),
         lost_or_discarded_count=len(lost_or_discarded),
@@ -138,6 +142,15 @@ def build_conflict_report(view: View, *, is_linearizable: bool = False) -> Confl
         repairs=repair_counters(view),
         space_time=diagram,
     )
+
+
+def _count_undone_deletes(view: View, lost: Iterable[Operation]) -> int | None:
+    """Return how many deletes the store lost; None if the workload has no deletes."""
+    if not any(kind is OperationKind.DELETE for kind, _ in view.tally):
+        return None
+    # The nodes also report the return of a value whose delete was not acknowledged.
+    reported = len(view.cached(undone_deletes))
+    return max(reported, sum(write.kind is OperationKind.DELETE for write in lost))
 
 
 def _count_over_time(view: View, writes: Iterable[Operation]) -> list[tuple[int, int]]:

@@ -7,7 +7,7 @@ reads fresher than predicted. It also leaves out failures, which can make them s
 """
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from itertools import accumulate, pairwise
@@ -19,7 +19,9 @@ from numpy.typing import NDArray
 
 from replication.analysis.checks.lineage import purged_deletes
 from replication.analysis.metrics.latency import nearest_rank
+from replication.analysis.metrics.missed_updates import first_missed_updates, may_hide_stale_reads
 from replication.analysis.records.data import PbsReport, Staleness, StaleRead, VisibilityBin
+from replication.checker.verdicts import versions_identify_writes
 from replication.checker.view import NEVER, View, by_completion, end_ns
 from replication.history import Operation, OperationKind, Outcome, Phase
 from replication.history.delays import fault_windows
@@ -29,8 +31,18 @@ STALEST_READS_MAX = 10
 
 def staleness(view: View) -> Staleness:
     """Return the number of stale reads and statistics on their age."""
+    reads = (op for op in view.operations if op.kind is OperationKind.GET)
+    if not any(read.phase is Phase.LOAD for read in reads):
+        return Staleness(stale=None)
+    result = summarize_stale_reads(view, view.cached(stale_reads))
+    if not result.judged or may_hide_stale_reads(view):
+        result.lower_bounds.append("stale")
+    return result
+
+
+def summarize_stale_reads(view: View, stale: Sequence[tuple[Operation, int]]) -> Staleness:
+    """Return the statistics of these reads, each with its age, stalest first."""
     result = Staleness(judged=sum(1 for op in view.operations if _is_measured_read(op)))
-    stale = view.cached(stale_reads)
     result.stale = len(stale)
     if result.judged:
         result.share = result.stale / result.judged
@@ -66,16 +78,34 @@ def _is_measured_read(operation: Operation) -> bool:
 def stale_reads(view: View) -> list[tuple[Operation, int]]:
     """Return (read, age in ns) for each stale read, stalest first. Call through ``View.cached``.
 
+    A read is stale if it returned an old version, or a counter, set or list that lacks an update.
+    """
+    ages_ns = {read.index: age_ns for read, age_ns in view.cached(reads_of_old_versions)}
+    for index, update in first_missed_updates(view).items():
+        read = view.by_index[index]
+        if _is_measured_read(read):
+            ages_ns[index] = max(ages_ns.get(index, 0), read.invoke_ns - end_ns(update))
+    return _stalest_first((view.by_index[index], age_ns) for index, age_ns in ages_ns.items())
+
+
+def _stalest_first(stale: Iterable[tuple[Operation, int]]) -> list[tuple[Operation, int]]:
+    return sorted(stale, key=lambda entry: (-entry[1], entry[0].index))
+
+
+def reads_of_old_versions(view: View) -> list[tuple[Operation, int]]:
+    """Return those of ``stale_reads`` that missed a newer version. Call through ``View.cached``.
+
     A write is newer than what a read returned if it was invoked after every returned version had
     taken effect. A read is stale if such a write was acknowledged before the read began. Concurrent
     writes make no read stale.
     """
-    stale = [
+    if not view.cached(versions_identify_writes):
+        return []
+    return _stalest_first(
         (read, read.invoke_ns - end_ns(newer[0]))
         for read in view.operations
         if _is_measured_read(read) and (newer := missed_writes(view, read))
-    ]
-    return sorted(stale, key=lambda entry: (-entry[1], entry[0].index))
+    )
 
 
 def missed_writes(view: View, read: Operation) -> list[Operation]:
@@ -279,7 +309,8 @@ _Pair: TypeAlias = tuple[float, bool, _WriteReadRouting]
 def analyse_pbs(view: View) -> PbsReport | None:
     """Return the measured staleness and its prediction by probabilistically bounded staleness.
 
-    Return None if the system has no quorum sizes N, R and W, or places its replicas per region.
+    Return None if the system has no quorum sizes N, R and W, places its replicas per region, or
+    merges updates, so that a read does not name the writes that it has.
 
     Each read is compared with the newest write of its key acknowledged before it began, and t is
     the time between the two as the clients saw it. Only writes that overlap no other write of the
@@ -294,6 +325,8 @@ def analyse_pbs(view: View) -> PbsReport | None:
     promises = view.history.promises
     n, r, w = promises.n, promises.r, promises.w
     if not n or promises.n_per_region:  # PBS assumes that all replicas are alike
+        return None
+    if not view.cached(versions_identify_writes):
         return None
     behind = np.array([len(missed_writes(view, read)) for read in _fault_free_reads(view)])
     ks = range(1, VERSIONS_MAX + 1)

@@ -129,10 +129,9 @@ class _FaultWindowMetricsCalculator:
         self._classes = view.cached(classify_requests)
         self._failed = ~self._classes.served
         self._failed_or_slow = self._classes.slow | self._failed
-        self._stale: Mask | None = None
+        self._stale: Mask | None = self._mask(read for read, _ in view.cached(stale_reads))
         self._conflicting: Mask | None = None
         if view.cached(versions_identify_writes):
-            self._stale = self._mask(read for read, _ in view.cached(stale_reads))
             self._conflicting = self._mask(view.cached(classify_siblings).all)
 
     def windows(

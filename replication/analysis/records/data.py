@@ -121,6 +121,8 @@ class ConflictReport:
     lost_update_count: int | None = None  # lost updates; None: no read-modify-writes
     # Missing updates of unknown cause; None: no read-modify-writes, or nodes report their versions.
     unexplained_count: int | None = field(default=None, kw_only=True)
+    # Lost deletes, whose values came back; None: the workload has no deletes.
+    undone_delete_count: int | None = field(default=None, kw_only=True)
     lww_discarded_count: int | None = None  # acknowledged writes discarded by last-write-wins
     # Writes in lost_count or lww_discarded_count, without blind puts of a linearizable run.
     lost_or_discarded_count: int | None = field(default=None, kw_only=True)
@@ -148,6 +150,11 @@ class ConflictReport:
     example: KeyHistory | None = None  # a typical conflict; None: the run has none to show
     # The counts that are lower bounds only, because the nodes don't report what they store.
     lower_bounds: list[str] = field(default_factory=list, kw_only=True)
+
+    def __post_init__(self) -> None:
+        # The findings of earlier releases have only the nodes' count.
+        if self.undone_delete_count is None and self.repairs.get("deletes_undone"):
+            self.undone_delete_count = self.repairs["deletes_undone"]
 
 
 @dataclass(slots=True)
@@ -214,7 +221,7 @@ class Staleness:
     """
 
     judged: int = 0  # number of reads that were checked for staleness
-    stale: int = 0  # number of stale reads
+    stale: int | None = 0  # number of stale reads; None: the workload has no reads
     share: float | None = None  # stale reads as a fraction of the checked reads, 0 to 1
     p50_age_ms: float | None = None  # median age of the stale reads, in ms
     p99_age_ms: float | None = None  # 99th percentile of the age of stale reads, in ms
@@ -225,6 +232,7 @@ class Staleness:
     max_delta_ms: float | None = None  # largest Delta of Delta-atomicity that a key needs, in ms
     k_at_least: int = 1  # lower bound on the k for which all keys are k-atomic
     keys: list[KeyAtomicity] = field(default_factory=list)  # the ten worst keys
+    lower_bounds: list[str] = field(default_factory=list, kw_only=True)  # counts that may be higher
 
 
 @dataclass(slots=True)

@@ -11,16 +11,19 @@ from math import sqrt
 import numpy as np
 
 from replication.analysis.analyse import analyse
+from replication.analysis.checks.conflicts import writes_lost_to_conflicts
 from replication.analysis.findings import SideFindings
+from replication.analysis.metrics.atomicity import with_atomicity
 from replication.analysis.metrics.latency import latency_percentiles
 from replication.analysis.metrics.lookup import is_request_latency, metric_value
 from replication.analysis.metrics.outages import find_outages
 from replication.analysis.metrics.staleness import (
     missed_writes,
     newest_returned_version_time_ns,
-    stale_reads,
+    reads_of_old_versions,
+    summarize_stale_reads,
 )
-from replication.analysis.records.data import Staleness
+from replication.analysis.records.data import ConflictReport, Staleness
 from replication.analysis.records.windows import DURING
 from replication.checker.verdicts import versions_identify_writes
 from replication.checker.view import View, end_ns
@@ -85,11 +88,21 @@ def analyse_as_released(history: History, release: int) -> SideFindings:
 
 
 def _analyse_in_version_7(history: History) -> SideFindings:
-    side = analyse(history)
-    if not versions_identify_writes(View(history)):
-        # Reads of the store's own counters and sets were never stale.
-        side.staleness = Staleness()
+    side, view = analyse(history), View(history)
+    _restore_data_counts_of_version_7(side, view)
     return side
+
+
+def _restore_data_counts_of_version_7(side: SideFindings, view: View) -> None:
+    """Only old versions were stale, and only the nodes counted undone deletes."""
+    side.conflicts.undone_delete_count = side.conflicts.repairs.get("deletes_undone")
+    side.conflicts.lower_bounds = [*{*side.conflicts.lower_bounds} - {"undone_delete_count"}]
+    if not versions_identify_writes(view):
+        side.staleness, side.conflicts = Staleness(), ConflictReport()
+        return
+    side.staleness = with_atomicity(view, summarize_stale_reads(view, reads_of_old_versions(view)))
+    if side.conflicts.vanished_count is not None:
+        side.conflicts.vanished_count = len(writes_lost_to_conflicts(view))
 
 
 def _analyse_in_version_6(history: History) -> SideFindings:
@@ -135,7 +148,7 @@ def value_by_earlier_definition(name: str, side: SideFindings, history: History)
             and write.invoke_ns > newest_returned_version_time_ns(view, read)
             for write in missed_writes(view, read)
         )
-        for read, _ in stale_reads(view)
+        for read, _ in reads_of_old_versions(view)
     )
 
 

@@ -195,7 +195,7 @@ def _conflict_tables(side: SideFindings) -> Iterable[Table]:
         "The stalest reads",
         side.staleness.worst,
         "client; operation; key; served by = node; started = at_ns; age = age_ns; returned",
-        total=side.staleness.stale,
+        total=side.staleness.stale or 0,
     )
     if report.space_time is not None:
         yield space_time.timeline_table(report.space_time, origin_ns)

@@ -6,6 +6,8 @@ from math import inf
 from replication.history import Operation, OperationKind, Outcome
 from tests.support.oracle.conflicts import were_concurrent
 from tests.support.oracle.fates import fault_intervals, fraction_range, possible_fates, within
+from tests.support.oracle.losses import loss_truths
+from tests.support.oracle.missed_updates import missed_update_ages
 from tests.support.oracle.replicas import (
     includes,
     is_outranked,
@@ -21,7 +23,7 @@ from tests.support.oracle.updates import has_native_updates
 def data_truths(run: Run) -> Truths:
     if has_native_updates(run):
         # A read returns their merged value, which names no write.
-        return dict.fromkeys(["lww-discarded", "stale-share", "fault-stale-share"], ABSENT)
+        return {"lww-discarded": ABSENT} | _staleness_truths(run)
     truths = {"acknowledged-writes": exactly(len(run.acknowledged))}
     return truths | _mechanism_truths(run) | _staleness_truths(run)
 
@@ -40,10 +42,17 @@ def _mechanism_truths(run: Run) -> Truths:
     truths = {
         "lww-discarded": Truth(discarded.count(True), len(discarded) - discarded.count(False))
     }
-    if run.protocol == "dynamo":
+    if all(write.kind != "delete" for write in run.writes.values()):
+        truths["deletes-undone"] = ABSENT
+    elif run.protocol == "dynamo":
         # Deletes that one value undoes together may count as one.
         undone = [write for write in run.writes.values() if _resurrected(run, write)]
-        truths["deletes-undone"] = Truth(len({write.key for write in undone}), len(undone))
+        # A delete that the store lost in another way counts too.
+        deletes = sum(write.kind == "delete" for write in run.acknowledged)
+        lost = min(deletes, loss_truths(run)["lost-writes"].high)
+        truths["deletes-undone"] = Truth(
+            len({write.key for write in undone}), max(len(undone), lost)
+        )
     return truths
 
 
@@ -166,7 +175,15 @@ def _staleness_truths(run: Run) -> Truths:
     purged.update(purge.key for record in run.nodes.values() for purge in record.purges)
     certain, possible = {}, {}  # ages, by the index of the read
     reads = [op for op in run.measured if not op.kind.is_write and is_ok(op)]
+    is_native = has_native_updates(run)
+    is_merged = is_native or run.history.promises.keeps_siblings
     for read in reads:
+        ages_ns = missed_update_ages(run, read, is_merged=is_merged)
+        for ages, age_ns in zip((certain, possible), ages_ns, strict=True):
+            if age_ns is not None:
+                ages[read.index] = age_ns
+        if is_native:
+            continue
         returned = [run.writes[version.write_id] for version in read.seen]
         for write in by_key[read.key]:
             if end_ns(write) > read.invoke_ns or write in returned:
@@ -177,7 +194,11 @@ def _staleness_truths(run: Run) -> Truths:
                 certain[read.index] = max(age_ns, certain.get(read.index, 0))
             if all(_stored_first_ns(run, old) <= write.invoke_ns for old in returned):
                 possible[read.index] = max(age_ns, possible.get(read.index, 0))
-    truths = {"stale-reads": Truth(len(certain), len(possible)), "stale-age-max": ABSENT}
+    # The count is a lower bound if no read succeeded, or if unknown increments are lost.
+    bound_max = len(possible) if run.history.workload == "counter" or not reads else None
+    count = Truth(len(certain), len(possible), bound_max=bound_max)
+    has_reads = any(not op.kind.is_write for op in run.measured)
+    truths = {"stale-reads": count if has_reads else ABSENT, "stale-age-max": ABSENT}
     if possible:
         ages_ns = max(certain.values(), default=0), max(possible.values())
         truths["stale-age-max"] = Truth(*ages_ns, tolerance=1, may_be_absent=not certain)

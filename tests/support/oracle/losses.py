@@ -42,6 +42,10 @@ def loss_truths(run: Run) -> Truths:
     if name and total:
         truths[name] = Truth(low[name], high[name])
         truths[f"{name}-share"] = Truth(low[name] / total, high[name] / total)
+        if losses.is_native:
+            # The store dropped each missing update. A lost removal counts too.
+            most = high[name] + sum(write.is_removal for write in run.acknowledged)
+            truths["lost-writes"] = Truth(low[name], most, bound_max=most)
     return truths
 
 

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator, Sequence
 
 from replication.analysis.findings import RunFindings, SideFindings
-from replication.analysis.metrics.lookup import metric_value
+from replication.analysis.metrics.lookup import is_lower_bound, metric_value
 from replication.backends.registry import LIKE
 from replication.checker.linearizability import keys as linearizability
 from replication.plan.metrics import Cause, Metric, find_metric
@@ -63,18 +63,23 @@ def _anomaly_not_excluded(metric: Metric, runs: Sequence[RunFindings]) -> Iterat
         label = f" ({name})" if len(own) < len(runs) else ""
         for side in (side for run in own for side in run.sides.values()):
             by_name.setdefault(side.title + label, []).append(side)
-    possible = []
-    for name, (side, *others) in by_name.items():
-        if any(each.problems or metric_value(each, metric.name) != 0 for each in (side, *others)):
+    possible, has_bound = [], False
+    for name, sides in by_name.items():
+        if any(each.problems or metric_value(each, metric.name) != 0 for each in sides):
             continue
+        side = sides[0]
         findings = filter(None, map(side.findings.get, (linearizability.CHECK.name, check)))
         if not any(finding.promised for finding in findings):
             possible.append(name)
+            has_bound |= any(is_lower_bound(each, metric.name) for each in sides)
         elif side.lease_reads and check == "freshness":
             yield Note("lease-reads", _LEASES, Priority.EXPLANATION)
     if possible:
         who = join_names(possible, 2)
         kinds = {fault.kind for sides in by_name.values() for fault in sides[0].faults}
         advice = "" if cause is Cause.LAG and FaultKind.DELAY in kinds else _ADVICE[cause]
-        warning = f"{who} had no {anomalies}, but no guarantee rules them out. {advice}"
+        result = f"{who} had no {anomalies}, but"
+        if has_bound:
+            result = f"{who} may have had {anomalies}: the reads cannot show every one, and"
+        warning = f"{result} no guarantee rules them out. {advice}"
         yield Note("not-ruled-out", warning.strip())

@@ -22,7 +22,11 @@ def describe_side_verdict(side: SideFindings) -> str:
         return f"{side.title} violated its guarantees"
     if side.problems:
         return f"{side.title} could not be checked: {side.problems[0]}"
-    if side.beyond_tolerance and side.verdict is Verdict.VALID:
+    promised = [finding for finding in side.findings.values() if finding.promised]
+    undecided = [finding for finding in promised if finding.verdict is Verdict.UNKNOWN]
+    if undecided:
+        return f"{side.title} could not be checked: {undecided[0].reason or undecided[0].summary}"
+    if side.beyond_tolerance:
         return f"{side.title} had a fault beyond what it tolerates"
     if side.has_no_guarantees and side.inconclusive_reason is None:
         return f"{side.title} makes no guarantees and is checked against the expectations only"
@@ -30,13 +34,9 @@ def describe_side_verdict(side: SideFindings) -> str:
         return f"{side.title} makes no guarantees that can be checked" + _advice_without_guarantees(
             side
         )
-    if side.verdict is Verdict.VALID:
-        doubt = f", but {side.inconclusive_reason}" if side.inconclusive_reason else ""
-        limit = ", which allow lost writes" if side.conflicts.lost_count else ""
-        return f"{side.title} met its guarantees{limit}{doubt}"
-    unknown = (finding for finding in side.findings.values() if finding.verdict is Verdict.UNKNOWN)
-    reason = next(finding.reason or finding.summary for finding in unknown if finding.promised)
-    return f"{side.title} could not be checked: {reason}"
+    doubt = f", but {side.inconclusive_reason}" if side.inconclusive_reason else ""
+    limit = ", which allow lost writes" if side.conflicts.lost_count else ""
+    return f"{side.title} met its guarantees{limit}{doubt}"
 
 
 def _advice_without_guarantees(side: SideFindings) -> str:

@@ -248,6 +248,14 @@ def test_the_summary_of_the_readmes_scenario_has_at_most_30_lines():
     assert len(blocks_to_text(blocks, 80).splitlines()) <= 30
 
 
+def test_a_median_among_timeouts_is_marked_as_a_lower_bound():
+    run, _ = run_plan(make_plan(duration="500ms"))
+    (phase,) = run.sides["leader"].phases
+    phase.writes.latency.p50_ms = 123.0
+    phase.writes.latency.lower_bounds = ["p50_ms"]
+    assert ">123 ms" in blocks_to_text(outputs.summary_blocks([run], width=80), 80)
+
+
 def test_coexisting_leaders_are_not_reported_as_a_moving_one():
     cluster = {"regions": ["London", "Dublin"], "leader": "multi_leader"}
     run, _ = run_plan(make_plan(fault("kill", "all", 400, 100), duration="1200ms", cluster=cluster))

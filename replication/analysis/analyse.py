@@ -80,10 +80,11 @@ from replication.memory import gc_paused
 from replication.plan.describe import describe_expectation
 from replication.plan.metrics import find_metric, metric_path, unit_ns
 from replication.plan.model import Expectation
-from replication.plan.quantity import LowerBound, Quantity
+from replication.plan.quantity import LowerBound, Quantity, is_none_seen
 from replication.plan.units import duration_text
 from replication.protocol import SECOND_NS
 from replication.wording.notes import Note
+from replication.wording.phrases import pluralize
 
 Clock = Callable[[], float]  # seconds; only to time the checks
 
@@ -467,6 +468,9 @@ def _evaluate_metric(expectation: Expectation, side: SideFindings) -> tuple[Verd
     if not met:
         hint = earlier_meaning_hint(name, side, partial(_is_within_bounds, expectation))
         return Verdict.VIOLATED, observed + hint
+    if is_none_seen(name, value) and (unexplained := side.conflicts.unexplained_count):
+        count = pluralize(unexplained, "update is", "updates are")
+        return Verdict.UNKNOWN, f"{observed}, but {count} missing for an unknown cause"
     if possible and expectation.below is not None and possible >= expectation.below:
         return Verdict.UNKNOWN, f"{observed}, but {_describe_possible_outage(name, possible)}"
     if side.unserved and not is_harm:

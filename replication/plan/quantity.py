@@ -59,7 +59,7 @@ def with_refused_share(value: float, share: float) -> float:
 
 def is_none_seen(metric: str, value: float | None) -> bool:
     """Return whether a value counts the anomalies that reads prove, and they proved none."""
-    is_anomaly = metric_path(metric).startswith(("conflicts.", "staleness."))
+    is_anomaly = metric_path(metric).startswith(("conflicts.", "split_brains.", "staleness."))
     return is_anomaly and value == 0 and isinstance(value, LowerBound)
 
 

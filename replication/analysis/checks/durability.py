@@ -10,7 +10,8 @@ came from nowhere**: no client wrote the version. **A retry took effect twice**:
 sibling, or reappears after another write. Duplicates are only counted, since not every store
 guarantees to prevent them.
 
-Without final reads (an interrupted run) the verdict is UNKNOWN.
+The verdict is UNKNOWN without final reads (an interrupted run), if an update is missing for an
+unknown cause (``lost_updates``), or if a delete may be late or undone (``deletes``).
 """
 
 from collections import Counter
@@ -18,9 +19,14 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from itertools import groupby
 
-from replication.analysis.checks.lineage import Lineage
+from replication.analysis.checks import convergence
+from replication.analysis.checks.deletes import IneffectiveDeletes, find_ineffective_deletes
+from replication.analysis.checks.lost_updates import find_lost_updates
 from replication.analysis.checks.lost_writes import LostWrites, find_lost_writes, lost_writes
-from replication.analysis.checks.proven_losses import LostWrite, writes_newer_than_final_state
+from replication.analysis.checks.proven_losses import (
+    LostWrite,
+    writes_newer_than_final_state,
+)
 from replication.checker import phrases
 from replication.checker.findings import Finding, Verdict, Witness
 from replication.checker.linearizability.models import impossible_read_witness
@@ -31,7 +37,7 @@ from replication.checker.verdicts import (
     coverage,
     guarantees_durability,
 )
-from replication.checker.view import View
+from replication.checker.view import View, end_ns
 from replication.history import Operation, OperationKind, Outcome, SeenVersion
 from replication.wording.phrases import pluralize
 
@@ -39,12 +45,13 @@ from replication.wording.phrases import pluralize
 @dataclass(slots=True)
 class _WriteOutcomes:
     lost: LostWrites
+    deletes: IneffectiveDeletes
     failed_visible: list[Operation] = field(default_factory=list)
     unread_keys: list[str] = field(default_factory=list)  # with acknowledged writes
     acknowledged: int = 0
     unknown: int = 0
     took_effect: int = 0  # unknown writes that took effect
-    resurrected: list[tuple[Operation, Operation]] = field(default_factory=list)  # delete, version
+    unexplained: list[Operation] = field(default_factory=list)  # missing updates
     # The key, the write id and the holders of each version that no client wrote.
     unwritten_versions: list[tuple[str, str, list[str]]] = field(default_factory=list)
     duplicated: set[str] = field(default_factory=set)  # writes that took effect twice
@@ -53,7 +60,8 @@ class _WriteOutcomes:
 def check_durability(view: View) -> Finding:
     fate = view.cached(_classify_writes)
     lost = lost_writes(view)
-    violations = [*lost, *fate.failed_visible, *fate.resurrected, *fate.unwritten_versions]
+    resurrected = fate.deletes.undone
+    violations = [*lost, *fate.failed_visible, *resurrected, *fate.unwritten_versions]
     lost_deletes = sum(write.kind is OperationKind.DELETE for write in lost)
     finding = build_finding(
         CHECK,
@@ -67,7 +75,7 @@ def check_durability(view: View) -> Finding:
         failed_visible=len(fate.failed_visible),
         unknown=fate.unknown,
         unknown_took_effect=fate.took_effect,
-        resurrected=len(fate.resurrected) + lost_deletes,
+        resurrected=len(resurrected) + lost_deletes,
         from_nowhere=len(fate.unwritten_versions),
         duplicated=len(fate.duplicated),
     )
@@ -80,14 +88,42 @@ def check_durability(view: View) -> Finding:
         )
     elif view.history.interrupted:
         finding.reason = "the run was interrupted"
+    elif not violations:
+        finding.reason = _describe_doubt(view, fate)
     if finding.reason:
         finding.coverage.notes.append(finding.reason)
         finding.verdict = Verdict.VIOLATED if finding.violations else Verdict.UNKNOWN
     return finding
 
 
+def _describe_doubt(view: View, outcomes: _WriteOutcomes) -> str:
+    """Return why a complete run without a violation does not pass, or "" if it does."""
+    if outcomes.unexplained:
+        first = outcomes.unexplained[0]
+        count = pluralize(
+            len(outcomes.unexplained), "acknowledged update is", "acknowledged updates are"
+        )
+        return (
+            f"{count} missing, and the reads don't show whether the store or a client is the "
+            f"cause; the first is {first.write_id} of {first.key} at "
+            f"{phrases.format_time(view, end_ns(first))}"
+        )
+    if outcomes.deletes.read_after_purge:
+        read = outcomes.deletes.read_after_purge[0]
+        return (
+            f"{read.client} read a deleted value of {read.key} at "
+            f"{phrases.format_time(view, read.invoke_ns)}, when its tombstone may have been purged"
+        )
+    if outcomes.deletes.late:
+        count = pluralize(len(outcomes.deletes.late), "delete")
+        return f"{count} had not reached every replica at the end; {convergence.SETTLE_ADVICE}"
+    return ""
+
+
 def _classify_writes(view: View) -> _WriteOutcomes:
-    fate = _WriteOutcomes(view.cached(find_lost_writes))
+    fate = _WriteOutcomes(view.cached(find_lost_writes), find_ineffective_deletes(view))
+    if updates := view.cached(find_lost_updates):
+        fate.unexplained = updates.unexplained
     promises = view.history.promises
     for key, operations in view.by_key.items():
         finals = view.final_versions(key)
@@ -105,11 +141,8 @@ def _classify_writes(view: View) -> _WriteOutcomes:
         _record_unexpected_versions(view, fate, key, operations)
         if promises.one_order and promises.durable:
             _record_duplicate_writes(fate, operations)
-        if finals is None:
-            if acknowledged:
-                fate.unread_keys.append(key)
-        elif promises.keeps_siblings and promises.supersedes:
-            _record_resurrected_versions(view, fate, acknowledged, finals)
+        if finals is None and acknowledged:
+            fate.unread_keys.append(key)
     return fate
 
 
@@ -149,25 +182,6 @@ def _record_duplicate_writes(outcomes: _WriteOutcomes, operations: list[Operatio
     outcomes.duplicated.update(write_id for write_id, turns in in_turn.items() if turns > 1)
 
 
-def _record_resurrected_versions(
-    view: View, outcomes: _WriteOutcomes, acknowledged: list[Operation], finals: list[SeenVersion]
-) -> None:
-    """Add to ``outcomes`` the final versions that an acknowledged delete should have removed.
-
-    This applies only to stores that keep siblings. In other stores, an undone delete counts as a
-    lost write.
-    """
-    lost = outcomes.lost.by_index
-    live = view.source_writes(version for version in finals if not version.tombstone)
-    outcomes.resurrected += [
-        (delete, write)
-        for delete in acknowledged
-        if delete.kind is OperationKind.DELETE and delete.index not in lost
-        for write in live
-        if write.outcome is not Outcome.FAIL and view.cached(Lineage).may_replace(delete, write)
-    ]
-
-
 def _format_summary(outcomes: _WriteOutcomes) -> str:
     count, total = (
         len(outcomes.lost.by_index),
@@ -183,7 +197,12 @@ def _format_summary(outcomes: _WriteOutcomes) -> str:
         "take effect",
     ]
     for found, singular, plural in (
-        (outcomes.resurrected, "deleted version reappeared", "deleted versions reappeared"),
+        (
+            outcomes.unexplained,
+            "update missing for an unknown cause",
+            "updates missing for an unknown cause",
+        ),
+        (outcomes.deletes.undone, "deleted version reappeared", "deleted versions reappeared"),
         (
             outcomes.unwritten_versions,
             "version that no client wrote",
@@ -211,7 +230,7 @@ def _durability_witnesses(view: View, outcomes: _WriteOutcomes) -> Iterator[Witn
         yield _lost_write_witness(view, loss, finals)
     for write in outcomes.failed_visible[:WITNESSES_MAX]:
         yield _failed_write_witness(view, write)
-    for delete, version in outcomes.resurrected[:WITNESSES_MAX]:
+    for delete, version in outcomes.deletes.undone[:WITNESSES_MAX]:
         text = (
             f"{phrases.describe_write(view, version.write_id)} of {version.key} can be read at "
             f"the end, although {delete.client}'s delete {delete.write_id}, which had read it, "
@@ -252,6 +271,8 @@ def _describe_proof(view: View, loss: LostWrite) -> str:
     if loss.read is not None:
         at = phrases.format_time(view, loss.read.invoke_ns)
         return f" {loss.read.client}'s read at {at} shows that the store lacked it."
+    if loss.erased_ns is not None:
+        return f" Every disk was empty at {phrases.format_time(view, loss.erased_ns)}."
     if loss.is_undone:
         return " A value that it had deleted came back after its tombstone was purged."
     return " No node kept it, or a write that had replaced it."

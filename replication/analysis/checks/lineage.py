@@ -64,6 +64,15 @@ def _add_cas_predecessors(
         predecessors[swap.write_id or ""] = list(dict.fromkeys(bases))
 
 
+def update_bases(view: View, write: Operation) -> list[str]:
+    """Return the ids of the writes from whose values an update computed its own."""
+    read = view.update_reads.get(write.index)
+    # A compare-and-set replaces the value that it expects, which another write may have too.
+    if read is None or write.kind is OperationKind.COMPARE_AND_SET:
+        return view.cached(replaced_writes)[write.write_id or ""]
+    return [version.write_id for version in read.seen]
+
+
 def ancestor_writes(view: View, surviving: set[str]) -> set[str]:
     """Return the ids of all writes that the ``surviving`` writes replaced, even indirectly."""
     bases, ancestors, pending = view.cached(replaced_writes), set[str](), [*surviving]

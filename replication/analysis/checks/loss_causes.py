@@ -2,6 +2,7 @@
 
 from enum import StrEnum
 
+from replication.analysis.checks.disruptions import data_losing_faults
 from replication.analysis.checks.last_write_wins import (
     lost_to_higher_timestamp,
     reported_timestamps_ns,
@@ -15,7 +16,6 @@ from replication.analysis.checks.lineage import (
 from replication.analysis.checks.lost_writes import find_lost_writes
 from replication.analysis.checks.proven_losses import (
     LostWrite,
-    data_losing_faults,
     writes_newer_than_final_state,
 )
 from replication.checker.view import View, end_ns
@@ -55,6 +55,8 @@ def lost_write_cause(view: View, loss: LostWrite) -> LossCause:
     write, promises = loss.write, view.history.promises
     if loss.is_undone:
         return LossCause.RESURRECTED
+    if loss.erased_ns is not None:
+        return LossCause.LOST_DISK
     if view.history.version_graph is None:
         is_newer = write.index in view.cached(writes_newer_than_final_state)
         is_outranked = is_newer and _was_outranked(view, write)

@@ -17,6 +17,8 @@ from replication.analysis.checks.proven_losses import (
     LostWrite,
     losses_in_earlier_reads,
     losses_in_final_state,
+    losses_with_all_disks,
+    without_purged_writes,
 )
 from replication.analysis.checks.truncations import truncated_acknowledged_writes
 from replication.checker.view import NEVER, View, by_completion, end_ns
@@ -37,8 +39,9 @@ def find_lost_writes(view: View) -> LostWrites:
     if graph is not None:
         losses += _observed_losses(view, graph)
     else:
+        losses = without_purged_writes(view, [*losses, *losses_in_earlier_reads(view)])
+        losses += losses_with_all_disks(view)
         losses += _losses_in_events(view)
-        losses += losses_in_earlier_reads(view)
     losses.sort(key=lambda loss: by_completion(loss.write))
     by_index = {loss.write.index: loss for loss in losses}
     is_complete = graph is not None or all(

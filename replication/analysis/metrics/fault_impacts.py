@@ -3,9 +3,9 @@
 from collections import Counter
 from collections.abc import Sequence
 
+from replication.analysis.checks.disruptions import data_losing_faults
 from replication.analysis.checks.loss_causes import LossCause
 from replication.analysis.checks.lost_writes import find_lost_writes
-from replication.analysis.checks.proven_losses import data_losing_faults
 from replication.analysis.metrics.failover import RECOVERY_WINDOW_NS, find_recovery
 from replication.analysis.metrics.losses import classify_losses
 from replication.analysis.metrics.outages import load_outages

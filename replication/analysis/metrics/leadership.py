@@ -23,7 +23,7 @@ from itertools import pairwise
 
 import numpy as np
 
-from replication.analysis.checks.lost_writes import lost_writes
+from replication.analysis.checks.lost_writes import find_lost_writes, lost_writes
 from replication.analysis.records.service import (
     Leadership,
     LeasePeriod,
@@ -357,6 +357,7 @@ def split_brains(view: View) -> list[SplitBrain]:
                 continue
             until_ns = end_ns(late[-1])
             lost = [write.write_id or "" for write in late if write.write_id in lost_ids]
+            is_exact = view.cached(find_lost_writes).is_complete or len(lost) == len(late)
             overlaps.append(
                 SplitBrain(
                     old=old,
@@ -369,6 +370,7 @@ def split_brains(view: View) -> list[SplitBrain]:
                     new_writes=sum(end_ns(write) <= until_ns for write in new_writes),
                     lost_count=len(lost),
                     lost=lost[:LOST_MAX],
+                    lower_bounds=[] if is_exact else ["lost_count"],
                 )
             )
     return sorted(overlaps, key=lambda overlap: overlap.start_ns)

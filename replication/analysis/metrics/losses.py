@@ -3,7 +3,9 @@
 - **Lost write** (``checks.lost_writes``): the store dropped an acknowledged write.
 - **Lost update** (``checks.lost_updates``): a read-modify-write replaced one that it had not seen.
 
-A write counts once. A blind put that a later or overlapping put replaced is neither.
+A write counts once. If the nodes don't report their versions, a missing update may be of neither
+kind for lack of evidence (``LostUpdates.unexplained``). A blind put that a later or overlapping put
+replaced is no loss.
 """
 
 from dataclasses import dataclass
@@ -39,7 +41,7 @@ def classify_losses(view: View) -> Losses:
     """Find and classify the losses of a run. Call this through ``View.cached``."""
     if not view.cached(versions_identify_writes):
         return Losses([], None, {})
-    losses = Losses(lost_writes(view), find_lost_updates(view), {})
+    losses = Losses(lost_writes(view), view.cached(find_lost_updates), {})
     for index, loss in view.cached(find_lost_writes).by_index.items():
         losses.causes[index] = lost_write_cause(view, loss).value
     for write in losses.overwritten:

@@ -257,6 +257,8 @@ class SplitBrain:
     new_writes: int  # writes the new leader acknowledged during the split brain
     lost_count: int = 0  # lost writes among those the old leader acknowledged in the split brain
     lost: list[str] = field(default_factory=list)  # ids of the first 1,000 lost writes
+    # The counts that are lower bounds only, because the nodes don't report what they store.
+    lower_bounds: list[str] = field(default_factory=list, kw_only=True)
 
 
 @dataclass(slots=True)

@@ -29,6 +29,7 @@ from replication.checker.verdicts import versions_identify_writes
 from replication.checker.view import View, end_ns
 from replication.history import History, Outcome
 from replication.lab.legacy.convergence import with_earlier_convergence
+from replication.lab.legacy.durability import restore_earlier_durability
 from replication.lab.legacy.outages import longest_outage, normal_latency_ns
 from replication.lab.legacy.windows import (
     SLOW_REQUEST_NS,
@@ -90,6 +91,7 @@ def analyse_as_released(history: History, release: int) -> SideFindings:
 def _analyse_in_version_7(history: History) -> SideFindings:
     side, view = analyse(history), View(history)
     _restore_data_counts_of_version_7(side, view)
+    restore_earlier_durability(side, history)
     return side
 
 

@@ -69,10 +69,15 @@ def _next_leader(side: SideFindings, failover: Failover) -> str | None:
 
 def describe_split_brain(side: SideFindings, split: SplitBrain) -> str:
     start, end = (format_time(ns, side.load_start_ns) for ns in (split.start_ns, split.end_ns))
+    lost = f"and lost {split.lost_count:,} of them"
+    if split.lower_bounds and split.lost_count:
+        lost = f"and lost at least {split.lost_count:,} of them"
+    elif split.lower_bounds:
+        lost = "and the reads don't show whether they survived"
     text = (
         f"Split brain in {side.title}: from {start} to {end}, both {split.old} and {split.new} "
         f"acted as leader. In that time the old leader {split.old} acknowledged "
-        f"{pluralize(split.old_writes, 'write')}, and lost {split.lost_count:,} of them."
+        f"{pluralize(split.old_writes, 'write')}, {lost}."
     )
     if (side.conflicts.lost_count or 0) > split.lost_count:
         text += " The run's total also has the writes that were lost outside this split brain."

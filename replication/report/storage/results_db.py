@@ -32,7 +32,7 @@ from sqlite_utils import Database
 
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.metrics.lookup import metric_value
-from replication.analysis.records.service import SnapshotInstall
+from replication.analysis.records.service import SnapshotInstall, SplitBrain
 from replication.errors import ConfigError
 from replication.ownership import writable_path
 from replication.plan.metrics import METRICS, Metric, MetricGroup, Unit, unit_ns
@@ -63,7 +63,11 @@ _CHART_FIELDS = {
     "conflict_outcomes",
 }
 # As columns, these would make released joins ambiguous. The table "measures" has what they say.
-_OMITTED_FIELDS = {(SideFindings, "unmeasured"), (SnapshotInstall, "lower_bounds")}
+_OMITTED_FIELDS = {
+    (SideFindings, "unmeasured"),
+    (SnapshotInstall, "lower_bounds"),
+    (SplitBrain, "lower_bounds"),
+}
 # "check" and "index" are SQL keywords: every query would have to quote them.
 _RENAMED = {"family": "side", "check": "check_name", "index": "log_index"}
 _TYPES: dict[Any, type] = {int | None: int, bool | None: int, float | None: float}

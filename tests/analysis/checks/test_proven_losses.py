@@ -77,6 +77,35 @@ def test_after_a_wipe_weak_reads_prove_a_loss_only_if_they_cover_every_copy(prom
     assert lost_ids(script.history) == ({gone} if readers == NODES else set())
 
 
+@pytest.mark.parametrize("is_fallback", [False, True])
+def test_a_fallback_node_is_not_one_of_the_copies(is_fallback) -> None:
+    script = Script(promises=LAST_WRITE_WINS)
+    gone = script.write("c1", "a", 0, 1, node="n1")
+    script.fault("wipe", ["n1"], 10, 20)
+    script.read("c2", "a", 30, 31, replicas=["n1", "n2", "n4"], fallbacks=["n4"] * is_fallback)
+    script.final("a", script.write("c1", "a", 50, 51, node="n1"))
+    assert lost_ids(script.history) == (set() if is_fallback else {gone})
+
+
+@pytest.mark.parametrize(("last_wipe_ms", "is_lost"), [(15, True), (25, False)])
+def test_all_earlier_writes_are_lost_if_all_disks_are_empty_at_once(last_wipe_ms, is_lost) -> None:
+    script = Script()
+    earlier = {script.write("c1", "a", at, at + 1) for at in (0, 5)}
+    script.fault("wipe", NODES[:-1], 10, 20)
+    script.fault("wipe", NODES[-1:], last_wipe_ms, 30)
+    script.final("a", script.write("c1", "a", 50, 51))
+    assert lost_ids(script.history) == (earlier if is_lost else set())
+
+
+def test_a_write_that_is_read_after_all_disks_were_empty_is_not_lost() -> None:
+    script = Script()
+    in_transit = script.write("c1", "a", 0, 1)
+    script.fault("wipe", NODES, 10, 20)
+    script.read("c2", "a", 30, 31, in_transit)
+    script.final("a", script.write("c1", "a", 50, 51))
+    assert lost_ids(script.history) == set()
+
+
 def test_nothing_is_inferred_where_followers_forward_writes() -> None:
     history = failover_script().history
     history.promises = replace(REGISTER, forwards=True)

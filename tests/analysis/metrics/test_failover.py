@@ -222,6 +222,7 @@ def test_two_acknowledging_leaders_are_a_split_brain_with_its_lost_writes() -> N
     assert (result.old_writes, result.new_writes) == (3, 2)
     assert (result.lost, result.lost_count) == (gone[:2], 2)
     assert late not in result.lost
+    assert result.lower_bounds == ["lost_count"], "c2's overlapping write may hide the third"
 
 
 def test_a_delayed_response_is_not_a_split_brain() -> None:

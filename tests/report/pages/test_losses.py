@@ -4,15 +4,30 @@ from dataclasses import replace
 
 import pytest
 
+from replication.analysis.records.service import SplitBrain
 from replication.report.documents.model import Bullets, Chart, Table, lines_of, plain_text
 from replication.report.documents.series import Series
 from replication.report.pages import rows
 from replication.report.pages.conflict_report import conflict_blocks
 from replication.report.pages.explanations import explain_figures
 from replication.report.pages.failover_report import failover_blocks
+from replication.report.pages.failover_steps import describe_split_brain
 from tests.support.findings_sample import leader_crash
 
 SECOND_NS = 1_000_000_000
+
+
+@pytest.mark.parametrize(
+    ("lost", "lower_bounds", "words"),
+    [
+        (33, [], "and lost 33 of them"),
+        (33, ["lost_count"], "and lost at least 33 of them"),
+        (0, ["lost_count"], "the reads don't show whether they survived"),
+    ],
+)
+def test_the_losses_of_a_split_brain_are_exact_only_if_they_are_known(lost, lower_bounds, words):
+    split = SplitBrain("n1", 1, "n2", 2, 0, SECOND_NS, 36, 5, lost, lower_bounds=lower_bounds)
+    assert words in describe_split_brain(leader_crash().sides["leader"], split)
 
 
 def run_with_losses(*, is_exact=True):

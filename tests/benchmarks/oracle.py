@@ -52,10 +52,10 @@ def compare_seeds(seeds: list[int], jobs: int) -> Iterator[list[Comparison]]:
 
 def print_table(grades: dict[str, Counter[Grade]], above_zero: Counter[str]) -> None:
     """Print the counts of each metric. The last column shows how often it measured anything."""
-    print(f"\n{'metric':28}" + "".join(f"{title:>8}" for title in (*Grade, "above 0")))
+    print(f"\n{'metric':34}" + "".join(f"{title:>8}" for title in (*Grade, "above 0")))
     for metric, counts in sorted(grades.items()):
         row = [*(counts[grade] for grade in Grade), above_zero[metric]]
-        print(f"{metric:28}" + "".join(f"{count:8}" for count in row))
+        print(f"{metric:34}" + "".join(f"{count:8}" for count in row))
 
 
 def count_losses(comparisons: list[Comparison]) -> Counter[str]:

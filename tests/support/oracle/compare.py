@@ -1,27 +1,31 @@
 """Compares the figures of a run with the truth. Only this file of the oracle uses the analysis."""
 
 import tomllib
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from math import inf
 
 from replication.analysis.analyse import analyse
+from replication.analysis.findings import SideFindings
 from replication.analysis.metrics.lookup import is_lower_bound, metric_value
+from replication.history import History
 from replication.plan.metrics import unit_ns
+from replication.plan.quantity import LowerBound
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from tests.support.oracle.conflicts import conflict_truths
 from tests.support.oracle.convergence import convergence_truths
 from tests.support.oracle.data import data_truths
 from tests.support.oracle.failovers import failover_truths
-from tests.support.oracle.losses import loss_truths
+from tests.support.oracle.losses import loss_truths, loss_truths_from_reads
 from tests.support.oracle.outages import outage_truths
 from tests.support.oracle.replicas import replica_truths
 from tests.support.oracle.requests import request_truths
 from tests.support.oracle.run import Run, observe
 from tests.support.oracle.scenarios import draw_scenario, load_cases, to_toml
 from tests.support.oracle.truth import MS, Grade, Truth
-from tests.support.oracle.updates import update_truths
+from tests.support.oracle.updates import has_native_updates, update_truths
 
+FROM_READS, FORGETFUL = "from reads", "forgetful"
 SOURCES = (
     request_truths,
     outage_truths,
@@ -82,6 +86,39 @@ def compare_run(run: Run) -> list[Comparison]:
             if value is not None:
                 value = float(value) * (unit_ns(metric) or 1)
             comparisons.append(Comparison(metric, value, is_lower_bound(findings, metric), truth))
+    for variant, history in histories_without_reports(run).items():
+        comparisons += compare_losses_from_reads(run, analyse(history), variant)
+    return comparisons
+
+
+def histories_without_reports(run: Run) -> dict[str, History]:
+    """Return the history as a database would give it, which reports only its roles.
+
+    If the run has a wipe, a second history calls it a crash. That makes the protocol one that
+    forgets its data in a restart.
+    """
+    if has_native_updates(run):
+        return {}
+    roles = [event for event in run.history.events if event.name == "role_changed"]
+    history = replace(run.history, version_graph=None, events=roles)
+    histories = {FROM_READS: history}
+    if any(fault.kind == "wipe" for fault in history.faults):
+        crashes = [replace(f, kind="kill") if f.kind == "wipe" else f for f in history.faults]
+        histories[FORGETFUL] = replace(history, faults=crashes)
+    return histories
+
+
+def compare_losses_from_reads(run: Run, findings: SideFindings, variant: str) -> list[Comparison]:
+    """Compare the losses and the durability of one of ``histories_without_reports``."""
+    names = "lost-writes", "lost-updates", "unexplained-losses"
+    values = {name: metric_value(findings, name) for name in names}
+    values["all-losses"] = sum(value or 0 for value in values.values())
+    for verdict in ("valid", "violated"):
+        values[f"durability-{verdict}"] = float(findings.findings["durability"].verdict == verdict)
+    comparisons = []
+    for name, truth in loss_truths_from_reads(run).items():
+        is_bound = isinstance(values[name], LowerBound)
+        comparisons.append(Comparison(f"{name} ({variant})", values[name], is_bound, truth))
     return comparisons
 
 

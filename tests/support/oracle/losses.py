@@ -2,9 +2,10 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable
+from dataclasses import replace
 from math import inf
 
-from replication.history import Operation
+from replication.history import Operation, OperationKind
 from tests.support.oracle.cores import Version
 from tests.support.oracle.run import Run, end_ns
 from tests.support.oracle.stores import Change
@@ -15,11 +16,8 @@ from tests.support.oracle.updates import has_native_updates
 _MISSING = {"counter": "lost-increments", "set": "lost-elements", "append": "lost-elements"}
 
 
-def loss_truths(run: Run) -> Truths:
-    """Count the losses.
-
-    A count is a range only if the replicas differ after the final reads, or if a dot was reused.
-    """
+def _count_losses(run: Run) -> dict[str, Truth]:
+    """A count is a range only if the replicas differ after the final reads, or a dot was reused."""
     losses = Losses(run)
     low: Counter[str] = Counter()
     high: Counter[str] = Counter()
@@ -33,19 +31,46 @@ def loss_truths(run: Run) -> Truths:
         for name in counts[0]:
             low[name] += min(each[name] for each in counts)
             high[name] += max(each[name] for each in counts)
-    truths = dict.fromkeys(["lost-writes", "lost-updates"], ABSENT)
-    if not losses.is_native:
-        truths["lost-writes"] = Truth(low["lost-writes"], high["lost-writes"])
-    if run.history.read_modify_write and not losses.is_native:
-        truths["lost-updates"] = Truth(low["lost-updates"], high["lost-updates"])
+    return defaultdict(lambda: Truth(0, 0), {name: Truth(low[name], high[name]) for name in low})
+
+
+def loss_truths(run: Run) -> Truths:
+    counts = _count_losses(run)
+    truths = dict.fromkeys(["lost-writes", "lost-updates", "unexplained-losses"], ABSENT)
+    if not has_native_updates(run):
+        truths["lost-writes"] = counts["lost-writes"]
+        if run.history.read_modify_write:
+            truths["lost-updates"] = counts["lost-updates"]
     name, total = _MISSING.get(run.history.workload), len(run.acknowledged)
     if name and total:
-        truths[name] = Truth(low[name], high[name])
-        truths[f"{name}-share"] = Truth(low[name] / total, high[name] / total)
-        if losses.is_native:
+        truths[name] = counts[name]
+        truths[f"{name}-share"] = Truth(counts[name].low / total, counts[name].high / total)
+        if has_native_updates(run):
             # The store dropped each missing update. A lost removal counts too.
-            most = high[name] + sum(write.is_removal for write in run.acknowledged)
-            truths["lost-writes"] = Truth(low[name], most, bound_max=most)
+            most = counts[name].high + sum(write.is_removal for write in run.acknowledged)
+            truths["lost-writes"] = Truth(counts[name].low, most, bound_max=most)
+    return truths
+
+
+def loss_truths_from_reads(run: Run) -> Truths:
+    """Return what an analysis may say that lacks the nodes' reports. A verdict counts as 0 or 1.
+
+    The counts may be lower bounds. But the final reads show every missing update, unless a delete
+    hides it: these must all be counted, and durability must not pass if the store dropped one.
+    """
+    counts = _count_losses(run)
+    writes, updates = counts["lost-writes"], counts["lost-updates"]
+    truths = {
+        "lost-writes": replace(writes, bound_max=writes.high),
+        "lost-updates": ABSENT,
+        "durability-violated": Truth(0, min(1, writes.high)),
+    }
+    if run.history.read_modify_write:
+        truths["lost-updates"] = replace(updates, bound_max=updates.high)
+    has_deletes = any(write.kind is OperationKind.DELETE for write in run.writes.values())
+    if run.history.read_modify_write and not has_deletes:
+        truths["all-losses"] = Truth(counts["missing-updates"].low, writes.high + updates.high)
+        truths["durability-valid"] = Truth(0, 0 if counts["dropped-updates"].low else 1)
     return truths
 
 
@@ -85,7 +110,10 @@ class Losses:
             included = self._counted_increments(graph.key, finals, updates)
         else:
             included = reachable(self._kept_or_reset(graph, finals), self._had_read)
+        missing = (acknowledged & self._had_read.keys()) - included
         return {
+            "missing-updates": len(missing),
+            "dropped-updates": len(missing & lost),
             "lost-writes": len(lost & acknowledged),
             "lost-updates": len(updates - included),
             "lost-elements": len(acknowledged - included),

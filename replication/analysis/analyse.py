@@ -23,7 +23,7 @@ from replication.analysis.findings import (
     RunFindings,
     SideFindings,
 )
-from replication.analysis.headline.compose import build_headline
+from replication.analysis.headline.compose import build_answer
 from replication.analysis.metrics.applied_updates import report_applied_updates
 from replication.analysis.metrics.atomicity import with_atomicity
 from replication.analysis.metrics.background import (
@@ -41,6 +41,7 @@ from replication.analysis.metrics.conflicts import build_conflict_report
 from replication.analysis.metrics.consensus import measure_consensus
 from replication.analysis.metrics.failover import failovers
 from replication.analysis.metrics.fault_impacts import fault_impacts
+from replication.analysis.metrics.impact import fault_group_impacts, run_impact
 from replication.analysis.metrics.latency import (
     availability,
     driver_lag_fraction,
@@ -150,6 +151,8 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         windows=fault_windows(view),
         schedule=scheduled_faults(view),
         phases=phases,
+        impact=run_impact(view, phases),
+        fault_groups=fault_group_impacts(view, phases),
         fault_impacts=fault_impacts(view, failover_reports),
         conflict_outcomes=conflict_outcomes(view, phases),
         slow_request_ns=history.slow_request_ns,
@@ -318,7 +321,7 @@ def combine_sides(header: RunHeader, sides: dict[str, SideFindings]) -> RunFindi
         verdict=overall_verdict(header.expectations, expectations, sides),
         again=header.again,
         folder=header.folder,
-        answer=build_headline(header.answer, sides, header.measures),
+        answer=build_answer(header.answer, sides),
         answer_form=header.answer,
         remark=header.remark,
         measures=list(header.measures),

@@ -17,7 +17,7 @@ from replication.analysis.records.data import (
     ReplicationLag,
     Staleness,
 )
-from replication.analysis.records.impacts import ConflictCount, FaultImpact
+from replication.analysis.records.impacts import ConflictCount, FaultImpact, Impact
 from replication.analysis.records.phases import RunPhase
 from replication.analysis.records.requests import RequestCharts
 from replication.analysis.records.service import (
@@ -104,7 +104,11 @@ class SideFindings:
     schedule: list[ScheduledFault] = field(default_factory=list, kw_only=True)
     # The requests of each phase; empty if the load had steps or slices.
     phases: list[RunPhase] = field(default_factory=list, kw_only=True)
-    # The downtime, loss and recovery of each fault.
+    # The failed and slow requests of the run; None in the findings of earlier releases.
+    impact: Impact | None = field(default=None, kw_only=True)
+    # The same for each group of faults that overlap or repeat; empty without phases.
+    fault_groups: list[Impact] = field(default_factory=list, kw_only=True)
+    # The outages, loss and recovery of each fault.
     fault_impacts: list[FaultImpact] = field(default_factory=list, kw_only=True)
     # What became of concurrent writes, by ``ConflictOutcome``; without what was not measured.
     conflict_outcomes: dict[str, ConflictCount] = field(default_factory=dict, kw_only=True)
@@ -249,8 +253,8 @@ class RunFindings:
     verdict: Verdict  # worst verdict among the expectations and the checks of guarantees
     again: str  # the command that reproduces the run
     folder: str | None = None
-    answer: str = ""  # headline that answers the scenario's question in a sentence or two
-    answer_form: str = ""  # template of the headline, with placeholders for the metrics
+    answer: str = ""  # the answer template's text, or the failed requests, outage and lost data
+    answer_form: str = ""  # the scenario's answer template, with placeholders for the metrics
     remark: str = ""  # the texts of the scenario's notes, joined
     measures: list[str] = field(default_factory=list)  # names of the scenario's main metrics
     metric_definitions: int = 1  # version of the metric definitions; compare only equal versions

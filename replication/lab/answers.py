@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 from replication.analysis.analyse import judge, known_checks
 from replication.analysis.findings import SideFindings, Verdict
 from replication.analysis.metrics.lookup import (
+    AT_LEAST,
     NO_OUTAGE,
     format_metric,
     is_request_latency,
@@ -46,7 +47,7 @@ from replication.lab.legacy.releases import (
 from replication.plan.load import load_scenario, split_variant
 from replication.plan.metrics import find_metric, is_fraction, metric_label, unit_ns
 from replication.plan.plan import Plan
-from replication.plan.quantity import with_refused_share
+from replication.plan.quantity import BelowRange, with_refused_share
 from replication.plan.units import (
     NUMBER,
     format_for_message,
@@ -208,6 +209,9 @@ def _check_measurement(question: Question, answer: object, run: _Run) -> str | N
     if value is not None and is_request_latency(side, name):
         # The remarks on timeouts and refused requests are optional.
         accepted += (format_metric(name, v) for v in (with_refused_share(value, 0), float(value)))
+    if isinstance(value, BelowRange):
+        # The words before the length of an unproven outage are optional.
+        accepted.append(format_metric(name, value.limit))
     if run.release <= UNBOUNDED_TURNS_RELEASE:
         # Those releases gave the downtime three digits, like every other duration.
         earlier = value_without_timeouts(name, side, history)
@@ -239,6 +243,7 @@ def _check_measurement(question: Question, answer: object, run: _Run) -> str | N
 def _normalize_number(value: object) -> str:
     """Return an answer without spaces and thousands separators, and with a decimal point."""
     text = re.sub(r"[\s_]", "", str(value)).casefold()
+    text = re.sub("^(≥|>=?)", AT_LEAST.replace(" ", ""), text)
     if match := re.fullmatch(rf"(\D*)({NUMBER})(\D*)", text):
         with suppress(ValueError):
             return f"{match[1]}{parse_number(match[2], is_small_unit=True)}{match[3]}"

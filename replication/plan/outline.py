@@ -49,7 +49,7 @@ _DISKS = {
 
 
 def outline_setup(plan: Plan) -> str:
-    """Return the cluster and the load: "5 nodes in 3 regions, 50 requests/s, 40 % writes, …"."""
+    """Return the cluster and the load: "5 nodes in 3 regions, 50 operations/s, 40 % writes, …"."""
     parts = [pluralize(len(plan.nodes), "node")]
     regions = len({*plan.regions[: len(plan.nodes)]})
     if regions > 1:
@@ -57,7 +57,7 @@ def outline_setup(plan: Plan) -> str:
     workload = plan.workload
     if isinstance(workload, GeneratedWorkload):
         if isinstance(workload.arrival, OpenArrival):
-            parts.append(f"{workload.arrival.rate_per_s:,g} requests/s")
+            parts.append(f"{workload.arrival.rate_per_s:,g} operations/s")
         elif isinstance(workload.arrival, ClosedArrival):
             parts.append(f"{pluralize(len(plan.clients), 'client')} in a closed loop")
         writes = sum(share for kind, share in workload.mix if OperationKind(kind).is_write)

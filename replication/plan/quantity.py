@@ -32,7 +32,10 @@ class LowerBound(Qualified):
 
 
 class BelowRange(Qualified):
-    """A rate below the lowest that a run tried. It counts as 0, and is shown with that limit."""
+    """A value that counts as 0, but is shown with the limit below which the run cannot resolve it.
+
+    It is a rate below the lowest that the run tried, or an outage that the run does not prove.
+    """
 
     limit: float = 0
 
@@ -72,8 +75,8 @@ def bounded_median(values: Iterable[float]) -> float:
     """Return the median, as a ``LowerBound`` if the true values could be higher."""
     known = [*values]
     middle = float(median(known))
-    if not middle and (limits := [each.limit for each in known if isinstance(each, BelowRange)]):
-        return BelowRange.of(max(limits))
+    if not middle and (unresolved := _highest_unresolved(known)) is not None:
+        return unresolved
     if median(map(upper_limit, known)) != middle:
         middle = LowerBound(middle)
     return with_refused_share(middle, median(map(refused_share, known)))
@@ -82,8 +85,15 @@ def bounded_median(values: Iterable[float]) -> float:
 def bounded_max(values: Iterable[float]) -> float:
     """Return the maximum, as a ``LowerBound`` if any value is one."""
     known = [*values]
+    if max(map(upper_limit, known)) == 0 and (unresolved := _highest_unresolved(known)) is not None:
+        return unresolved
     highest = LowerBound(max(known)) if max(map(upper_limit, known)) == inf else max(known)
     return with_refused_share(highest, max(map(refused_share, known)))
+
+
+def _highest_unresolved(values: Iterable[float]) -> BelowRange | None:
+    unresolved = [value for value in values if isinstance(value, BelowRange)]
+    return max(unresolved, key=lambda value: value.limit, default=None)
 
 
 @dataclass(frozen=True, slots=True)

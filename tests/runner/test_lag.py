@@ -19,7 +19,7 @@ from replication.plan.model import Expectation
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.report.documents.series import Series
-from replication.report.pages.rows import headline_rows
+from replication.report.pages.impact_table import impact_rows
 from replication.runner.lag import progress_key_stride, replication_lag_samples
 from replication.simulation.execute import simulate
 from tests.support.harness import short_runs
@@ -131,7 +131,7 @@ def test_lost_writes_are_censored_and_shown_as_a_lower_bound() -> None:
     ]
     assert len(history.replication_lag.censored_ns) == sum(map(len, dropped)) > 0
     side = analyse(history)
-    [row, *_] = headline_rows([Series.of([side])], ["replication-lag-max"])
+    [row, *_] = impact_rows([Series.of([side])], ["replication-lag-max"])
     assert row.cells[0][0].text.startswith("at least ")
     limit = Expectation("expect[1]", Family.LEADER, measure="replication-lag-max", below=60_000)
     results = judge([limit, replace(limit, below=100)], {"leader": side})
@@ -148,7 +148,7 @@ def test_measuring_changes_nothing_and_unmeasured_lag_is_not_zero(backend: str) 
     side = analyse(unmeasured)
     assert metric_value(side, "replication-lag-max") is None
     assert (
-        headline_rows([Series.of([side])], ["replication-lag-max"])[0].cells[0][0].text
+        impact_rows([Series.of([side])], ["replication-lag-max"])[0].cells[0][0].text
         == "not observable"
     )
 

@@ -19,6 +19,10 @@ class Request:
     def is_write(self) -> bool:
         return self.operation.kind.is_write
 
+    @property
+    def has_failed(self) -> bool:
+        return self.operation.outcome is not Outcome.OK and not self.operation.is_refused_conflict
+
 
 def recount(history: History) -> list[Request]:
     """Return the measured requests."""

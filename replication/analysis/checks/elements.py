@@ -321,6 +321,7 @@ def _check_elements(view: View) -> Finding:
         addition.complete_ns is None for result in by_key.values() for addition, _ in result.lost
     )
     counts["lost"] -= counts["lost_unacknowledged"]
+    counts["otherwise_wrong"] = violations - counts["lost"]
     witnesses = [
         witness
         for key, result in by_key.items()

@@ -1,1 +1,1 @@
-"""Builds a run's headline: the sentences at the top of a report that state the main result."""
+"""Words a run's result: its one-line answer, and the headline above its impact table."""

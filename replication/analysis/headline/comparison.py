@@ -1,4 +1,4 @@
-"""States one metric for all systems: "Longest write outage: Raft 465 ms, Dynamo none."."""
+"""States one metric for all systems: "Acknowledged writes lost: Raft 0, Dynamo 3."."""
 
 from collections.abc import Sequence
 
@@ -17,12 +17,11 @@ from replication.analysis.worst_run import with_frequency
 from replication.plan.metrics import Metric, PreferredDirection, Unit
 from replication.wording.phrases import upper_first
 
+NOT_MEASURED = "not measured"
 NOT_RECOVERED = "not recovered"
 _TOTALS = {
     "lost-writes": "acknowledged-writes",
     "money-left": "money-at-start",
-    "unserved-reads": "requested-reads",
-    "unserved-writes": "requested-writes",
 }
 _LISTED_MAX = 4  # of more systems or variants, a sentence has the lowest and the highest value
 
@@ -56,7 +55,7 @@ def _describe_value(metric: Metric, side: SideFindings) -> str:
     """Return the value; of several seeds the median, but the worst run of an anomaly."""
     value = metric_value(side, metric.path)
     if value is None:
-        return "not measured"
+        return "unknown" if metric.is_outage else NOT_MEASURED
     text = format_metric(metric.path, value)
     if worst := find_worst_run(metric.path, values_per_seed(side, metric.path), side):
         runs = [run for run in runs_of(side) if metric_value(run, metric.path) is not None]
@@ -71,8 +70,6 @@ def _describe_value(metric: Metric, side: SideFindings) -> str:
 def _describe_total(metric: Metric, side: SideFindings) -> str:
     """Return " of 538" for a count that says little without its total."""
     path = _TOTALS.get(metric.name)
-    if metric.path.startswith("phases.") and metric.path.endswith(".failed"):
-        path = metric.path.removesuffix("failed") + "count"
     if path is None or (total := metric_value(side, path)) is None:
         return ""
     return f" of {format_metric(path, total)}"

@@ -1,7 +1,6 @@
-"""Builds the headline of a run: one figure for all systems, or the scenario's answer template.
+"""Builds the sentences that go with a run's impact table: its headline, and its one-line answer.
 
-Both are followed by broken guarantees and lost writes, and by why the run was inconclusive. The
-summary's tables have everything else.
+Both have the scenario's answer template, broken guarantees, and why the run was inconclusive.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -9,40 +8,53 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from replication.analysis.checks import convergence
 from replication.analysis.findings import SideFindings, Verdict
 from replication.analysis.headline.comparison import compare_sides
-from replication.analysis.headline.figure import choose_figure
+from replication.analysis.headline.impact import impact_sentences
 from replication.analysis.headline.sentences import metrics_in
 from replication.analysis.headline.template import applicable_sentences, fill_template
 from replication.analysis.metrics.anomalies import catalogued, has_occurred
 from replication.analysis.metrics.lookup import metric_value
+from replication.plan.metrics import Metric
 from replication.wording.amounts import format_rate
 from replication.wording.phrases import join_names
 
 BUSY_MACHINE_WARNING = "This machine was too busy: latencies and success rates are unreliable."
 CONTROL_RUN_PREFIX = "Control run, without faults:"
 _NAMES_MAX = 3  # of checks or of variants
-_ALWAYS_STATED = catalogued("lost-writes"), catalogued("split-brains")
+_LOST_WRITES, _SPLIT_BRAINS = catalogued("lost-writes"), catalogued("split-brains")
 
 
-def build_headline(
-    template: str, sides: Mapping[str, SideFindings], measures: Sequence[str] = ()
+def build_answer(template: str, sides: Mapping[str, SideFindings]) -> str:
+    """Return the result in one line, for readers without the table; "" if there is none.
+
+    Without a template, it gives the failed requests, the outage and the lost data.
+    """
+    if template:
+        return build_headline(template, sides)
+    finished = [side for side in sides.values() if not side.problems]
+    return _compose([*impact_sentences(finished)], [_LOST_WRITES], sides)
+
+
+def build_headline(template: str, sides: Mapping[str, SideFindings]) -> str:
+    """Return the sentences above the impact table, or "" if the table says it all."""
+    if not template:
+        return _compose([], [_LOST_WRITES], sides)
+    finished = [side for side in sides.values() if not side.problems]
+    form = applicable_sentences(template, finished)
+    return _compose(fill_template(form, finished), metrics_in(form), sides)
+
+
+def _compose(
+    results: Sequence[str], stated: Sequence[Metric], sides: Mapping[str, SideFindings]
 ) -> str:
-    """Return the sentences that state a run's main result, or "" if there is nothing to state.
+    """Add to the ``results`` what the reader must know, unless it is one of the ``stated`` metrics.
 
-    If a system failed to run, the headline begins with its error. Of its results, the headline has
-    only broken guarantees and lost writes, because the failure may have caused the others.
+    If a system failed to run, the text begins with its error. Of its results, the text has only
+    broken guarantees and lost writes, because the failure may have caused the others.
     """
     failed = [side for side in sides.values() if side.problems]
     finished = [side for side in sides.values() if not side.problems]
-    sentences = [*map(_describe_failure, failed)]
-    stated = []
-    if template:
-        form = applicable_sentences(template, finished)
-        sentences += fill_template(form, finished)
-        stated = metrics_in(form)
-    elif figure := choose_figure(finished, measures):
-        sentences.append(compare_sides(figure, finished))
-        stated = [figure]
-    for metric in _ALWAYS_STATED:
+    sentences = [*map(_describe_failure, failed), *results]
+    for metric in (_LOST_WRITES, _SPLIT_BRAINS):
         if has_occurred(metric, failed if metric in stated else sides.values()):
             sentences.append(compare_sides(metric, [*sides.values()]))
     titles: dict[str, list[str]] = {}

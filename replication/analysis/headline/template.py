@@ -11,6 +11,7 @@ from itertools import pairwise
 from replication.analysis.findings import SideFindings, Verdict
 from replication.analysis.headline.comparison import describe_outage, describe_rare_harm
 from replication.analysis.headline.counts import count_in_sentence, qualify_as_seen
+from replication.analysis.headline.impact import request_kinds, state_affected
 from replication.analysis.headline.sentences import (
     Clause,
     Placeholder,
@@ -43,10 +44,17 @@ _TIMES = {1: "once", 2: "twice"}
 
 
 def fill_template(form: Sequence[Sentence], sides: Sequence[SideFindings]) -> list[str]:
-    """Return the sentences with the values of the ``sides``."""
+    """Return the sentences with the values of the ``sides``.
+
+    An outage misses a fault that fails only some requests, so the failed requests follow it.
+    """
     sentences: list[str] = []
     for sentence in form:
         sentences += _fill_sentence(sentence, sides)
+    with_outage = {f"{metric.operation}s" for metric in metrics_in(form) if metric.is_outage}
+    for kind in request_kinds(sides):
+        if kind in with_outage:
+            sentences.append(state_affected(kind, "failed", sides))
     return _with_pronouns(sentences, sides[0].title) if len(sides) == 1 else sentences
 
 
@@ -98,7 +106,7 @@ def _fill_sentence(sentence: Sentence, sides: Collection[SideFindings]) -> Itera
     unaffected = [
         side
         for side in sides
-        if outages and all(metric_value(side, outage.name) == 0 for outage in outages)
+        if outages and all(_had_no_outage(side, outage) for outage in outages)
     ]
     omitted = unaffected if outages == metrics else []
     subjects = [side for side in sides if not any(side is other for other in omitted)]
@@ -112,6 +120,11 @@ def _fill_sentence(sentence: Sentence, sides: Collection[SideFindings]) -> Itera
         # A system's name, such as "etcd", keeps its case.
         yield text if text.startswith(tuple(side.title for side in sides)) else upper_first(text)
     yield from (_describe_no_outage(side, outages) for side in unaffected)
+
+
+def _had_no_outage(side: SideFindings, outage: Metric) -> bool:
+    value = metric_value(side, outage.name)
+    return value is not None and is_no_outage(outage.name, value)
 
 
 def _describe_no_outage(side: SideFindings, outages: Sequence[Metric]) -> str:

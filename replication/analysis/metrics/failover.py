@@ -276,7 +276,7 @@ def _build_failover_report(view: View, case: _FaultContext, elected: RoleChange 
         report.terms = counts.terms
         _record_old_leader(view, case, case.leader, report)
         report.old_leader = case.leader
-        report.took_the_majority = not fault.sides and case.leader not in fault.nodes
+        report.took_the_majority = _took_only_the_majority(view, case, elected)
         report.handed_over = _was_leadership_transfer(view, detected)
         if disables_nodes(fault) and not _was_leader_silent_before_fault(view, case):
             affected = affected_nodes(view, case.window)
@@ -285,6 +285,19 @@ def _build_failover_report(view: View, case: _FaultContext, elected: RoleChange 
     _mark_cut_off_steps(view, case, report, recovery)
     report.picture = diagrams.failover_diagram(view, case.at_ns, case.until_ns, report.steps)
     return report
+
+
+def _took_only_the_majority(view: View, case: _FaultContext, elected: RoleChange | None) -> bool:
+    """Return whether no fault hit the leader itself, until it was replaced or this fault ended."""
+    window = case.window
+    if window.fault.sides or case.leader in window.fault.nodes:
+        return False
+    until_ns = window.end_ns if elected is None else min(window.end_ns, elected.at_ns)
+    for other in view.faults:
+        hits_leader = disables_nodes(other.fault) and case.leader in other.fault.nodes
+        if hits_leader and other.overlaps(case.at_ns, until_ns):
+            return False
+    return True
 
 
 def _detection_event(view: View, case: _FaultContext) -> NodeEvent | None:
@@ -397,6 +410,7 @@ def _record_outages(view: View, case: _FaultContext, report: Failover) -> None:
         if found is not None:
             setattr(report, name, found.longest_ns or 0)
             setattr(report, f"{kind}_longest_possible_ns", found.longest_possible_ns)
+            setattr(report, f"{kind}_failed_gap_ns", found.longest_failed_gap_ns)
             if found.is_open:
                 report.lower_bounds.append(name)
             if found.has_no_bound:

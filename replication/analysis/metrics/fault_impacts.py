@@ -1,4 +1,4 @@
-"""The downtime, the lost writes and the recovery of each single fault."""
+"""The outages, the lost writes and the recovery of each single fault."""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -45,6 +45,7 @@ def _record_outages(view: View, window: FaultWindow, impact: FaultImpact) -> Non
         if whole_run := view.cached(load_outages).get(f"{kind}s"):
             outages = whole_run.overlapping(window.start_ns, window.end_ns)
             setattr(impact, f"{kind}_outage_ns", outages.longest_ns)
+            setattr(impact, f"{kind}_failed_gap_ns", outages.longest_failed_gap_ns)
             if outages.is_open:
                 impact.lower_bounds.append(f"{kind}_outage_ns")
 

@@ -258,6 +258,7 @@ def _read_and_write_availability(
         if found := outages.get(f"{operation}s"):
             group.longest_outage_ns = found.longest_ns
             group.longest_possible_ns = found.longest_possible_ns
+            group.longest_failed_gap_ns = found.longest_failed_gap_ns
             group.outage_start_ns = found.longest.start_ns if found.longest else None
             group.outage_resolution_ns = found.resolution_ns
             group.lower_bounds = ["longest_outage_ns"] if found.is_open else []

@@ -56,6 +56,7 @@ from replication.wording.suggestions import closest_name
 COUNT, MAXIMUM = "count", "*"
 NO_OUTAGE = "no outage"
 AT_LEAST = "at least"
+UP_TO = "up to"  # the length of a gap of failed requests that is no proven outage
 NONE_SEEN = "none seen"
 REFUSED_SHARE_MAX = 0.01  # a latency that leaves out more requests says so
 _NUMBERS = (int, float, bool)
@@ -216,14 +217,15 @@ def is_request_latency(side: SideFindings, name: str) -> bool:
 
 
 def with_companions(names: Sequence[str], sides: Collection[SideFindings]) -> list[str]:
-    """Return the metrics, each followed by its companion if that is above 0 for any side."""
+    """Return the metrics, each followed by its companion if any side has that."""
     result = []
     for name in names:
         result.append(name)
         metric = find_metric(name)
         if metric is None or not metric.companion or metric.companion in names:
             continue
-        if metric.name == name and any(metric_value(side, metric.companion) for side in sides):
+        values = [metric_value(side, metric.companion) for side in sides]
+        if metric.name == name and any(value is not None for value in values):
             result.append(metric.companion)
     return [*dict.fromkeys(result)]
 
@@ -285,12 +287,13 @@ def _select_child(parent: Any, part: str) -> Any:
     if name is None or name in getattr(parent, "unmeasured", ()):
         return None
     value = getattr(parent, name)
+    divisor = 1 if name == part else 1e6
     if name != part and value is not None:
-        value /= 1e6
+        value /= divisor
     if name in getattr(parent, "lower_bounds", ()):
         value = LowerBound(value)
     if limit := getattr(parent, "upper_bounds", {}).get(name):
-        value = BelowRange.of(limit)
+        value = BelowRange.of(limit / divisor)
     if name.endswith("_ms") and value is not None:
         value = with_refused_share(value, getattr(parent, "refused_share", None) or 0)
     return value
@@ -324,7 +327,8 @@ _FORMATTERS: Mapping[Unit, Callable[[float, int | None], str]] = {
 def is_no_outage(name: str, value: float) -> bool:
     """Return whether a metric is the length of an outage, and ``value`` is exactly 0."""
     metric = find_metric(name)
-    return metric is not None and metric.is_outage and upper_limit(value) == 0
+    is_zero = upper_limit(value) == 0 and not isinstance(value, BelowRange)
+    return metric is not None and metric.is_outage and is_zero
 
 
 def format_metric(name: str, value: float | None, digits: int | None = None) -> str:
@@ -342,7 +346,8 @@ def format_metric(name: str, value: float | None, digits: int | None = None) -> 
     if isinstance(value, LowerBound):
         return f"{AT_LEAST} {format_metric(name, float(value), amounts.DIGITS)}"
     if isinstance(value, BelowRange):
-        return f"below {format_metric(name, value.limit, amounts.DIGITS)}"
+        preposition = UP_TO if unit_ns(name) else "below"
+        return f"{preposition} {format_metric(name, value.limit, amounts.DIGITS)}"
     if is_no_outage(name, value):
         return NO_OUTAGE
     metric = find_metric(name)

@@ -18,6 +18,8 @@ there was one, so that it does not depend on when the next request happened to a
 were waiting already, it begins with the last served one. If the workload ends first, the outage is
 *open*, and its duration is a lower bound.
 
+A write that an isolated leader acknowledged, and that was rolled back, was not served.
+
 A run cannot rule out an outage in a gap without a proof, or in an *unobserved* interval: a fault,
 an overlap of faults, a failover or an outage of the other kind, in which no request was served, or
 whose second half lies in a gap. Such an outage may have lasted until the next served request.
@@ -29,9 +31,11 @@ from itertools import combinations_with_replacement
 
 import numpy as np
 
+from replication.analysis.findings import METRIC_DEFINITIONS
 from replication.analysis.metrics.healings import first_return_ns, stops_nodes
 from replication.analysis.metrics.leadership import affected_nodes, disables_nodes, role_history
 from replication.analysis.metrics.normal_latency import NORMAL_LATENCY_FACTOR, normal_latency_ns
+from replication.analysis.metrics.rollbacks import rolled_back_mask
 from replication.analysis.metrics.service import answered_mask
 from replication.checker.view import FaultWindow, Mask, Times, View
 from replication.plan.fault_kinds import fault_spec
@@ -41,6 +45,7 @@ RESOLUTION_ARRIVALS = 4
 NEIGHBOURS = 30  # on each side of an interval
 UNSERVED_FRACTION_MAX = 0.75  # so 41 unserved requests in a row are always an outage
 COINCIDENCE_MAX = 1e-5
+GAP_FAILURES_MIN = 2  # one failed request between two served ones is no gap of failures
 _LEVELS_WITHOUT_LEADER = ("local", "one", "local-one")
 
 
@@ -50,6 +55,7 @@ class Outage:
     end_ns: int
     is_open: bool = False  # it had not ended when the workload did
     served_ns: int = 0  # of an unobserved interval: when service was next seen
+    failures: int = 0  # of a gap without a proof: the requests that failed in it
 
     @property
     def duration_ns(self) -> int:
@@ -83,6 +89,12 @@ class Outages:
         return max((max(o.end_ns, o.served_ns) - o.start_ns for o in possible), default=0)
 
     @property
+    def longest_failed_gap_ns(self) -> int:
+        """The longest gap of failed requests that is no proven outage; 0 if there is none."""
+        gaps = [gap for gap in self.unproven if gap.failures >= GAP_FAILURES_MIN]
+        return max((gap.duration_ns for gap in gaps), default=0)
+
+    @property
     def has_no_bound(self) -> bool:
         """Whether the run gives neither the longest outage nor a limit for it."""
         return self.longest_ns is None and any(
@@ -103,26 +115,27 @@ class Outages:
 
 
 def find_outages(
-    view: View, selected: Mask, start_ns: int, end_ns: int, *, weighs_faults: bool = True
+    view: View, selected: Mask, start_ns: int, end_ns: int, *, definitions: int = METRIC_DEFINITIONS
 ) -> dict[str, Outages]:
     """Return the outages of the "reads" and "writes" among the ``selected`` requests.
 
-    The result covers one interval, and lacks a kind of which there are no requests. Without
-    ``weighs_faults``, the proofs are those of ``metric_definitions`` 6, which labs need.
+    The result covers one interval, and lacks a kind of which there are no requests. Labs need the
+    earlier ``definitions``: version 7 counts rolled-back writes as served, and the proofs of
+    version 6 also ignore the faults.
     """
     if not selected.any():
         return {}
-    total, _ = _OutageDetector(view, selected, start_ns, end_ns, weighs_faults).find_gaps(total=[])
+    total, _ = _OutageDetector(view, selected, start_ns, end_ns, definitions).find_gaps(total=[])
     is_write = view.columns.write
     detectors = {
-        kind: _OutageDetector(view, selected & among, start_ns, end_ns, weighs_faults)
+        kind: _OutageDetector(view, selected & among, start_ns, end_ns, definitions)
         for kind, among in (("reads", ~is_write), ("writes", is_write))
         if (selected & among).any()
     }
     gaps = {kind: detector.find_gaps(total) for kind, detector in detectors.items()}
     outages = [outage for proven, _ in gaps.values() for outage in proven]
     faults = view.faults
-    if weighs_faults:
+    if definitions >= 7:
         faults = [replace(window, end_ns=first_return_ns(view, window)) for window in faults]
     suspects = [*_fault_intervals(faults), *view.cached(_failover_intervals), *outages]
     found = {}
@@ -175,13 +188,13 @@ class _OutageDetector:
     """A selection of requests, sorted by scheduled start time, in which outages are searched."""
 
     def __init__(
-        self, view: View, selected: Mask, start_ns: int, end_ns: int, weighs_faults: bool
+        self, view: View, selected: Mask, start_ns: int, end_ns: int, definitions: int
     ) -> None:
         columns = view.columns
         order = np.flatnonzero(selected)
         order = order[np.argsort(columns.intended[order], kind="stable")]
         self._view, self._order = view, order
-        self._faults = view.faults if weighs_faults else []
+        self._faults = view.faults if definitions >= 7 else []
         self._start_ns, self._end_ns = start_ns, end_ns
         self._due = columns.intended[order]
         self._normal_ns = view.cached(normal_latency_ns)[order]
@@ -189,6 +202,8 @@ class _OutageDetector:
         self._clients = np.unique(columns.client[order])
         self._complete = columns.complete[order]
         self._served = view.cached(answered_mask)[order]
+        if definitions >= 8:
+            self._served &= ~view.cached(rolled_back_mask)[order]
         self._needs_leader = view.cached(_needs_leader_mask)[order]
         elections = view.cached(role_history).elections()
         self._elections_ns = [election.at_ns for election in elections]
@@ -219,7 +234,8 @@ class _OutageDetector:
             if self._is_outage(gap, waiting, unserved, total):
                 proven.append(gap)
             elif gap.duration_ns >= RESOLUTION_NS_MIN and self._failed_or_slow(unserved).any():
-                unproven.append(gap)
+                failures = int(np.count_nonzero(~self._served[unserved]))
+                unproven.append(replace(gap, failures=failures))
         return proven, unproven
 
     def unobserved(self, suspects: list[Outage], unproven: list[Outage]) -> Iterator[Outage]:

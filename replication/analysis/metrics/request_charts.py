@@ -4,7 +4,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from replication.analysis.metrics.latency import BUCKET_NS, BUCKETS_MAX
-from replication.analysis.metrics.service import classify_requests
+from replication.analysis.metrics.service import answered_mask, classify_requests
 from replication.analysis.records.requests import BLOCKED, CONFLICT, RequestCharts, RequestInterval
 from replication.checker.view import FAIL, Mask, View
 
@@ -40,7 +40,8 @@ def _intervals(view: View) -> list[RequestInterval]:
         edges_ns.update(ns for ns in (fault.start_ns, fault.end_ns) if start_ns < ns < end_ns)
     starts_ns = sorted(edges_ns)
     interval = np.searchsorted(starts_ns[1:], classes.phase_ns, side="right")
-    is_served = measured & classes.served
+    # A request that only the healing released is slow, and has not failed.
+    is_served = measured & view.cached(answered_mask)
     served = np.bincount(interval[is_served], minlength=len(starts_ns))
     failed = np.bincount(interval[measured & ~is_served], minlength=len(starts_ns))
     slowest_ms = np.zeros(len(starts_ns))

@@ -6,8 +6,10 @@ It belongs to the phase in which it was due. There is an exception at each edge 
 - A request that is in flight at an injection belongs to that fault if it fails or is *delayed*:
   50 ms slower than any before the faults. One that an earlier fault had delayed stays there.
 - A request that is answered after a healing began, and took longer than was usual in the fault, was
-  not served during the fault. If it was overdue when the healing began, it is *blocked*, and counts
-  as failed. Otherwise it belongs to the following phase.
+  not served during the fault. If it was overdue when the healing began, it is *blocked*.
+  Otherwise it belongs to the following phase.
+
+A request has *failed* if its client got an error or a timeout, so a blocked one has not.
 
 Call the functions through ``View.cached``. Their arrays are parallel to ``view.columns``.
 """

@@ -1,12 +1,58 @@
-"""Result records for what each fault cost, and for what became of concurrent writes."""
+"""Result records for what a run and each fault cost, and for what became of concurrent writes."""
 
 from dataclasses import dataclass, field
 from enum import StrEnum
 
 
 @dataclass(slots=True)
+class AffectedRequests:
+    """The reads or the writes that failed, or that were slow (``metrics.episodes``)."""
+
+    count: int = 0
+    episodes: int = 0  # separate periods with such requests
+    duration_ns: int = 0  # total length of the episodes, in ns
+    due: int = 0  # requests that were due in the episodes, whether affected or not
+    share: float | None = None  # the affected fraction of those, 0 to 1
+    lower_bounds: list[str] = field(default_factory=list)  # durations that the run's end cut off
+
+
+@dataclass(slots=True)
+class RequestImpact:
+    """What clients saw of their reads, or of their writes."""
+
+    requests: int
+    failed: AffectedRequests  # the client got an error or a timeout
+    slow: AffectedRequests  # it got its result, but later than the run's threshold
+    conflicts: int | None = None  # refused because of a conflict; None: no write had a condition
+    slowest_p50_ms: float | None = None  # the highest median latency of a phase after an injection
+    includes_read: bool = False  # whether a latency includes the read that preceded the write
+    lower_bounds: list[str] = field(default_factory=list)  # latencies among the timeouts
+
+
+@dataclass(slots=True)
+class Impact:
+    """What clients saw in the whole run, or in a group of faults and the time that follows it."""
+
+    faults: list[int]  # numbers of the faults, which overlap or repeat; empty: the whole run
+    writes: RequestImpact | None  # None: the workload has no writes
+    reads: RequestImpact | None
+    # These are counted only for a group of faults, and only if the workload can show them.
+    stale_reads: int | None = None
+    lost_updates: int | None = None
+    lower_bounds: list[str] = field(default_factory=list)  # counts that are lower bounds only
+
+
+def unproven_outages(record: object, **gaps_ns: int | None) -> dict[str, int]:
+    """Return the limit of each of a record's outages that is 0, but has a gap of failed requests.
+
+    ``gaps_ns`` has the length of the longest such gap, by the name of the outage's field.
+    """
+    return {name: ns for name, ns in gaps_ns.items() if ns and getattr(record, name) == 0}
+
+
+@dataclass(slots=True)
 class FaultImpact:
-    """The downtime, loss and recovery of one fault. A figure that was not measured is None."""
+    """The outages, loss and recovery of one fault. A figure that was not measured is None."""
 
     fault: int  # number of the fault
     write_outage_ns: int | None = None  # longest write outage that overlapped the fault, in ns
@@ -14,6 +60,14 @@ class FaultImpact:
     lost_writes: int | None = None  # acknowledged writes that were lost in this fault
     recovery_ns: int | None = None  # time until 95 % of the service was back; 0: it never fell
     lower_bounds: list[str] = field(default_factory=list)  # figures that are lower bounds only
+    write_failed_gap_ns: int | None = None  # as ``Availability.longest_failed_gap_ns``
+    read_failed_gap_ns: int | None = None
+
+    @property
+    def upper_bounds(self) -> dict[str, int]:
+        return unproven_outages(
+            self, write_outage_ns=self.write_failed_gap_ns, read_outage_ns=self.read_failed_gap_ns
+        )
 
 
 class ConflictOutcome(StrEnum):

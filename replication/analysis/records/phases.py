@@ -11,10 +11,15 @@ class PhaseRequests:
     """The reads or the writes of one group of clients in one phase."""
 
     count: int  # requests in the phase
-    failed: int  # those that were refused, timed out, or waited for the healing
+    failed: int  # those not served in it: refused, timed out, or answered only after the healing
     latency: Percentiles
     blocked: int = 0  # those of the failed ones that were answered, but only after the healing
     longest_failure_ms: float = 0  # the longest wait of a failed request, also of a refused one
+
+    @property
+    def errors(self) -> int:
+        """The requests whose client got an error or a timeout, which reports call failed."""
+        return self.failed - self.blocked
 
 
 @dataclass(slots=True)

@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 
 from replication.analysis.records.diagrams import FailoverDiagram
+from replication.analysis.records.impacts import unproven_outages
 from replication.analysis.records.requests import CONFLICT
 
 
@@ -161,6 +162,13 @@ class Availability:
     longest_possible_ns: int | None = field(default=None, kw_only=True)
     # Requests of a partition's side that were acknowledged after the healing; not part of due.
     late: int = field(default=0, kw_only=True)
+    # The longest time in which several requests failed and none was served, but that may be
+    # chance, in ns.
+    longest_failed_gap_ns: int | None = field(default=None, kw_only=True)
+
+    @property
+    def upper_bounds(self) -> dict[str, int]:
+        return unproven_outages(self, longest_outage_ns=self.longest_failed_gap_ns)
 
 
 @dataclass(slots=True)
@@ -323,6 +331,16 @@ class Failover:
     read_longest_possible_ns: int | None = field(default=None, kw_only=True)
     # The outages that are stored as 0 because too few requests were due to measure them.
     unmeasured: list[str] = field(default_factory=list, kw_only=True)
+    # The longest gap of failed writes in this fault that is no proven outage, in ns.
+    write_failed_gap_ns: int | None = field(default=None, kw_only=True)
+    # The longest gap of failed reads in this fault that is no proven outage, in ns.
+    read_failed_gap_ns: int | None = field(default=None, kw_only=True)
+
+    @property
+    def upper_bounds(self) -> dict[str, int]:
+        return unproven_outages(
+            self, write_outage_ns=self.write_failed_gap_ns, read_outage_ns=self.read_failed_gap_ns
+        )
 
 
 @dataclass(slots=True)

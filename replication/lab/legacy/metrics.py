@@ -92,6 +92,7 @@ def _analyse_in_version_7(history: History) -> SideFindings:
     side, view = analyse(history), View(history)
     _restore_data_counts_of_version_7(side, view)
     restore_earlier_durability(side, history)
+    _record_outages(side, view, definitions=7)
     return side
 
 
@@ -107,21 +108,27 @@ def _restore_data_counts_of_version_7(side: SideFindings, view: View) -> None:
         side.conflicts.vanished_count = len(writes_lost_to_conflicts(view))
 
 
+def _record_outages(side: SideFindings, view: View, definitions: int) -> None:
+    period_ns = view.history.measure_start_ns, view.history.load_end_ns
+    outages = find_outages(view, view.columns.measured, *period_ns, definitions=definitions)
+    for name in outages.keys() & {"reads", "writes"}:
+        group, found = side.availability[name], outages[name]
+        group.longest_outage_ns = found.longest_ns
+        group.longest_possible_ns = found.longest_possible_ns
+        # A gap without a proof was printed as "no outage".
+        group.longest_failed_gap_ns = None
+        group.lower_bounds = ["longest_outage_ns"] if found.is_open else []
+        if found.has_no_bound:
+            group.lower_bounds.append("longest_possible_ns")
+
+
 def _analyse_in_version_6(history: History) -> SideFindings:
     history = replace(history, slow_request_ns=SLOW_REQUEST_NS)
     side, view = _analyse_in_version_7(history), View(history)
     for index, window in enumerate(side.windows):
         if window.name == DURING:
             side.windows[index] = window_in_version_6(window, view)
-    period_ns = history.measure_start_ns, history.load_end_ns
-    outages = find_outages(view, view.columns.measured, *period_ns, weighs_faults=False)
-    for name in outages.keys() & {"reads", "writes"}:
-        group, found = side.availability[name], outages[name]
-        group.longest_outage_ns = found.longest_ns
-        group.longest_possible_ns = found.longest_possible_ns
-        group.lower_bounds = ["longest_outage_ns"] if found.is_open else []
-        if found.has_no_bound:
-            group.lower_bounds.append("longest_possible_ns")
+    _record_outages(side, view, definitions=6)
     # A count of losses was never shown as a lower bound.
     side.conflicts.lower_bounds = []
     return side

@@ -137,7 +137,7 @@ class Metric:
     @property
     def counts_slow_requests(self) -> bool:
         """Whether this metric is defined by the threshold of a slow request."""
-        return self.path.endswith(("slow_share", "client_downtime_ns"))
+        return ".slow." in self.path or self.path.endswith(("slow_share", "client_downtime_ns"))
 
     @property
     def is_data_count(self) -> bool:

@@ -538,7 +538,7 @@ class Document(Section):
         "[{system} was unavailable for writes for {write-outage}].",
     )
     measures: list[NonEmptyText] = schema_field(
-        [], "metrics for the table; the headline quotes the first", ["write-outage", "write-p50"]
+        [], "metrics for the first rows of the table", ["write-outage", "write-p50"]
     )
     run: RunSection = RunSection()
     cluster: ClusterSection = ClusterSection()

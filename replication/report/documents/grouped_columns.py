@@ -10,7 +10,7 @@ from replication.report.documents.model import Cell, Line, Span, Table, lines_of
 
 _GAP = 2
 _LABEL_WIDTH_MIN = 12  # with less room for the labels, each group is a table of its own
-_INDENT = "  "
+INDENT = "  "
 
 
 def lay_out_groups(table: Table, width: int) -> Iterator[Line]:
@@ -21,14 +21,14 @@ def lay_out_groups(table: Table, width: int) -> Iterator[Line]:
     blocks = []
     for index, name in enumerate(table.groups):
         start = 1 + index * size
-        blocks.append(_align(name, [[*map(_text, row[start : start + size])] for row in rows]))
+        blocks.append(_align(name, [[*map(cell_text, row[start : start + size])] for row in rows]))
     if sum(cell_len(block[0]) for block in blocks) + _LABEL_WIDTH_MIN <= width:
         blocks = [["".join(parts) for parts in zip(*blocks, strict=True)]]
     for block in blocks:
         room = max(width - cell_len(block[0]), _LABEL_WIDTH_MIN)
-        room = min(room, max(cell_len(_INDENT + _text(label)) for label in labels))
+        room = min(room, max(cell_len(INDENT + cell_text(label)) for label in labels))
         for index, (label, values) in enumerate(zip(["", *labels], block, strict=True)):
-            *above, last = _wrap_label(label, max(width, room))
+            *above, last = wrap_label(label, max(width, room))
             yield from ([span] for span in above)
             heading = Span(align_left(last.text, room), last.style)
             if cell_len(last.text) > room and values.strip():
@@ -37,7 +37,8 @@ def lay_out_groups(table: Table, width: int) -> Iterator[Line]:
             yield [heading, Span(values.rstrip(), "strong" if index < 2 else "")]
 
 
-def _text(cell: Cell) -> str:
+def cell_text(cell: Cell) -> str:
+    """Return the lines of a cell as one printable line."""
     return escape_unprintable(" ".join(map(plain_text, lines_of(cell))))
 
 
@@ -59,9 +60,9 @@ def _align(name: str, rows: Sequence[Sequence[str]]) -> list[str]:
     return [align_right(line, total) for line in lines]
 
 
-def _wrap_label(label: Cell, width: int) -> list[Span]:
+def wrap_label(label: Cell, width: int) -> list[Span]:
     """Return the lines of a label. A long one extends over the columns, above its values."""
     style = label.style if isinstance(label, Span) else ""
-    indent = _INDENT if style == "indented" else ""
-    lines = wrap_cells(join_units(_text(label)), width - len(indent)) or [""]
+    indent = INDENT if style == "indented" else ""
+    lines = wrap_cells(join_units(cell_text(label)), width - len(indent)) or [""]
     return [Span(indent + line.replace(NO_BREAK_SPACE, " "), style) for line in lines]

@@ -108,6 +108,7 @@ class Table:
     note: Text = ""
     content: Literal["prose", "numbers", "records", "verdicts"] = "prose"
     groups: Sequence[str] = ()  # headings above equally many of the columns after the first
+    is_unwrapped: bool = False  # each value stays on one line; columns that don't fit follow below
 
     @property
     def group_size(self) -> int:

@@ -23,6 +23,7 @@ from replication.analysis.metrics.lookup import (
 from replication.analysis.worst_run import WorstRun
 from replication.plan.metrics import PreferredDirection, Unit, find_metric, metric_unit
 from replication.plan.quantity import (
+    BelowRange,
     LowerBound,
     Quantity,
     bounded_median,
@@ -182,6 +183,12 @@ class Figure:
         return not is_ratio and is_no_outage(base_metric(self.metric), self.median.value)
 
     @property
+    def is_unproven_outage(self) -> bool:
+        """Whether the metric is the length of an outage, which is only a gap of failed requests."""
+        known = find_metric(self.metric)
+        return bool(known and known.is_outage) and isinstance(self.median.value, BelowRange)
+
+    @property
     def estimate(self) -> Estimate:
         """The median with its confidence interval, or the worst value with its frequency."""
         if self.worst is not None:
@@ -214,7 +221,7 @@ class Figure:
         run = sample.run
         tooltip = f"{run.provenance}: {run.command}"
         text = self.text if bold else self._format(sample.value)
-        if bold and self.is_no_outage:
+        if bold and (self.is_no_outage or self.is_unproven_outage):
             return Span(
                 text + describe_unserved(base_metric(self.metric), run.side), "", run.href, tooltip
             )

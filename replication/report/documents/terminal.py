@@ -36,6 +36,7 @@ from replication.report.documents.model import (
     plain_text,
     spans_of,
 )
+from replication.report.documents.unwrapped_columns import lay_out_unwrapped
 from replication.wording.amounts import DASH
 
 WIDTH_MAX = 100  # longer lines are hard to follow across
@@ -48,6 +49,7 @@ _STYLES = {"strong": "bold", "note": "dim", "held": "green", "failed": "red", "u
 _JOINER = "\ue000"
 _ASCII = str.maketrans(
     {"✔": "+", "✘": "x", "○": "o", "µ": "u", "…": "...", DASH: "-", TIMES_SIGN: "x"}
+    | {"≥": ">"}
     | dict(zip(BARS, "_.:-=+*#", strict=True))
 )
 
@@ -159,8 +161,9 @@ def _print_table(console: Console, table: Table) -> None:
     width = min(console.width, WIDTH_MAX)
     console.print()
     _print_wrapped(console, Span(table.title, "strong"))
-    if table.groups:
-        for line in lay_out_groups(table, width):
+    if table.groups or table.is_unwrapped:
+        lay_out = lay_out_groups if table.groups else lay_out_unwrapped
+        for line in lay_out(table, width):
             console.print(_styled(line), soft_wrap=True)
     else:
         _print_columns(console, table, width)

@@ -4,20 +4,21 @@ Whole reports:
 
     run_report        the report of one run
     sweep_report      the report that compares several runs
-    topic_reports     a run's failover report and conflict report: run_failovers and run_conflicts
+    topic_reports     a run's failover report and conflict report: run_failovers, with
+                      fault_tables, and run_conflicts
     junit, spreadsheet   junit.xml and CSV
 
 Their sections:
 
-    summary           what every report begins with: headlines, main metrics and notes
-    terminal_summary  the summary in a terminal or a notebook cell, with terminal_timeline and
-                      terminal_table
+    summary           what every report begins with: headlines, the impact table and notes
+    terminal_summary  the summary in a terminal or a notebook cell, with terminal_timeline
     failover_report, conflict_report   these reports in suites, and the parts that runs share
     page_header       the answer, the setup and the links at the top of each page of a run
     checks            each check's verdict, coverage and evidence
     details           conflicts, convergence and failovers in the report of one run
     differences       by how much the two sides differ
-    rows, variants    the rows and the columns of the table of metrics
+    impact_table      failed and slow requests, the outage and wrong data
+    rows, variants    the rows and the columns of the tables of metrics
     windows           metrics before, during and after each fault
     visibility        measured and predicted staleness
     hosts             the machines of a distributed run

@@ -11,7 +11,7 @@ from typing import Any
 
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.headline.losses import describe_losses
-from replication.analysis.metrics.lookup import AT_LEAST, NO_OUTAGE, describe_refused
+from replication.analysis.metrics.lookup import AT_LEAST, NO_OUTAGE, UP_TO, describe_refused
 from replication.analysis.records.data import ConcurrentPair, Conflict, ConvergenceReport
 from replication.analysis.records.service import Failover, FailoverPrediction, Percentiles
 from replication.history import faults_end_ns
@@ -79,6 +79,8 @@ def _format_cell(record: Any, field: str, origin_ns: int) -> str:
     path, _, name = field.rpartition(".")
     owner = attrgetter(path)(record) if path else record
     value = None if name in getattr(owner, "unmeasured", ()) else getattr(owner, name)
+    if value == 0 and name in getattr(owner, "upper_bounds", ()):
+        return f"{UP_TO} {format_duration_ns(owner.upper_bounds[name])}"
     text = _format_field(field, value, origin_ns)
     if isinstance(owner, Percentiles) and name.endswith("_ms") and value is not None:
         text += describe_refused(with_refused_share(value, owner.refused_share or 0))

@@ -1,4 +1,4 @@
-"""The blocks of a failover report for one fault: what clients saw, downtime and data loss."""
+"""The blocks of a failover report for one fault: what clients saw, outages and data loss."""
 
 from collections.abc import Iterator, Sequence
 from itertools import accumulate
@@ -32,11 +32,11 @@ LOSS_METRIC = "lost-writes"
 CLIENT_METRICS = (
     ("", "baseline-failed-or-slow"),
     ("", MAIN_METRIC),
-    ("… that failed or timed out", "fault-failed"),
+    ("… that were not served", "fault-failed"),
     ("… that were only slow", "fault-slow"),
     ("", "after-failed-or-slow"),
-    ("Write downtime (RTO)", "write-outage"),
-    ("Read downtime", "read-outage"),
+    ("Longest write outage", "write-outage"),
+    ("Longest read outage", "read-outage"),
     ("Acknowledged writes lost (RPO)", LOSS_METRIC),
     ("", "lost-updates"),
     ("Writes acknowledged during the fault", "fault-writes-acknowledged"),
@@ -74,7 +74,7 @@ def failover_blocks(all_series: Sequence[Series]) -> Iterator[Block]:
 def phases_chart(title: str, all_series: Sequence[Series]) -> Chart | None:
     """Return the phases of one failover above the requests of that time; None if there was none.
 
-    It is the run with the median downtime of the first series whose leader was replaced.
+    It is the run with the median outage of the first series whose leader was replaced.
     """
     for series in all_series:
         run = series.typical_run("write-outage") if series.runs else None

@@ -13,7 +13,8 @@ from xml.etree.ElementTree import Element, SubElement, indent, tostring
 from replication.analysis.findings import Finding, RunFindings, SideFindings, Verdict
 from replication.report.documents import formats
 from replication.report.documents.model import plain_text
-from replication.report.pages import checks, rows
+from replication.report.pages import checks
+from replication.report.pages.impact_table import impact_rows
 from replication.report.pages.summary import named_metrics
 from replication.report.pages.variants import series_of
 
@@ -23,7 +24,7 @@ Case = tuple[str, float, str, str, Sequence[str]]  # name, seconds, tag, message
 def junit_xml(run: RunFindings) -> str:
     served = [side for side, findings in run.sides.items() if not findings.problems]
     columns = [series_of([run], side) for side in served]
-    metrics = rows.headline_rows(columns, named_metrics(run, columns))
+    metrics = impact_rows(columns, named_metrics(run))
     root = Element("testsuites", name=run.name)
     for side, findings in run.sides.items():
         name = f"{run.name}.{side}"
@@ -51,7 +52,8 @@ def junit_xml(run: RunFindings) -> str:
         lines = [f"guarantees: {findings.promise}"]
         if side in served:
             lines += [
-                f"{row.label}: {plain_text(row.cells[served.index(side)])}" for row in metrics
+                f"{'  ' * row.is_indented}{row.label}: {plain_text(row.cells[served.index(side)])}"
+                for row in metrics
             ]
         SubElement(suite, "system-out").text = "\n".join(lines)
         _set_totals(suite)

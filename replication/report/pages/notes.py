@@ -25,6 +25,7 @@ from replication.report.pages.quoted import quoted_metrics
 from replication.report.pages.recovery import exclusion_notes, recovery_notes
 from replication.report.pages.scope import scope_warnings
 from replication.report.pages.sharing import describe_sharing
+from replication.report.pages.shown_seed import runs_of_shown_seed
 from replication.report.pages.throughput import ratio_notes, slice_notes
 from replication.report.pages.variants import columns_of, group_by_variant, split_controls
 from replication.wording.notes import Note, Priority, distinct_notes, merge_notes
@@ -70,6 +71,9 @@ _EVIDENCE: Mapping[str, Callable[[SideFindings], bool]] = {
 
 def collect_notes(runs: Sequence[RunFindings]) -> list[Note]:
     """Return all notes on ``runs``, each once, the most important first."""
+    # A note that only one seed gives is of the seed that the summary shows, if possible.
+    shown = {id(run) for run in runs_of_shown_seed(runs)}
+    runs = sorted(runs, key=lambda run: id(run) not in shown)
     sides = [side for run in runs for side in run.sides.values()]
     by_variant = {}
     for name, own in group_by_variant(split_controls(runs)[0]).items():

@@ -1,32 +1,31 @@
 """The table of phases: the failures and latencies of both sides, in the same rows for every run."""
 
-from collections.abc import Iterator, Sequence
-from typing import Literal
+from collections.abc import Collection, Iterator, Sequence
+from itertools import pairwise
 
 from replication.analysis.findings import RunFindings, SideFindings
+from replication.analysis.headline.impact import KINDS, Kind
 from replication.analysis.metrics.lookup import have_mixed_disks
 from replication.analysis.records.phases import PhaseGroup, PhaseRequests, RunPhase
 from replication.report.documents.model import Cell, Span, Table
 from replication.report.pages.fault_labels import fault_label, repetitions
 from replication.wording.amounts import DASH, format_duration_ns
 
-Kind = Literal["writes", "reads"]
-_KINDS: tuple[Kind, ...] = ("writes", "reads")
 _COLUMNS = ("failed", "median", "slowest")
 _NUMBERS_MAX = 3  # of the repetitions of a fault, in a label
 _REFUSED_SHARE_MIN = 0.1  # of the requests of a row, from which the note explains its median
 _CENSORED = ">"
 
 
-def phase_table(run: RunFindings, fault: int = 0) -> Table | None:
-    """Return all phases or, given the number of a ``fault``, those before, during and after it.
+def phase_table(run: RunFindings, faults: Collection[int] = ()) -> Table | None:
+    """Return all phases or, given the numbers of ``faults``, those before, during and after them.
 
     Return None if the run has no phases: it failed, varied its load, or is of an earlier release.
     """
     sides = [side for side in run.sides.values() if side.phases and not side.problems]
-    shown = labelled_phases(run, fault)
+    shown = labelled_phases(run, faults)
     rows: list[list[Cell]] = []
-    for kind in _KINDS:
+    for kind in KINDS:
         if not any(getattr(phase, kind).count for side in sides for phase in side.phases):
             continue
         rows.append([Span(kind.capitalize(), "strong"), *[""] * len(_COLUMNS) * len(sides)])
@@ -43,10 +42,10 @@ def phase_table(run: RunFindings, fault: int = 0) -> Table | None:
     )
 
 
-def labelled_phases(run: RunFindings, fault: int = 0) -> list[tuple[str, RunPhase]]:
+def labelled_phases(run: RunFindings, faults: Collection[int] = ()) -> list[tuple[str, RunPhase]]:
     """Return the label and the phase of each row of ``phase_table``."""
     phases = _common_phases([side for side in run.sides.values() if not side.problems])
-    shown = _around_fault(phases, repetitions(run, fault)[0]) if fault else phases
+    shown = _around_faults(phases, {*faults}) if faults else phases
     labelled = []
     for index, phase in enumerate(shown):
         is_last = phase.is_after and phase is phases[-1]
@@ -57,7 +56,7 @@ def labelled_phases(run: RunFindings, fault: int = 0) -> list[tuple[str, RunPhas
 def _note(
     rows: Sequence[Sequence[Cell]], shown: Sequence[RunPhase], sides: Sequence[SideFindings]
 ) -> str:
-    """Explain the lower bounds, the medians, and the failures that had no error."""
+    """Explain the lower bounds, the medians, and the requests that waited for a healing."""
     sentences = []
     if any(str(cell).startswith(_CENSORED) for row in rows for cell in row[1:]):
         sentences.append(f"{_CENSORED}: a request waited this long, and was not served.")
@@ -71,7 +70,7 @@ def _note(
         sentences.append("Medians leave out refused requests.")
     if any(blocked):
         counts = ", ".join(f"{s.title} {count:,}" for s, count in zip(sides, blocked, strict=True))
-        sentences.append(f"Answered only after the healing, and so counted as failed: {counts}.")
+        sentences.append(f"Answered only after the healing (not served, not failed): {counts}.")
     return " ".join(sentences)
 
 
@@ -104,9 +103,12 @@ def _common_phases(sides: Sequence[SideFindings]) -> list[RunPhase]:
     return phases
 
 
-def _around_fault(phases: Sequence[RunPhase], number: int) -> list[RunPhase]:
-    """Return the phases in which a fault was active, and their neighbours."""
-    active = [i for i, phase in enumerate(phases) if number in phase.faults and not phase.is_after]
+def _around_faults(phases: Sequence[RunPhase], numbers: set[int]) -> list[RunPhase]:
+    """Return the phases in which any of these faults was active, and their neighbours."""
+    active = []
+    for index, phase in enumerate(phases):
+        if numbers.intersection(phase.faults) and not phase.is_after:
+            active.append(index)
     return [phase for i, phase in enumerate(phases) if {i - 1, i, i + 1}.intersection(active)]
 
 
@@ -125,9 +127,11 @@ def _label(run: RunFindings, phase: RunPhase, above: Sequence[RunPhase]) -> str:
 
 
 def _numbers(run: RunFindings, number: int) -> str:
-    """Return the numbers of a fault's repetitions: "2", "1,3" or "1,3,...,9"."""
-    numbers = [*map(str, repetitions(run, number))]
-    if len(numbers) > _NUMBERS_MAX:
+    """Return the numbers of a fault's repetitions: "2", "2,4,7,8" or "1,3,...,9"."""
+    own = repetitions(run, number)
+    numbers = [*map(str, own)]
+    is_regular = len({later - earlier for earlier, later in pairwise(own)}) == 1
+    if is_regular and len(own) > _NUMBERS_MAX:
         numbers[2:-1] = ["..."]
     return ",".join(numbers)
 
@@ -157,7 +161,7 @@ def _cells(figures: Sequence[PhaseRequests | None], sides: Sequence[SideFindings
         if requests is None or not requests.count:
             cells += [DASH] * len(_COLUMNS)
             continue
-        cells.append(f"{requests.failed:,} of {requests.count:,}")
+        cells.append(f"{requests.errors:,} of {requests.count:,}")
         if requests.failed == requests.count:
             cells += ["", "none served"]
         elif side.simulated_disks and have_mixed_disks(sides):

@@ -1,12 +1,11 @@
 """Rows of the side-by-side metrics table, built from the metric definitions in ``METRICS``."""
 
-import re
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from replication.analysis.findings import SideFindings
 from replication.analysis.headline.comparison import describe_rare_harm
-from replication.analysis.metrics.anomalies import WORKLOAD_ANOMALIES, has_occurred
+from replication.analysis.metrics.anomalies import WORKLOAD_ANOMALIES
 from replication.analysis.metrics.lookup import (
     AT_LEAST,
     combine_seeds,
@@ -16,7 +15,6 @@ from replication.analysis.metrics.lookup import (
     measured_faults,
     metric_value,
     path_segment,
-    with_companions,
 )
 from replication.analysis.records.windows import ALL_CLIENTS, DURING, window_name
 from replication.plan.metrics import (
@@ -32,9 +30,8 @@ from replication.plan.metrics import (
 )
 from replication.plan.quantity import bounded_max, with_refused_share
 from replication.report.documents import formats
-from replication.report.documents.model import Cell, Line, Span, Table, plain_text
+from replication.report.documents.model import Cell, Line, Span, Table
 from replication.report.documents.series import Series
-from replication.report.pages.compared_metrics import further_metrics, harm_metrics
 from replication.wording.amounts import DASH, format_rate
 from replication.wording.phrases import pluralize, upper_first
 
@@ -58,9 +55,6 @@ _GROUP_NOTES = {
 _OPTIONAL_GROUPS = (MetricGroup.FAULTS, MetricGroup.CONSENSUS, MetricGroup.SERVICE)
 _COMPARATIVES = {Unit.DURATION: ("longer", "shorter"), Unit.COUNT: ("more", "fewer")}
 
-
-ROWS_MAX = 7  # of the short table, unless the scenario and the harms need more
-_NUMBERED_FAULT = re.compile(r"^fault\d+-")
 _FAULTS_MAX = 3  # that get rows of their own
 NOT_OBSERVABLE = "not observable"  # cannot be observed from outside the nodes
 SIMULATED_DISK = "simulated disk"  # a simulated disk, while other sides use real disks
@@ -76,23 +70,23 @@ class Row:
     label: str
     cells: Sequence[Line]
     note: str = ""  # the second column compared with the first: "2.4 times longer"
-    is_optional: bool = False  # the scenario does not name its metric, and it shows no harm
     metric: Metric | None = None  # if every column shows an exact value of it
     name: str = ""  # of its metric
+    is_indented: bool = False  # it belongs to the last row that is not
 
 
-def _sides(columns: Columns) -> list[SideFindings]:
+def sides_of(columns: Columns) -> list[SideFindings]:
     return [run.side for column in columns for run in column.runs]
 
 
-def metrics_table(columns: Columns, rows: Sequence[Row], *, with_settings: bool = True) -> Table:
-    """Return ``rows`` below the name and the settings of each column."""
+def metrics_table(columns: Columns, rows: Sequence[Row]) -> Table:
+    """Return ``rows`` below the name of each column."""
     heads: list[Cell] = [[column.system, column.label] for column in columns]
-    settings = [Span(column.runs[0].side.configuration, "note") for column in columns]
-    has_settings = with_settings and rows and plain_text(settings)
-    lines: list[list[Cell]] = [["", *settings]] if has_settings else []
-    lines += ([row.label, *([cell] for cell in row.cells)] for row in rows)
-    return Table(["", *heads], lines, content="numbers")
+    lines: list[list[Cell]] = []
+    for row in rows:
+        label = Span(row.label, "indented") if row.is_indented else row.label
+        lines.append([label, *([cell] for cell in row.cells)])
+    return Table(["", *heads], lines, content="numbers", is_unwrapped=True)
 
 
 def unreliable_timing_rows(columns: Columns) -> Iterator[Row]:
@@ -107,47 +101,20 @@ def unreliable_timing_rows(columns: Columns) -> Iterator[Row]:
         yield Row("Machine too busy", [[Span(text)] for text in texts])
 
 
-def headline_rows(columns: Columns, requested: Sequence[str]) -> list[Row]:
-    """Return the rows of the short summary table that compares the systems."""
-    return [row for group in headline_groups(columns, requested) for row in group]
-
-
-def headline_groups(columns: Columns, requested: Sequence[str]) -> list[list[Row]]:
-    """Return the rows of each metric in the short summary table.
-
-    The metrics in ``requested`` come first, and then every harm that a run had. Latencies follow
-    while the table has fewer than ``ROWS_MAX`` rows.
-    """
-    sides = _sides(columns)
-    # A scenario that asks about one of its faults doesn't get the same metric over all of them.
-    pooled = {_NUMBERED_FAULT.sub("fault-", name) for name in requested}
-    harms = [name for name in harm_metrics(sides) if name not in pooled]
-    names = with_companions([*requested, *harms], sides)
-    groups = metric_groups(columns, names)
-    further = [name for name in further_metrics(sides) if name not in names]
-    for group in metric_groups(columns, further):
-        if sum(map(len, groups)) < ROWS_MAX:
-            groups.append([replace(row, is_optional=True) for row in group])
-    return groups
-
-
-def metric_groups(columns: Columns, names: Sequence[str]) -> list[list[Row]]:
-    """Return the rows of each named metric: its own, and those of its regions, sides or faults."""
-    groups: dict[str, list[Row]] = {name: [] for name in names}
-    for metric in _expand_metrics(columns, names):
-        if metric.name in groups and (row := _metric_row(metric, columns, names)):
-            groups[metric.name].append(row)
-    return [group for group in groups.values() if group]
+def metric_rows(columns: Columns, name: str) -> list[Row]:
+    """Return the row of a metric, and those of its regions, sides or faults."""
+    metrics = [metric for metric in _expand_metrics(columns, [name]) if metric.name == name]
+    return [metric_row(metric, columns) for metric in metrics]
 
 
 def tables_by_subject(columns: Columns, requested: Sequence[str]) -> Iterator[Table]:
     """Yield all metrics of one run, with a column that compares the second side with the first."""
-    sides = _sides(columns)
+    sides = sides_of(columns)
     compared = [" vs. ".join(column.system for column in columns[::-1])] * (len(columns) == 2)
     heads = ["", *(column.system for column in columns), *compared]
     for subject in MetricGroup:
         metrics = (m for m in _expand_metrics(columns, requested) if m.subject is subject)
-        rows = [row for metric in metrics if (row := _metric_row(metric, columns, requested))]
+        rows = [metric_row(m, columns) for m in metrics if _is_worth_a_row(m, columns, requested)]
         # The leader's region determines the latency that clients see.
         if subject is MetricGroup.CLIENTS and any(side.leader_regions for side in sides):
             regions = [", then ".join(side.leader_regions) or DASH for side in sides]
@@ -166,7 +133,7 @@ def tables_by_subject(columns: Columns, requested: Sequence[str]) -> Iterator[Ta
 
 def _expand_metrics(columns: Columns, requested: Sequence[str]) -> Iterator[Metric]:
     """Yield the metrics to display, with a copy per region or partition side where that applies."""
-    sides = _sides(columns)
+    sides = sides_of(columns)
     regions = dict.fromkeys(region.name for side in sides for region in side.regions)
     faults = measured_faults(sides)
     named = (metric for name in requested if (metric := find_metric(name)) and metric.name == name)
@@ -185,7 +152,7 @@ def _expand_metrics(columns: Columns, requested: Sequence[str]) -> Iterator[Metr
             yield replace(metric, label=metric.label_for(window="over all faults"))
         else:
             yield metric
-        if metric.name == "fault-writes-acknowledged" and has_occurred(metric, sides):
+        if metric.name == "fault-writes-acknowledged":
             for window, label in _parts_of_faults(sides).items():
                 path = metric.path.replace(DURING_FAULTS, f"windows.{path_segment(window)}")
                 if path not in map(metric_path, requested):
@@ -229,40 +196,47 @@ def _metric_row_label(metric: Metric, columns: Columns) -> str:
     if resolution is None:
         return label
     coarsest = 0.0
-    for side in _sides(columns):
+    for side in sides_of(columns):
         shortest = metric_value(side, resolution.path) or 0
         if not 0 < (metric_value(side, metric.path) or 0) < shortest:
             coarsest = max(coarsest, shortest)
     return f"{label} (resolution {format_metric(resolution.path, coarsest)})" if coarsest else label
 
 
-def _metric_row(metric: Metric, columns: Columns, requested: Collection[str]) -> Row | None:
-    """Return the table row of a metric, or None if all its values are zero or missing.
+def _is_worth_a_row(metric: Metric, columns: Columns, requested: Collection[str]) -> bool:
+    """Return whether a metric is requested, or has a value above zero, or is a primary one."""
+    sides = sides_of(columns)
+    mixed = have_mixed_disks(sides)
+    values = []
+    for side in sides:
+        value = metric_value(side, metric.path)
+        if value is not None and not _placeholder_for_hidden_metric(metric, side, mixed=mixed):
+            values.append(value)
+    is_expected = metric.is_primary and (metric.subject not in _OPTIONAL_GROUPS or values)
+    return bool(any(values) or is_expected or metric.name in requested)
 
-    Requested metrics and most primary metrics get a row even in that case.
-    """
-    sides = _sides(columns)
+
+def metric_row(metric: Metric, columns: Columns, absent: str = DASH) -> Row:
+    """Return the row of a metric. A column without a value has the text ``absent``."""
+    sides = sides_of(columns)
     mixed = have_mixed_disks(sides)
     cells: list[Line] = []
-    summaries, samples = [], []
+    summaries = []
     for column in columns:
-        own = _sides([column])
+        own = sides_of([column])
         withheld = "".join({_placeholder_for_hidden_metric(metric, s, mixed=mixed) for s in own})
         figure = None if withheld else column.figure(metric.path)
         values = [sample.value for sample in figure.samples] if figure else []
         summaries.append(figure.shown.value if figure else None)
-        samples += values
-        if figure and figure.frequency:
-            # The frequency is no note, so that narrow tables keep it.
-            shown: Line = [Span(figure.text_with_frequency)]
-        elif figure and (rare := describe_rare_harm(metric, combine_seeds(own))):
+        if figure is None:
+            shown: Line = [Span(absent)]
+        elif figure.frequency:
+            shown = [Span(figure.text_with_frequency)]
+        elif rare := describe_rare_harm(metric, combine_seeds(own)):
             shown = [Span(format_metric(metric.path, summaries[-1])), Span(rare)]
         else:
             shown = median_and_range(metric.path, summaries[-1], values)
         cells.append([Span(withheld)] if withheld else shown)
-    is_expected = metric.is_primary and (metric.subject not in _OPTIONAL_GROUPS or samples)
-    if not (any(samples) or is_expected or metric.name in requested):
-        return None
     # On a busy machine the sides take turns, so they ran under different background load.
     busy = any(side.has_unreliable_timing for side in sides)
     is_exact = None not in summaries and not any(is_lower_bound(s, metric.path) for s in sides)
@@ -294,7 +268,10 @@ def median_and_range(metric: str, median: float | None, values: Sequence[float])
     if values and min(values) != max(values):
         ends = float(min(values)), with_refused_share(bounded_max(values), 0)
         low, high = (format_metric(metric, end) for end in ends)
-        spread = "" if high in (low, f"{AT_LEAST} {low}") else f" ({low} to {high})"
+        if high not in (low, f"{AT_LEAST} {low}"):
+            number, _, unit = low.partition(" ")
+            has_same_unit = number[0].isdigit() and high.partition(" ")[2] == unit
+            spread = f" ({number if has_same_unit else low} to {high})"
     return [Span(format_metric(metric, median)), Span(spread, "note")]
 
 

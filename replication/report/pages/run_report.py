@@ -1,4 +1,4 @@
-"""The report of one run: its answer, chart and main table, then the details by topic."""
+"""The report of one run: its impact table, charts and phases, then the details by topic."""
 
 import tomllib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -75,8 +75,9 @@ def run_report(run: RunFindings, trace: Trace | None = None) -> Document:
         Paragraph(Span("Step by step: the anomaly", href="#trace"))
         if traced and not is_answer
         else None,
+        *summary.impact_tables([run]),
         *_main_charts(run),
-        *summary.result_tables(run),
+        phase_table(run),
         *summary.note_blocks([run], notes),
         *summary.command_blocks([run]),
         Paragraph(link, "small") if link else None,
@@ -91,6 +92,7 @@ def all_results(run: RunFindings) -> Iterator[Block]:
     notes = collect_notes([run])
     yield from summary.headline_blocks([run])
     yield from note_paragraphs(notes, Priority.WARNING)
+    yield summary.main_table([run])
     yield from _guarantees(run)
     yield from filter(None, map(steps_table, run.sides.values()))
     yield from filter(None, [phase_table(run)])

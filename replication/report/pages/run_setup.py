@@ -1,12 +1,54 @@
-"""The sentences that say on which cluster, load and settings a run's results depend."""
+"""The sentences that say on which cluster, load, settings and faults a run's results depend."""
 
 from replication.analysis.findings import RunFindings
-from replication.wording.phrases import pluralize
+from replication.history.schedule import ScheduledFault
+from replication.report.documents.formats import sanitize_prose
+from replication.report.pages.fault_labels import fault_label, repetitions
+from replication.wording.amounts import SECOND_NS
+from replication.wording.phrases import pluralize, upper_first
+
+_FAULTS_MAX = 4  # that are described, each with its repetitions
 
 
-def describe_setup(run: RunFindings) -> str:
-    """Return "5 nodes in 3 regions, 50 requests/s. Dynamo: N=5 R=3 W=3, strict, LWW."."""
+def describe_setup(*runs: RunFindings) -> str:
+    """Return "5 nodes, 50 operations/s. Dynamo: N=5 R=3 W=3. Leader killed at 3 s for 5 s.".
+
+    Of several runs, only the sentences remain that are true of all.
+    """
+    first, *others = map(_sentences, [run for run in runs if not run.control] or runs)
+    if len({run.name for run in runs if not run.control}) > 1:
+        # The note of their table has the settings of variants.
+        first = [first[0], first[-1]]
+    common = [text for text in first if text and all(text in own for own in others)]
+    return " ".join(sanitize_prose(f"{text}.") for text in common)
+
+
+def _sentences(run: RunFindings) -> list[str]:
     sides = [*run.sides.values()]
     sentences = [run.setup or pluralize(len(sides[0].nodes), "node")]
     sentences += [f"{side.title}: {side.configuration}" for side in sides if side.configuration]
-    return ". ".join(sentences) + "."
+    return [*sentences, _describe_faults(run)]
+
+
+def _describe_faults(run: RunFindings) -> str:
+    if run.control:
+        return "Control run, without faults"
+    side = next(iter(run.sides.values()))
+    firsts = [fault for fault in side.schedule if fault.number == fault.first]
+    load_ns = side.load_end_ns - side.load_start_ns
+    clauses = [_describe_fault(run, fault, load_ns) for fault in firsts[:_FAULTS_MAX]]
+    if hidden := sum(len(repetitions(run, fault.number)) for fault in firsts[_FAULTS_MAX:]):
+        clauses.append(f"{hidden:,} more")
+    text = "; ".join(clauses)
+    return text if text.startswith(tuple(side.nodes)) else upper_first(text)
+
+
+def _describe_fault(run: RunFindings, fault: ScheduledFault, load_ns: int) -> str:
+    text, count = fault_label(run, fault.number), len(repetitions(run, fault.number))
+    if count > 1:
+        text += f" {count:,} times"
+    elif not fault.is_triggered:
+        text += f" at {fault.start_ns / SECOND_NS:g} s"
+    if fault.start_ns < fault.end_ns < load_ns and not fault.is_triggered:
+        text += f" for {(fault.end_ns - fault.start_ns) / SECOND_NS:g} s"
+    return text

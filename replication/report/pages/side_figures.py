@@ -3,9 +3,9 @@
 from collections.abc import Callable
 
 from replication.analysis.findings import RunFindings, SideFindings
+from replication.analysis.headline.comparison import NOT_MEASURED
 from replication.analysis.metrics.lookup import format_metric, is_no_outage, metric_value
 
-NOT_MEASURED = "not measured"
 # The losses that the final value of a counter, a set or a list proves.
 MISSING_DATA = {
     "lost-increments": "Increments missing at the end",

@@ -1,22 +1,22 @@
-"""The summary of one or more runs: headlines, main metrics, notes and expectations.
+"""The summary of one or more runs: headlines, the impact table, notes and expectations.
 
 The Markdown for sharing and the HTML reports begin with these blocks. ``terminal_summary`` lays
 them out for a terminal.
 """
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from math import ceil
 
 from replication.analysis.findings import RunFindings
-from replication.analysis.metrics.anomalies import WORKLOAD_ANOMALIES, catalogued, has_occurred
+from replication.analysis.metrics.anomalies import has_occurred
 from replication.analysis.metrics.control import headline_metrics
-from replication.analysis.metrics.lookup import metric_value, with_companions
 from replication.checker.findings import Verdict
 from replication.plan.stretch import stretch_notice
 from replication.report.documents.formats import join_units, sanitize_prose
 from replication.report.documents.model import (
     Block,
     Bullets,
-    Cell,
     Command,
     Heading,
     Paragraph,
@@ -28,12 +28,16 @@ from replication.report.pages import rows
 from replication.report.pages.commands import reproduce_commands, simulate_command
 from replication.report.pages.database_check import database_commands
 from replication.report.pages.differences import difference_blocks
+from replication.report.pages.impact_table import impact_rows, impact_table
 from replication.report.pages.notes import collect_notes, note_paragraphs
 from replication.report.pages.phase_table import phase_table
 from replication.report.pages.run_setup import describe_setup
+from replication.report.pages.shown_seed import runs_of_shown_seed
 from replication.report.pages.variants import (
     ANSWERS_MAX,
     columns_of,
+    group_by_variant,
+    run_headline,
     split_controls,
     variant_headlines,
 )
@@ -46,24 +50,17 @@ from replication.report.pages.verdicts import (
 )
 from replication.wording.notes import Note, Priority
 
-COLUMNS_MAX = 5  # of variants on a page
-# The rows below the table of phases. Those of the second list appear if a system has more than 0.
-_TOTALS = ("lost-writes", "lost-updates", "stale-reads")
-_OTHER_TOTALS = (
-    *map(catalogued, ("split-brains", "siblings-left", "refused-conflicts")),
-    *WORKLOAD_ANOMALIES,
-)
+COLUMNS_MAX = 4  # of one table on a page
+_CONFIGURATIONS_MAX = 9  # of one system, below the table; the report's list of runs has all
 
 
 def shared_summary(runs: Sequence[RunFindings]) -> Iterator[Block]:
     """Yield the summary to paste into an issue or a chat."""
     yield Heading(sanitize_prose(runs[0].question or runs[0].title))
     yield from headline_blocks(runs)
-    if len(runs) == 1:
-        yield Paragraph(describe_setup(runs[0]))
-        yield from result_tables(runs[0])
-    else:
-        yield main_table(runs)
+    yield Paragraph(describe_setup(*runs))
+    yield from impact_tables(runs)
+    yield from phase_blocks(runs)
     notes = collect_notes(runs)
     yield from note_paragraphs(notes, Priority.WARNING)
     yield from note_blocks(runs, notes)
@@ -72,13 +69,16 @@ def shared_summary(runs: Sequence[RunFindings]) -> Iterator[Block]:
 
 
 def headline(run: RunFindings) -> str:
-    return f"{stretch_notice([run.stretch])} {run.answer or describe_verdict(run)}".lstrip()
+    """Return the sentences above the impact table of one run; "" if there is nothing to add."""
+    text = run_headline(run) if run.answer else describe_verdict(run)
+    return f"{stretch_notice([run.stretch])} {text}".strip()
 
 
 def headline_blocks(runs: Sequence[RunFindings], answers_max: int = ANSWERS_MAX) -> Iterator[Block]:
     """Yield the headlines; more than ``answers_max`` variants share one. 1 is the shortest form."""
     if len(runs) == 1:
-        yield Paragraph(Span(headline(runs[0]), "strong"))
+        if text := headline(runs[0]):
+            yield Paragraph(Span(text, "strong"))
         return
     if notice := stretch_notice(run.stretch for run in runs):
         factors = {variant_name(run): run.stretch for run in split_controls(runs)[0]}
@@ -91,74 +91,83 @@ def headline_blocks(runs: Sequence[RunFindings], answers_max: int = ANSWERS_MAX)
             yield Paragraph([*label, Span(join_units(text))])
 
 
-def named_metrics(run: RunFindings, columns: Sequence[Series]) -> list[str]:
-    """Return the metrics that the scenario names, with those that they would mislead without."""
-    sides = [each.side for column in columns for each in column.runs]
-    return with_companions(_asked_metrics(run), sides)
-
-
-def _asked_metrics(run: RunFindings) -> list[str]:
+def named_metrics(run: RunFindings) -> list[str]:
     """Return the scenario's measures, and then the other results of its answer template."""
     in_template = [metric.name for metric in headline_metrics(run.answer_form)]
     return list(dict.fromkeys([*run.measures, *in_template]))
 
 
-def main_metrics(runs: Sequence[RunFindings]) -> tuple[list[Series], list[list[rows.Row]]]:
-    """Return a column for each system in each variant, and the rows of each main metric."""
+def _compared_columns(runs: Sequence[RunFindings]) -> list[Series]:
     # The metrics of a single run that failed would describe the failure.
-    columns = [c.series for c in columns_of(runs) if len(runs) > 1 or not c.sides[0].problems]
-    groups = rows.headline_groups(columns, named_metrics(runs[0], columns)) if columns else []
-    if len(runs) > 1 and has_unreliable_timing(runs):
-        groups.insert(0, [*rows.unreliable_timing_rows(columns)])
-    return columns, groups
-
-
-def result_tables(run: RunFindings) -> list[Table]:
-    """Return the phases of one run, and then its totals with the metrics that its scenario names.
-
-    A run without phases has only the main metrics.
-    """
-    phases = phase_table(run)
-    if phases is None:
-        columns, groups = main_metrics([run])
-        metrics = [row for group in groups for row in group]
-        return [rows.metrics_table(columns, metrics, with_settings=False)]
-    columns = [column.series for column in columns_of([run]) if not column.sides[0].problems]
-    sides = [column.runs[0].side for column in columns]
-    names = [name for name in _TOTALS if any(metric_value(s, name) is not None for s in sides)]
-    names += [metric.name for metric in _OTHER_TOTALS if has_occurred(metric, sides)]
-    names += named_metrics(run, columns)
-    groups = rows.metric_groups(columns, names)
-    metrics = [row for group in groups for row in group]
-    return [phases, rows.metrics_table(columns, metrics, with_settings=False)]
+    return [c.series for c in columns_of(runs) if len(runs) > 1 or not c.sides[0].problems]
 
 
 def main_table(runs: Sequence[RunFindings]) -> Table:
-    """Return the main metrics, with a column for each system in each variant.
+    """Return the impact table, with a column for each system in each variant."""
+    columns = _compared_columns(runs)
+    if not columns:
+        return Table([], [])
+    table = impact_table(columns, named_metrics(runs[0]))
+    if len(group_by_variant(split_controls(runs)[0])) == 1:
+        return table
+    return replace(table, note=f"{table.note} {_describe_settings(columns)}".strip())
 
-    With more than ``COLUMNS_MAX`` of those, each is a row instead.
-    """
-    columns, groups = main_metrics(runs)
-    metrics = [row for group in groups for row in group]
-    if len(columns) <= COLUMNS_MAX:
-        return rows.metrics_table(columns, metrics)
-    settings = dict.fromkeys((c.system, c.runs[0].side.configuration) for c in columns)
-    is_shared = len(settings) == len({column.system for column in columns}) < len(columns)
-    lines: list[list[Cell]] = [
-        [
-            [column.name, Span("" if is_shared else column.runs[0].side.configuration, "note")],
-            *([row.cells[index]] for row in metrics),
-        ]
-        for index, column in enumerate(columns)
-    ]
-    note = " ".join(f"{system}: {text}." for system, text in settings if text and is_shared)
-    return Table(["", *(row.label for row in metrics)], lines, "", note, "numbers")
+
+def impact_tables(runs: Sequence[RunFindings]) -> Iterator[Table]:
+    """Yield ``main_table`` in blocks that fit on a page. The last one has the note."""
+    table = main_table(runs)
+    count = len(table.columns) - 1
+    size = ceil(count / ceil(count / COLUMNS_MAX)) if count > 0 else 1
+    for start in range(1, count + 1, size):
+        heads, *lines = (
+            [row[0], *row[start : start + size]] for row in (table.columns, *table.rows)
+        )
+        note = table.note if start + size > count else ""
+        yield replace(table, columns=heads, rows=lines, note=note)
+
+
+def _describe_settings(columns: Sequence[Series]) -> str:
+    """Return the settings of each system, with the variants that have them if those differ."""
+    settings: dict[str, dict[str, list[str]]] = {}
+    for column in columns:
+        own = settings.setdefault(column.system, {})
+        own.setdefault(column.runs[0].side.configuration, []).append(column.label)
+    sentences = []
+    for system, configurations in settings.items():
+        if len(configurations) > _CONFIGURATIONS_MAX:
+            continue
+        for configuration, labels in configurations.items():
+            variants = ", ".join(filter(None, labels)) if len(configurations) > 1 else ""
+            name = f"{system} ({variants})" if variants else system
+            if configuration:
+                sentences.append(f"{name}: {configuration}.")
+    return " ".join(sentences)
+
+
+def phase_blocks(runs: Sequence[RunFindings]) -> Iterator[Table]:
+    """Yield the phases of the seed that a summary shows, unless the runs are several variants."""
+    shown = split_controls(runs_of_shown_seed(runs))[0]
+    if len(shown) == 1 and (table := phase_table(shown[0])):
+        has_seeds = len({run.seed for run in runs}) > 1
+        yield replace(table, title=f"Seed {shown[0].seed}") if has_seeds else table
+
+
+def differences(runs: Sequence[RunFindings]) -> Iterator[Block]:
+    """Yield by how much two systems differ over several seeds, in each row that is not all 0."""
+    if len(runs) == 1:
+        return
+    columns = _compared_columns(runs)
+    named, sides = named_metrics(runs[0]), rows.sides_of(columns)
+    first_rows: dict[str, rows.Row] = {}
+    for row in impact_rows(columns, named):
+        if row.name in named or (row.metric and has_occurred(row.metric, sides)):
+            first_rows.setdefault(row.name, row)
+    yield from difference_blocks(runs, [*first_rows.values()])
 
 
 def note_blocks(runs: Sequence[RunFindings], notes: Sequence[Note]) -> Iterator[Block]:
     """Yield what follows the table: differences, explanations, conclusion and expectations."""
-    if len(runs) > 1:
-        yield from difference_blocks(runs, [group[0] for group in main_metrics(runs)[1]])
+    yield from differences(runs)
     yield from note_paragraphs(notes, Priority.EXPLANATION)
     judged, _ = split_controls(runs)
     if text := conclusion(judged):

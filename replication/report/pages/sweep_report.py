@@ -23,6 +23,7 @@ from replication.report.pages import summary
 from replication.report.pages.capacity import capacity_chart
 from replication.report.pages.changes import DEFAULT, changed_settings
 from replication.report.pages.notes import collapsed_notes, collect_notes, note_paragraphs
+from replication.report.pages.run_setup import describe_setup
 from replication.report.pages.variants import (
     columns_of,
     group_by_variant,
@@ -37,23 +38,24 @@ _DEFAULT_METRICS = ("throughput", "write-p50", "read-p50")  # for a scenario tha
 
 
 def sweep_report(runs: Sequence[RunFindings]) -> Document:
-    """Return headlines, charts, the table, expectations, and what each variant changes."""
+    """Return headlines, the impact table, charts, expectations, and what each variant changes."""
     groups = group_by_variant(runs)
     changes = changed_settings({name: group[0] for name, group in groups.items()})
     columns = columns_of(runs)
     variants = [sweep.Variant(c.series, changes[c.variant], c.is_control) for c in columns]
     blocks: list[Block] = [*summary.headline_blocks(runs)]
-    if len(setups := {run.setup for run in runs}) == 1 and all(setups):
-        blocks.append(Paragraph(sanitize_prose(f"{runs[0].setup}.")))
+    if setup := describe_setup(*runs):
+        blocks.append(Paragraph(setup))
     notes = collect_notes(runs)
     blocks += note_paragraphs(notes, Priority.WARNING)
     blocks += summary.advice_blocks(runs)
     source = f"{summary.describe_source(runs)} {pluralize(len(runs), 'run')}."
-    blocks += [Paragraph(source, "small"), *summary.command_blocks(runs)]
+    blocks += [Paragraph(source, "small"), *summary.impact_tables(runs)]
     metrics = _main_metrics(runs)
     blocks += filter(None, [capacity_chart("", [c.series for c in columns if not c.is_control])])
     blocks += _metric_charts(metrics, variants)
-    blocks += [Heading("Results"), summary.main_table(runs), *summary.note_blocks(runs, notes)]
+    blocks += [*summary.phase_blocks(runs), *summary.note_blocks(runs, notes)]
+    blocks += summary.command_blocks(runs)
     blocks += [Heading("Variants and runs"), _runs_table(groups, changes)]
     with_writes = [c.series for c in columns if all("writes" in s.availability for s in c.sides)]
     typical_by = metrics[0].path if metrics else "acknowledged-writes"

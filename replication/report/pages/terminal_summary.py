@@ -1,11 +1,12 @@
 """The summary of one scenario in a terminal or a notebook cell.
 
-It has the headline, a timeline if there was a fault, the table and the verdict. Every metric that
-the scenario names is in the table. Only prose is limited, and the report has the rest of it.
+It has the impact table, a timeline if there was a fault, the phases and the verdict. Only prose is
+limited, and the report has the rest of it.
 """
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.checker.findings import Verdict
@@ -15,10 +16,8 @@ from replication.report.documents.model import Block, Bullets, Paragraph, Span
 from replication.report.pages import summary, verdicts
 from replication.report.pages.caveats import LOAD
 from replication.report.pages.clients import CAUSE
-from replication.report.pages.differences import difference_blocks
 from replication.report.pages.notes import note_paragraphs
 from replication.report.pages.run_setup import describe_setup
-from replication.report.pages.terminal_table import metric_tables
 from replication.report.pages.terminal_timeline import timeline_blocks
 from replication.report.pages.variants import (
     ANSWERS_MAX,
@@ -42,21 +41,19 @@ def short_summary(runs: Sequence[RunFindings], notes: Sequence[Note], width: int
     return [
         *_headline_blocks(runs),
         *note_paragraphs(shown, Priority.WARNING),
+        *_impact_blocks(runs),
         *timeline_blocks(runs, width),
-        *_table_blocks(runs, width),
+        *summary.phase_blocks(runs),
+        *summary.differences(runs),
         *note_paragraphs(shown, Priority.EXPLANATION),
         *_verdict_blocks(runs, len(notes) - len(shown)),
     ]
 
 
-def _table_blocks(runs: Sequence[RunFindings], width: int) -> Iterator[Block]:
-    """Yield the phases of one run, or a compact table of several."""
-    if len(runs) == 1:
-        yield from summary.result_tables(runs[0])
-        return
-    columns, groups = summary.main_metrics(runs)
-    yield from metric_tables(columns, groups, width)
-    yield from difference_blocks(runs, [group[0] for group in groups])
+def _impact_blocks(runs: Sequence[RunFindings]) -> Iterator[Block]:
+    """Yield the impact table, whose title is the setup."""
+    table, setup = summary.main_table(runs), describe_setup(*runs)
+    yield replace(table, title=setup) if table.rows else Paragraph(setup)
 
 
 def _headline_blocks(runs: Sequence[RunFindings]) -> Iterator[Block]:
@@ -70,8 +67,6 @@ def _headline_blocks(runs: Sequence[RunFindings]) -> Iterator[Block]:
     else:
         yield Paragraph(Span(sanitize_prose(runs[0].question or runs[0].title), "strong"))
         yield from summary.headline_blocks(runs, answers_max=1)
-    if len(runs) == 1:
-        yield Paragraph(describe_setup(runs[0]))
 
 
 def _select_warnings(notes: Sequence[Note]) -> Iterator[Note]:

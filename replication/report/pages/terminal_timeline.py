@@ -19,6 +19,7 @@ from replication.report.charts.request_data import request_data
 from replication.report.documents.cells import align_left
 from replication.report.documents.model import Block, Drawing, Line, Paragraph, Span
 from replication.report.documents.terminal import BARS, COLUMN_GAP
+from replication.report.pages.shown_seed import runs_of_shown_seed
 from replication.report.pages.timeline_captions import (
     describe_faults,
     failover_captions,
@@ -38,8 +39,8 @@ _SHARED_AXIS_FRACTION_MIN = 0.5  # that a shorter run must fill
 
 
 def timeline_blocks(runs: Sequence[RunFindings], width: int) -> Iterator[Block]:
-    """Yield the timeline of each system in each variant; of several seeds, that of the first."""
-    lanes = lanes_of(runs)
+    """Yield the timeline of each system in each variant; of several seeds, that of one."""
+    lanes = lanes_of(runs_of_shown_seed(runs))
     # Latencies on simulated disks cannot be compared with those on real disks.
     is_mixed = have_mixed_disks([lane.side for lane in lanes])
     drawn = [

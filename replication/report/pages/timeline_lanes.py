@@ -57,7 +57,7 @@ class Lane:
 
 
 def lanes_of(runs: Sequence[RunFindings]) -> list[Lane]:
-    """Return each system in each variant, if it had a fault; of several seeds, the first."""
+    """Return each system in each variant, if it had a fault. The runs have one seed."""
     run_of = {id(side): run for run in runs for side in run.sides.values()}
     lanes = []
     for column in columns_of(runs):

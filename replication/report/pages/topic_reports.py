@@ -10,6 +10,7 @@ from replication.report.documents.model import Block, Command, Document, Paragra
 from replication.report.pages import run_conflicts, run_failovers, summary
 from replication.report.pages.notes import collect_notes, note_paragraphs
 from replication.report.pages.page_header import header_blocks
+from replication.report.pages.shown_seed import runs_of_shown_seed
 from replication.report.pages.variants import split_controls
 from replication.report.pages.verdicts import describe_verdict, variant_name
 from replication.wording.notes import Priority
@@ -79,8 +80,8 @@ def topic_links(run: RunFindings) -> list[Span]:
 
 
 def topic_report_paths(runs: Sequence[RunFindings]) -> Iterator[Command]:
-    """Yield the path of each report, of the run in which the most serious thing happened."""
-    stored = [run for run in split_controls(runs)[0] if run.folder]
+    """Yield the path of each report with the shown seed, of the variant that did worst."""
+    stored = [run for run in split_controls(runs_of_shown_seed(runs))[0] if run.folder]
     has_variants = len({run.name for run in stored}) > 1
     for topic in _TOPICS:
         worst = max(stored, key=topic.severity, default=None)

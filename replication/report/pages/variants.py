@@ -8,7 +8,6 @@ from urllib.parse import quote
 
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.headline.compose import build_headline
-from replication.analysis.headline.figure import choose_figure
 from replication.analysis.metrics.control import (
     control_run_name,
     describe_unaffected_metrics,
@@ -87,6 +86,11 @@ def columns_of(all_runs: Sequence[RunFindings]) -> list[Column]:
     return columns
 
 
+def run_headline(run: RunFindings) -> str:
+    """Return the headline of one run. The text of a template is taken as it was stored."""
+    return _sanitize_headline(run.answer if run.answer_form else build_headline("", run.sides))
+
+
 def variant_headlines(
     all_runs: Sequence[RunFindings], answers_max: int = ANSWERS_MAX
 ) -> list[tuple[str, str]]:
@@ -110,7 +114,7 @@ def variant_headlines(
         own = [c for family in runs[0].sides for c in columns if c.series.family == family]
         first, *rest = _headlines(runs[0], [column for column in own if column.variant == name])
         if len(runs) == 1 and not rest:
-            first = _sanitize_headline(runs[0].answer)  # as stored, with that run's definitions
+            first = run_headline(runs[0])
         listed += [(name if len(groups) > 1 else "", first), *(("", text) for text in rest)]
     return listed
 
@@ -133,11 +137,7 @@ def _headlines(
             sides[key] = replace(side, title=column.series.full_name) if names_variants else side
     metrics = headline_metrics(run.answer_form, run.measures[:1])
     unchanged = describe_unaffected_metrics(metrics, ((sides[n], c) for n, c in controls.items()))
-    texts = [
-        " ".join(filter(None, [build_headline(run.answer_form, sides, run.measures), *unchanged]))
-    ]
+    texts = [" ".join(filter(None, [build_headline(run.answer_form, sides), *unchanged]))]
     if controls:
-        # The control runs answer the same question as the runs with faults.
-        figure = choose_figure([*sides.values()], run.measures)
-        texts.append(build_headline(run.answer_form, controls, [figure.path] if figure else []))
+        texts.append(build_headline(run.answer_form, controls))
     return [*map(_sanitize_headline, texts)]

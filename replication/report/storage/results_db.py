@@ -59,6 +59,8 @@ _CHART_FIELDS = {
     "phases",
     "schedule",
     "lease_setting",
+    "impact",
+    "fault_groups",
     "fault_impacts",
     "conflict_outcomes",
 }

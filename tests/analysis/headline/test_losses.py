@@ -7,9 +7,9 @@ import pytest
 
 from replication import api
 from replication.analysis.findings import Finding, SideFindings, Verdict
-from replication.analysis.headline.compose import build_headline
+from replication.analysis.headline.compose import build_answer, build_headline
 from replication.report.documents.series import Series
-from replication.report.pages.rows import headline_rows
+from replication.report.pages.impact_table import impact_rows
 from tests.support.findings_sample import leader_crash
 from tests.support.oracles import recount
 from tests.support.own_scenarios import summary_text
@@ -51,7 +51,7 @@ def test_a_mechanism_is_counted_only_if_the_template_names_it() -> None:
 def test_a_loss_of_one_side_is_given_for_both(template: str) -> None:
     first, second = raft(), raft()
     second.title, second.conflicts.lost_count = "Dynamo", 17
-    headline = build_headline(template, {"leader": first, "leaderless": second})
+    headline = build_answer(template, {"leader": first, "leaderless": second})
     assert re.search(r"Raft (lost )?0.*, Dynamo 17 of 541\.", headline)
 
 
@@ -67,7 +67,7 @@ def test_a_loss_of_one_side_is_given_for_both(template: str) -> None:
 def test_a_lower_bound_is_not_stated_as_exact(template: str, count: int, sentence: str) -> None:
     side = raft()
     side.conflicts.lost_count, side.conflicts.lower_bounds = count, ["lost_count"]
-    assert build_headline(template, {"leader": side}) == sentence
+    assert build_answer(template, {"leader": side}).endswith(sentence)
 
 
 def test_a_sentence_that_counts_every_loss_is_kept() -> None:
@@ -83,9 +83,9 @@ def test_a_sentence_that_counts_every_loss_is_kept() -> None:
     [
         ("counter", 9, {"lost": 4}, "lost-increments", 4),
         ("counter", 9, {"lost": 0, "too_high": 0}, "miscounts", 9),
-        ("counter", 9, {"lost": 0, "too_high": 8}, "findings.counter.counts.too_high", 8),
+        ("counter", 9, {"lost": 0, "duplicated": 8}, "duplicated-increments", 8),
         ("elements", 2, {"lost": 2}, "lost-elements", 2),
-        ("elements", 1, {"duplicated": 1}, "findings.elements.counts.duplicated", 1),
+        ("elements", 1, {"otherwise_wrong": 1}, "wrong-elements", 1),
         ("money", 3, {"wrong_sums": 3, "left": 1000}, "wrong-sums", 3),
         ("money", 1, {"wrong_sums": 0, "left": 990}, "money-left", 990),
         ("orders", 2, {}, "half-orders", 2),
@@ -97,8 +97,8 @@ def test_a_violated_invariant_reaches_the_summary_even_if_not_guaranteed(
     check: str, violations: int, counts: dict[str, int], metric: str, value: int
 ) -> None:
     side = raft(check, violations, **counts)
-    [row] = (row for row in headline_rows([Series.of([side])], []) if row.name == metric)
-    assert build_headline("", {"leader": side}) == f"{row.label}: Raft {value}."
+    [row] = (row for row in impact_rows([Series.of([side])], []) if row.name == metric)
+    assert row.cells[0][0].text == str(value)
 
 
 @pytest.mark.long
@@ -110,4 +110,4 @@ def test_a_counter_scenario_that_asks_for_lost_writes_reports_its_lost_increment
     history = Path(findings.folder or "") / "leaderless" / "history.jsonl"
     lost = recount.lost_increments(recount.read_records(history))
     assert lost > 0
-    assert f"Counter increments lost 0 {lost} " in summary_text(findings)
+    assert f"Missing increments 0 {lost} " in summary_text(findings)

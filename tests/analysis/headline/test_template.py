@@ -10,7 +10,7 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import SideFindings, Verdict
-from replication.analysis.headline.compose import BUSY_MACHINE_WARNING, build_headline
+from replication.analysis.headline.compose import BUSY_MACHINE_WARNING, build_answer, build_headline
 from replication.analysis.metrics.lookup import format_metric
 from replication.backends.registry import load_backend
 from replication.history import MachineReport
@@ -77,7 +77,7 @@ def test_a_busy_machine_has_no_timing_in_its_headline() -> None:
     result = sides()
     result["leader"].machine = MachineReport(0.85, 0.385)
     assert build_headline(OUTAGE, result) == BUSY_MACHINE_WARNING
-    assert " ms" not in build_headline("", result, ["write-outage"])
+    assert " ms" not in build_answer("", result)
 
 
 def test_counted_nouns_get_their_plural() -> None:
@@ -245,7 +245,7 @@ def test_every_scenario_is_answered_from_its_run(name: str) -> None:
         family.value: analyse(simulate(plan, family).history)
         for family in plan.sides(tuple(Family))
     }
-    headline = build_headline(plan.answer, result, plan.measures)
+    headline = build_headline(plan.answer, result)
     assert headline
     assert not set("[]{}") & set(headline)
     assert any(side.title in headline for side in result.values()) or len(result) == 1

@@ -7,7 +7,7 @@ from copy import deepcopy
 import pytest
 from click.testing import CliRunner
 
-from replication.analysis.headline.compose import CONTROL_RUN_PREFIX, build_headline
+from replication.analysis.headline.compose import build_headline
 from replication.analysis.metrics.control import describe_unaffected_metrics, differs_from_control
 from replication.analysis.metrics.lookup import combine_seeds
 from replication.cli import main
@@ -62,8 +62,7 @@ def test_the_control_run_is_shown_next_to_the_result(simulate, tmp_path):
     result = simulate("leader-crash", "--control", "--format", "md")
     assert result.exit_code == 0, result.output
     assert 'The fault had no effect on "longest write outage" with Dynamo.' in result.stdout
-    assert f"{CONTROL_RUN_PREFIX} Longest write outage: Raft none, Dynamo none." in result.stdout
-    assert re.search(r"write outage.* \| \d+ ms( \| no outage){3} \|", result.stdout)
+    assert re.search(r"write outage.* \| +\d+ ms( \| +no outage){3} \|", result.stdout)
     stored = CliRunner().invoke(main, ["report", "--out", str(tmp_path), "--format", "md"])
     assert stored.stdout == result.stdout
 
@@ -89,10 +88,11 @@ def test_control_without_a_fault_is_reported(simulate):
 
 
 @pytest.mark.long
-def test_the_headline_over_seeds_has_the_medians_of_the_table(simulate):
+def test_the_table_of_seeds_has_the_median_and_the_range(simulate):
     text = simulate("leader-crash", "--seeds", "1-4", "--side", "leader", "--format", "md").stdout
-    [headline] = re.findall(r"Longest write outage: Raft (\d+ ms)", text)
-    assert re.search(rf"write outage.* \| +{headline} \(\d+ ms to ", text)
+    [outage] = re.findall(r"write outage.* \| +(\d+) ms \((\d+) to (\d+) ms\)", text)
+    median, low, high = map(int, outage)
+    assert low < median < high
 
 
 def test_a_loss_with_one_seed_is_not_hidden_by_the_median():

@@ -8,7 +8,7 @@ from replication.analysis.headline.compose import build_headline
 from replication.analysis.metrics.lookup import metric_value, path_segment
 from replication.protocol import Family
 from replication.report.documents.series import Series
-from replication.report.pages.rows import headline_rows
+from replication.report.pages.impact_table import impact_rows
 from replication.simulation.execute import simulate
 from tests.support.harness import short_runs
 
@@ -41,7 +41,7 @@ def test_a_write_is_fastest_in_the_region_of_the_leader() -> None:
 @pytest.mark.long
 def test_tables_have_a_row_for_each_region(sides: dict[str, SideFindings]) -> None:
     columns = [Series.of([side]) for side in sides.values()]
-    labels = [row.label for row in headline_rows(columns, ["write-p50-by-region"])]
+    labels = [row.label for row in impact_rows(columns, ["write-p50-by-region"])]
     assert [f"Write latency, median, from {region}" in labels for region in REGIONS] == [True] * 3
 
 

@@ -19,8 +19,8 @@ from replication.lab.legacy.metrics import value_without_timeouts
 from replication.plan.quantity import LowerBound, refused_share
 from replication.report.charts.load_curve import LoadCurve, LoadPoint, draw_load_curves
 from replication.report.documents.series import Series
+from replication.report.pages.impact_table import impact_rows
 from replication.report.pages.notes import collect_notes
-from replication.report.pages.rows import headline_rows
 from tests.support.histories import FAIL, OK, UNKNOWN, Script
 
 TIMEOUTS = [
@@ -151,8 +151,8 @@ def test_a_latency_is_shown_with_what_it_does_not_know(counts, text):
     side = side_with(*counts)
     assert format_metric("write-p99", metric_value(side, "write-p99")) == text
     assert format_metric("write-p99", metric_value(combine_seeds([side] * 3), "write-p99")) == text
-    row = headline_rows([Series.of([side])], ["write-p99"])[0]
-    assert "".join(span.text for span in row.cells[0]) == text
+    row = impact_rows([Series.of([side])], ["write-p99"])[0]
+    assert "".join(span.text for span in row.cells[0]) == text.replace("at least ", "≥")
 
 
 @pytest.mark.parametrize("refused", [0, 92])

@@ -9,9 +9,8 @@ from replication.plan.quantity import LowerBound
 from replication.report.documents.denominators import describe_denominator
 from replication.report.documents.series import Series
 from replication.report.pages import windows
-from replication.report.pages.compared_metrics import harm_metrics
-from replication.report.pages.rows import headline_rows
-from replication.report.pages.summary import main_table
+from replication.report.pages.impact_table import impact_rows
+from replication.report.pages.phase_table import phase_table
 from tests.support import reports
 from tests.support.histories import FAIL, OK, Script
 
@@ -97,7 +96,7 @@ def test_an_isolated_region_reaches_the_tables(tmp_path):
     [run] = api.simulate_each(
         [api.SimulationRequest(api.load_scenario(path))], runs=None, workers=1
     )
-    assert reports.rows_of(main_table([run]))["… Frankfurt"] == ["0 %"]
+    assert reports.rows_of(phase_table(run))["clients in Frankfurt"][-1] == "none served"
     [table] = windows.fault_window_tables(run)
     assert table.columns == ["", "Raft before", "Raft during", "Raft after"]
     frankfurt = next(row for row in table.rows if row[0] == "… Frankfurt")
@@ -168,7 +167,7 @@ def test_failed_requests_are_shown_apart_from_slow_ones():
     side = analyse(script.history)
     names = ("fault-failed", "fault-slow", "fault-failed-or-slow")
     assert [metric_value(side, name) for name in names] == [0.1, 0.3, 0.4]
-    leading = [row.name for row in headline_rows([Series.of([side])], ["fault-client-downtime"])]
+    leading = [row.name for row in impact_rows([Series.of([side])], ["fault-client-downtime"])]
     assert leading[:2] == ["fault-client-downtime", "fault-failed"]
 
 
@@ -181,7 +180,7 @@ def test_successful_updates_per_second_leave_out_reads_and_refused_writes(is_clo
         script.write("c1", "k", due + 1, due + 2, **refusal)
     side = analyse(script.history)
     assert [metric_value(side, name) for name in ("throughput", "update-throughput")] == [25, 5]
-    assert headline_rows([Series.of([side])], ["throughput"])[1].name == "update-throughput"
+    assert impact_rows([Series.of([side])], ["throughput"])[1].name == "update-throughput"
 
 
 def crash_script():
@@ -214,7 +213,6 @@ def test_a_blocked_write_is_unserved_in_the_success_rate_and_in_the_latency():
     side = analyse(script.history)
     assert metric_value(side, "fault-writes-acknowledged") == 0.4
     assert isinstance(metric_value(side, "fault-write-p50"), LowerBound)
-    assert "fault-write-p50" not in harm_metrics([side])
 
 
 def test_a_fault_in_which_nothing_is_acknowledged_and_most_is_refused_has_no_latency():

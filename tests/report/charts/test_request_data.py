@@ -37,12 +37,12 @@ def test_a_refused_compare_and_set_is_drawn_as_served():
     assert not any(interval.failed for interval in side.request_charts.intervals)
 
 
-def test_a_request_that_only_the_healing_released_is_not_drawn_as_served():
+def test_a_request_that_only_the_healing_released_is_drawn_as_blocked_and_not_as_failed():
     side = analyse(simulate_raft({"kind": "pause", "target": "all"}, read_before_write=True))
     unserved = [point for point in side.latency_points if not point.is_served]
     assert {point.outcome for point in unserved} == {"ok"}
     assert outcome_layers(side, ["reads", "writes"])["blocked"].total() == len(unserved)
-    assert sum(interval.failed for interval in side.request_charts.intervals) == len(unserved)
+    assert not any(interval.failed for interval in side.request_charts.intervals)
     assert side.request_charts.quantiles["reads"][-1][1] < 1
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import SideFindings
-from replication.analysis.headline.compose import build_headline
+from replication.analysis.headline.compose import build_answer, build_headline
 from replication.analysis.metrics.lookup import combine_seeds, metric_value
 from replication.checker.findings import Finding, Verdict
 from replication.plan.metrics import find_metric
@@ -20,7 +20,7 @@ from replication.report.documents.model import plain_text
 from replication.report.documents.series import Run, Series
 from replication.report.documents.tables import series_by_column
 from replication.report.pages.differences import Difference
-from replication.report.pages.rows import headline_rows
+from replication.report.pages.impact_table import impact_rows
 from replication.suite.text import fill_text
 from replication.suite.text_grid import text_grid
 from tests.support.harness.made_results import made_results
@@ -76,7 +76,7 @@ def test_every_summary_has_the_worst_run_and_the_number_of_runs_with_any(seed: i
         figure = series.figure(metric)
         assert numbers(plain_text(figure.with_interval())) == expected
         assert counts[figure.shown.run.side.seed] == max(counts)
-        assert numbers(plain_text(headline_rows([series], [metric])[0].cells[0])) == expected
+        assert numbers(plain_text(impact_rows([series], [metric])[0].cells[0])) == expected
         template = f"[{{system}} had {{{metric}}}]."
         first_sentence = build_headline(template, {"leader": combined}).partition(". ")[0]
         assert numbers(first_sentence) == expected
@@ -103,7 +103,7 @@ def test_every_summary_has_the_worst_run_and_the_number_of_runs_with_any(seed: i
 )
 def test_a_headline_takes_the_total_from_the_worst_run(template: str) -> None:
     combined = combine_seeds([planted(lost, 0) for lost in (0, 3, 0, 1, 0)])
-    headline = build_headline(template, {"leader": combined})
+    headline = build_answer(template, {"leader": combined})
     assert numbers(re.search(r"lost:? [^.]*", headline)[0]) == [3, KEPT + 3, 2, 5]
 
 

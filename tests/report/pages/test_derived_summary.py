@@ -1,4 +1,4 @@
-"""Without an answer template, the summary names the harms that occurred, and no others."""
+"""Without an answer template, the summary names the harms that occurred, and their causes."""
 
 import json
 import re
@@ -9,9 +9,11 @@ from random import Random
 
 import pytest
 
-from replication.analysis.headline.compose import build_headline
-from replication.analysis.metrics.lookup import format_metric, metric_value
-from replication.report.pages import summary
+from replication.analysis.headline.comparison import compare_sides
+from replication.analysis.headline.impact import format_affected
+from replication.analysis.metrics.anomalies import catalogued
+from replication.analysis.metrics.lookup import metric_value
+from replication.report.pages.notes import collect_notes
 from replication.report.pages.scope import scope_warnings
 from tests.support.levels import sample_sizes
 from tests.support.oracles import recount
@@ -54,14 +56,12 @@ def test_a_write_that_was_forwarded_to_a_crashed_node_did_not_lack_a_quorum(tmp_
     assert cause in summary_text(run)
 
 
-def test_a_harm_that_both_sides_have_is_in_the_headline_and_in_the_first_rows(tmp_path):
+def test_a_harm_that_both_sides_have_is_in_the_answer_with_its_causes(tmp_path):
     [run] = simulate_text(tmp_path, MAJORITY_CRASHES)
     for side in run.sides.values():
         assert f"{side.title} at least" in run.answer
     assert "no reachable leader, with 1 of 3 nodes running" in summary_text(run)
     assert "no quorum: " in summary_text(run)
-    _, groups = summary.main_metrics([run])
-    assert [group[0].name for group in groups[:2]] == ["write-outage", "read-outage"]
 
 
 @pytest.mark.long
@@ -72,8 +72,8 @@ def test_a_variant_that_fails_its_reads_does_not_look_best(tmp_path, healthy, te
     runs = simulate_text(tmp_path, text)
     side = runs[0].sides["leaderless"]
     shown = summary_text(*runs)
-    for name in "read-outage", "fault-reads-acknowledged":
-        assert format_metric(name, metric_value(side, name)) in shown
+    assert side.impact.reads.failed.share == 1
+    assert format_affected(side.impact.reads.failed) in shown
     assert "no quorum" in shown
 
 
@@ -81,16 +81,6 @@ def test_a_variant_that_fails_its_reads_does_not_look_best(tmp_path, healthy, te
 def test_a_long_template_cannot_push_an_outage_out_of_the_summary(tmp_path):
     template = f'answer = "{"All is well. " * 60}"\n'
     assert "none served" in summary_text(*simulate_text(tmp_path, template + MAJORITY_CRASHES))
-
-
-def test_a_run_without_harm_gives_its_latencies_and_no_rows_of_zeros(tmp_path):
-    text = 'run = { duration = "1s", warmup = "0s", side = "leader" }\n'
-    [run] = simulate_text(
-        tmp_path, text + 'workload = { arrival = { kind = "open", rate = "50/s" } }'
-    )
-    assert run.answer.startswith("Write latency, median")
-    _, groups = summary.main_metrics([run])
-    assert not any(row.cells[0][0].text == "0" for group in groups for row in group)
 
 
 def draw_scenario(rng: Random) -> str:
@@ -156,7 +146,7 @@ def number_after(pattern: str, text: str) -> float:
 
 @pytest.mark.long
 @sample_sizes(8, 300)
-def test_the_headline_agrees_with_an_independent_recount(tmp_path, size):
+def test_the_summary_agrees_with_an_independent_recount(tmp_path, size):
     seen = set()
     for seed in range(size):
         text = draw_scenario(Random(seed))
@@ -164,17 +154,20 @@ def test_the_headline_agrees_with_an_independent_recount(tmp_path, size):
         [family] = run.sides
         history = recount.read_records(Path(run.folder) / family / "history.jsonl")
         shown = summary_text(run)
-        lost = number_after("writes lost:? (?:[A-Z]\\S+ )?(?:at least )?N", shown)
-        assert bool(lost) == bool(lost_write_ids(history)), text
+        lost = number_after("Lost writes (?:at least )?N", shown)
+        lost_ids = lost_write_ids(history)
+        assert bool(lost) == bool(lost_ids), text
         seen |= {"loss"} if lost else set()
         assert has_stale_read(history) or not number_after("Stale reads N", shown), text
         for kind in "read", "write":
             load = (op for op in history.operations if op["phase"] == "load")
             requests = [op for op in load if (op["kind"] == "get") == (kind == "read")]
-            headline = build_headline("", run.sides, [f"{kind}-outage"])
+            headline = compare_sides(catalogued(f"{kind}-outage"), [*run.sides.values()])
             gap_ms = longest_gap_ns(history, requests) / MS
+            # A write that was rolled back ends no outage.
+            kept = [op for op in requests if op.get("write_id") not in lost_ids]
             outage_ms = number_after(rf"{kind} outage: \S+ (?:at least )?N", headline)
-            assert outage_ms <= 1.01 * gap_ms, text
+            assert outage_ms <= 1.01 * longest_gap_ns(history, kept) / MS, text
             # At 40 requests a second, no gap this long comes about by chance.
             assert outage_ms > gap_ms / 2 or gap_ms < 1_100, text
             seen |= {f"{kind} outage"} if outage_ms else set()
@@ -224,16 +217,6 @@ fault = [
 def test_a_figure_that_could_mislead_comes_with_its_explanation(tmp_path, text, workload, note):
     text += f'[workload]\narrival = {{ kind = "open", rate = "40/s" }}\n{workload}'
     assert note in summary_text(*simulate_text(tmp_path, text))
-
-
-@pytest.mark.long
-def test_many_variants_have_the_worst_case_in_the_headline_and_each_in_the_table(tmp_path):
-    harmed = [f'"r=2", "rate={rate}/s"' for rate in range(50, 57)]
-    text = ONE_OF_TWO_CRASHES.replace("workload = {", "workload = { mix = { get = 1 },")
-    runs = simulate_text(tmp_path, text + variants(*harmed, '"r=1"'))
-    shown = summary_text(*runs)
-    assert re.search(r"Longest read outage: .*Dynamo \(v[0-6]\)", shown)
-    assert "Dynamo, v7 no outage 100 %" in shown
 
 
 @pytest.mark.long
@@ -338,3 +321,25 @@ fault = [{ kind = "kill", at = "0s", for = "2s", target = "n3" }]
     side = run.sides["leaderless"]
     assert side.convergence.differing_at_heal == len(side.convergence.differing_at_end) > 0
     assert metric_value(side, "read-repairs") == 0
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("target", "fencing", "kinds"),
+    [
+        ('["n2", "n3"]', "true", {"lease-expired"}),
+        ('["n2", "n3"]', "false", set()),
+        ('"n2"', "true", set()),
+        ('"leader"', "true", {"manual-failover"}),
+    ],
+)
+def test_an_outage_of_a_primary_is_explained_by_its_own_cause(tmp_path, target, fencing, kinds):
+    text = f"""
+run = {{ duration = "2500ms", warmup = "0s", side = "leader" }}
+cluster = {{ nodes = 3, leader = "primary_backup" }}
+leader.primary_backup = {{ mode = "async", failover = "manual", fencing = {fencing} }}
+workload = {{ arrival = {{ kind = "open", rate = "20/s" }} }}
+fault = [{{ kind = "kill", at = "500ms", for = "1s", target = {target} }}]
+"""
+    notes = collect_notes(simulate_text(tmp_path, text))
+    assert {note.kind for note in notes} & {"lease-expired", "manual-failover"} == kinds

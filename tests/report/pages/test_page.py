@@ -211,14 +211,14 @@ def test_siblings_are_listed_with_dots_writers_and_values() -> None:
 
 
 def test_only_headline_chart_and_main_table_are_expanded() -> None:
-    run = replace(sample.leader_crash(), answer="Raft was unavailable for 347 ms.")
-    text = render_html(run)
+    answer = "Raft was unavailable for 347 ms."
+    text = render_html(replace(sample.leader_crash(), answer=answer, answer_form=answer))
     head = text[text.index("<main>") : text.index("<details")]
-    order = ("Raft was unavailable for 347\xa0ms.", "<svg", "<table", "--seed 7")
+    order = ("Raft was unavailable for 347\xa0ms.", "<table", "<svg", "--seed 7")
     assert [head.index(phrase) for phrase in order] == sorted(
         head.index(phrase) for phrase in order
     )
-    assert head.count("<tr>") <= 10
+    assert head.count("<table") == 1
     assert len(re.findall(r'<details class="fold"', text)) >= 9
 
 

@@ -73,12 +73,20 @@ def read_table(run):
 
 def recount_cells(requests):
     """Return the counts, the median if no request failed, and the longest wait."""
-    failed = sum(not request.is_served for request in requests)
-    times_ns = sorted(request.latency_ns for request in requests)
-    median = "" if failed else format_duration_ns(times_ns[(len(times_ns) - 1) // 2])
+    failed = sum(request.has_failed for request in requests)
+    unserved = sum(not request.is_served for request in requests)
+    # A request that waited for the healing ranks last, as a lower bound.
+    ranked = sorted(requests, key=lambda request: (not request.is_served, request.latency_ns))
+    middle = ranked[(len(ranked) - 1) // 2]
+    served_ns = max((each.latency_ns for each in requests if each.is_served), default=0)
+    median = format_duration_ns(middle.latency_ns)
+    if not middle.is_served:
+        median = ">" + format_duration_ns(max(middle.latency_ns, served_ns))
+    if failed or unserved == len(requests):
+        median = ""
     slowest = max(requests, key=lambda request: request.latency_ns)
     longest = ("" if slowest.is_served else ">") + format_duration_ns(slowest.latency_ns)
-    return failed, len(requests), median, longest if failed < len(requests) else ""
+    return failed, len(requests), median, longest if unserved < len(requests) else ""
 
 
 def recount_table(history, is_write):
@@ -152,7 +160,7 @@ def test_each_fault_has_its_row_and_no_isolated_client_is_served():
         assert [*phases] == ["no fault", "1 n2 killed", "after 1", "2 Paris isolated", "afterwards"]
         assert [*phases["2 Paris isolated"]] == ["clients elsewhere", "clients in Paris"]
         for failed, count, *times in phases["2 Paris isolated"]["clients in Paris"]:
-            assert failed == count > 0
+            assert count >= failed > 0
             assert times == ["", ""]
         assert [cells[0] for cells in phases["after 1"][""]] == [0, 0]
 
@@ -166,7 +174,7 @@ def test_a_row_has_the_figures_of_its_faults_metrics():
             assert phase.writes.failed == window.due - window.ok
 
 
-def test_the_note_counts_the_failed_requests_that_got_an_answer():
+def test_the_note_counts_the_unserved_requests_that_got_an_answer():
     run, histories = crash_then_partition()
     counts = []
     for history in histories.values():
@@ -177,7 +185,7 @@ def test_the_note_counts_the_failed_requests_that_got_an_answer():
 
 
 def test_the_table_of_one_fault_has_its_neighbouring_phases():
-    table = phase_table(crash_then_partition()[0], fault=1)
+    table = phase_table(crash_then_partition()[0], faults=[1])
     assert [row[0] for row in table.rows[:3]] == ["no fault", "1 n2 killed", "after 1"]
     assert len(table.rows) == 7
 
@@ -220,7 +228,8 @@ def test_a_fault_of_one_side_divides_the_other_sides_run_too():
     leader, leaderless = read_table(run_plan(plan)[0])["Writes"]["1 all nodes paused (Raft only)"][
         ""
     ]
-    assert leader[0] == leader[1] > 0
+    assert leader[1] > leader[0] > 0
+    assert leader[2:] == ("", ""), "none was served"
     assert leaderless[0] == 0 < leaderless[1]
 
 
@@ -240,12 +249,12 @@ def test_a_run_without_a_fault_has_its_regions_as_rows():
 
 
 @pytest.mark.long
-def test_the_summary_of_the_readmes_scenario_has_at_most_30_lines():
+def test_the_summary_of_the_readmes_scenario_has_at_most_36_lines():
     readme = (Path(__file__).parents[3] / "README.md").read_text(encoding="utf-8")
     (text,) = re.findall(r"```toml\n(.*?)```", readme, re.S)
     run, _ = run_plan(read_scenario(tomllib.loads(text), "mine", "mine.toml").plan)
     blocks = outputs.summary_blocks([replace(run, folder="runs/mine")], width=80)
-    assert len(blocks_to_text(blocks, 80).splitlines()) <= 30
+    assert len(blocks_to_text(blocks, 80).splitlines()) <= 36
 
 
 def test_a_median_among_timeouts_is_marked_as_a_lower_bound():
@@ -281,3 +290,10 @@ def test_a_cluster_has_not_recovered_while_a_few_clients_fail():
         failed_ns = [each.phase_ns for each in recount(history) if not each.is_served]
         last_ns = max(at_ns for at_ns in failed_ns if at_ns < partition.healed_ns)
         assert impact.recovery_ns >= last_ns - partition.injected_ns
+
+
+@pytest.mark.long
+def test_repetitions_with_irregular_numbers_are_not_abbreviated():
+    pauses = [fault("pause", "n2", at_ms, 100) for at_ms in (400, 1000, 1300, 1600)]
+    plan = make_plan(pauses[0], fault("pause", "n3", 700, 100), *pauses[1:])
+    assert "1,3,4,5 n2 paused" in read_table(run_plan(plan)[0])["Writes"]

@@ -73,7 +73,8 @@ def test_other_variants_are_bars_whose_median_is_that_of_the_table(tmp_path: Pat
     )
     page = reports.html(*runs)
     assert (
-        reports.rows_of(main_table(runs))["Longest write outage"][0] == "150 ms (100 ms to 200 ms)"
+        reports.rows_of(main_table(runs))["Longest total write outage"][0]
+        == "150 ms (100 to 200 ms)"
     )
     assert "<code>quorum=sloppy</code>" in page
     assert "run.seed" not in page

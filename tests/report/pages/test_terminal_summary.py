@@ -19,8 +19,8 @@ from replication.plan.stretch import stretch_notice
 from replication.report import outputs
 from replication.report.documents.model import Command, Table, lines_of, plain_text
 from replication.report.documents.terminal import blocks_to_text
+from replication.report.pages.impact_table import OUTAGE_LABELS, WRONG_DATA
 from replication.report.pages.topic_reports import reports_of_run
-from replication.wording.amounts import DASH
 from tests.support import findings_sample as sample
 from tests.support import reports
 from tests.support.histories import Script
@@ -55,20 +55,21 @@ def test_every_metric_that_the_scenario_names_is_in_the_table(width, count, temp
     cells = [c for t in tables(runs, width) for c in (*t.columns, *(row[0] for row in t.rows))]
     labels = [" ".join(map(plain_text, lines_of(cell))).lower() for cell in cells]
     for name in [*names, "messages"] if template else names:
-        assert any(label.startswith(metric_label(name).lower()) for label in labels), name
+        expected = (OUTAGE_LABELS | WRONG_DATA).get(name, metric_label(name))
+        assert expected.lower() in labels, name
 
 
-def test_five_metrics_of_seven_quorums_are_one_table_of_80_columns() -> None:
+def test_five_metrics_of_seven_quorums_fit_80_columns() -> None:
     runs = variants(7, ("leaderless",))
     for number, run in enumerate(runs):
         run.name, run.measures = f"quorums:n3-w{number}-r1", QUORUM_METRICS
         run.sides["leaderless"].title = "Dynamo"
     runs[0].sides["leader"] = variants(1)[0].sides["leader"]
-    table, _harms = tables(runs)
-    assert (len(table.rows), len(table.columns)) == (8, 6)
+    [table] = tables(runs)
+    assert len(table.columns) == 1 + 8
     lines = reports.terminal(*runs, width=80).splitlines()
     assert max(map(len, lines)) <= 80
-    assert sum(line.startswith("Dynamo, n3-w") and line.count(DASH) == 5 for line in lines) == 7
+    assert len(re.findall(r"  n3-w\d-r1", "\n".join(lines))) == 7
     assert lines[0] == runs[0].question
 
 
@@ -77,20 +78,21 @@ def test_a_lower_bound_does_not_shift_its_row(count: int) -> None:
     runs = variants(count)
     runs[-1].sides["leader"].availability["writes"].lower_bounds = ["longest_outage_ns"]
     table = replace(tables(runs)[0], note="")
-    rows = blocks_to_text([table], 80).strip("\n").splitlines()[-len(table.rows) :]
+    [block] = [text for text in blocks_to_text([table], 80).split("\n\n") if "at least" in text]
+    rows = block.strip("\n").splitlines()[-len(table.rows) :]
     assert any("at least 347 ms" in row for row in rows)
-    ends = {tuple(cell.end() for cell in re.finditer(r"(?<=  )\S+( \S+)*", row)) for row in rows}
+    ends = {tuple(cell.end() for cell in re.finditer(r"(?<=...  )\S+( \S+)*", row)) for row in rows}
     assert len(ends) == 1
 
 
-def test_data_loss_is_in_the_headline_of_many_variants_even_if_the_table_has_it() -> None:
+def test_data_loss_is_in_the_table_of_many_variants() -> None:
     runs = [replace(run, measures=["lost-writes", "cpu"]) for run in variants(7, ("leader",))]
     for run, lost in (runs[2], 58), (runs[5], 3):
         side = run.sides["leader"]
         side.findings["durability"].counts = {"acknowledged": 551}
         side.conflicts.lost_count = lost
-    expected = "Raft (v02) 58 of 551, Raft (v05) 3 of 551"
-    assert expected in words(reports.terminal(*runs))
+    cells = reports.rows_of(*tables(runs))["Lost writes"]
+    assert (cells[2], cells[5]) == ("58", "3")
 
 
 @pytest.mark.parametrize("count", [1, 7])
@@ -113,8 +115,8 @@ def test_settings_that_differ_name_their_variants() -> None:
 
 def test_many_variants_have_an_outage_in_the_table_whatever_the_scenario_names() -> None:
     runs = [replace(run, measures=["cpu"]) for run in variants(7, ("leader",))]
-    runs[4].sides["leader"].availability["reads"].longest_outage_ns = 1_930_000_000
-    assert re.search(r"v04 .* 1.93 s", reports.terminal(*runs, width=80))
+    runs[4].sides["leader"].availability["writes"].longest_outage_ns = 1_930_000_000
+    assert reports.rows_of(*tables(runs))["Longest total write outage"][4] == "1.93 s"
 
 
 def test_a_run_that_failed_states_the_acknowledged_writes_that_a_node_truncated() -> None:
@@ -123,7 +125,7 @@ def test_a_run_that_failed_states_the_acknowledged_writes_that_a_node_truncated(
     script.event(3_000, "n1", "log_truncated", from_index=7, entries=1, write_ids=[write_id])
     script.history.problems.append("n2 stopped responding")
     sides = {"leader": analyse(script.history)}
-    run = replace(variants(1)[0], sides=sides, answer=build_headline("", sides, ["lost-writes"]))
+    run = replace(variants(1)[0], sides=sides, answer=build_headline("", sides))
     text = words(reports.terminal(run))
     assert "failed to run: n2 stopped responding." in text
     assert "lost: Dynamo 1 of 1." in text

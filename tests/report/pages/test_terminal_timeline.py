@@ -173,6 +173,8 @@ workload = { arrival = { kind = "open", rate = "100/s" }, mix = { put = 1 }, key
 fault = [{ kind = "kill", target = "leader", at = "1s" }]
 """
     [run] = simulate_text(tmp_path, text)
-    assert re.fullmatch(r"Longest write outage: Raft \d+ ms, Dynamo none.", run.answer)
+    assert re.match(
+        r"Failed writes: Raft 0, Dynamo 0\..* outage: Raft \d+ ms, Dynamo n", run.answer
+    )
     [elected] = [s for s in run.sides["leader"].failovers[0].steps if s.name == StepName.ELECTED]
     assert f", {elected.detail.split()[0]} elected " in summary_text(run)

@@ -20,8 +20,8 @@ BARS = "▁▂▃▄▅▆▇█"
 def symbol_of(requests, peak_ns):
     if not requests:
         return " "
-    if not all(request.is_served for request in requests):
-        return "x" if any(request.is_served for request in requests) else "X"
+    if any(request.has_failed for request in requests):
+        return "X" if all(request.has_failed for request in requests) else "x"
     return BARS[max(ceil(8 * max(request.latency_ns for request in requests) / peak_ns), 1) - 1]
 
 
@@ -57,7 +57,7 @@ def test_the_timeline_equals_a_recount_of_all_requests(seed, monkeypatch):
         assert "Height" not in reports.terminal(run)
         return
     requests, name = recount(history), f"{history.title}  "
-    peak_ns = max([history.slow_request_ns, *(r.latency_ns for r in requests if r.is_served)])
+    peak_ns = max([history.slow_request_ns, *(r.latency_ns for r in requests if not r.has_failed)])
     measured_ns = history.load_end_ns - history.measure_start_ns
     for length in (36, 72):
         printed = reports.terminal(run, width=len(name) + length)

@@ -9,7 +9,6 @@ from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.report.documents.html import to_html
 from replication.report.documents.markdown import to_markdown
 from replication.report.documents.model import Chart, Heading, Paragraph, Table, plain_text
-from replication.report.pages import run_failovers
 from replication.report.pages.failover_steps import successor
 from replication.report.pages.phase_table import phase_table
 from replication.report.pages.run_report import run_report
@@ -77,6 +76,38 @@ fault = [
   { kind = "wipe", target = "all", at = "2s", for = "200ms" },
 ]
 """
+STOPS_IN_TURN = """
+run = { duration = "5s", warmup = "0s", side = "leader" }
+cluster.nodes = 3
+leader.raft.priority = "n3"
+workload.arrival = { kind = "open", rate = "40/s" }
+fault = [
+  { kind = "stop", target = "n1", at = "500ms", for = "2s" },
+  { kind = "stop", target = "n2", at = "1s", for = "2s" },
+  { kind = "stop", target = "n3", at = "1.5s", for = "2s" },
+]
+"""
+TWO_CRASHES = """
+run = { duration = "4s", warmup = "0s", side = "leader" }
+cluster = { nodes = 3, leader = "primary_backup" }
+leader.primary_backup.priority = "n1, n2"
+workload.arrival = { kind = "open", rate = "20/s" }
+fault = [
+  { kind = "kill", target = "n1", at = "1s" },
+  { kind = "kill", target = "n2", at = "1s", for = "1.5s" },
+]
+"""
+UNDONE_DELETES = """
+run = { duration = "7s", warmup = "0s", side = "leaderless" }
+cluster.nodes = 3
+leaderless.dynamo = { versions = "lww", hints = "off", purge = "time", tombstone_grace = "1s" }
+fault = [{ kind = "kill", target = "n3", at = "200ms", for = "5s" }]
+[workload]
+arrival = { kind = "open", rate = "10/s" }
+mix = { get = 0.5, delete = 0.5 }
+keys.count = 60
+preload = true
+"""
 
 
 def simulate(folder, scenario, *options):
@@ -127,20 +158,56 @@ def test_every_page_has_the_title_the_setup_and_its_own_answer_for_both_sides(st
 @pytest.mark.long
 def test_each_fault_has_its_own_phases_and_figures(stock):
     _, paused, first, isolated, second = blocks(stock, "failover", Table)
-    assert [first, second] == [phase_table(stock, 1), phase_table(stock, 2)]
-    assert rows_of(paused)["Raft"][0] != rows_of(isolated)["Raft"][0]
-    assert [cells[2] for cells in rows_of(paused).values()] == ["0", "0"]
+    assert [first, second] == [phase_table(stock, [1]), phase_table(stock, [2])]
+    outage = "Longest total write outage"
+    assert rows_of(paused)[outage][0] != rows_of(isolated)[outage][0]
+    assert rows_of(paused)["Lost writes"] == ["0", "0"]
+    for side in stock.sides.values():
+        assert [group.faults for group in side.fault_groups] == [[1], [2]]
+        failed = [group.writes.failed.count for group in side.fault_groups]
+        assert sum(failed) == metric_value(side, "unserved-writes")
     for side in stock.sides.values():
         for impact, failover in zip(side.fault_impacts, side.failovers, strict=True):
             assert (impact.write_outage_ns or 0) == failover.write_outage_ns
 
 
 @pytest.mark.long
-def test_the_overview_marks_faults_that_overlap(stock):
+def test_faults_that_overlap_on_either_side_share_a_block(stock):
     run = deepcopy(stock)
-    assert not any("overlaps" in label for label in rows_of(blocks(run, "failover", Table)[0]))
+    assert len(blocks(run, "failover", Heading)) == 2
     run.sides["leader"].phases[1].faults.append(2)
-    assert all("overlaps" in label for label in rows_of(blocks(run, "failover", Table)[0]))
+    assert len(blocks(run, "failover", Heading)) == 1
+    failed = next(iter(rows_of(blocks(run, "failover", Table)[0]).values()))
+    for cell, side in zip(failed, run.sides.values(), strict=True):
+        assert int(cell.split()[0]) == metric_value(side, "unserved-writes")
+
+
+@pytest.mark.long
+def test_nodes_that_stop_in_turn_have_one_recovery_and_no_leader_that_had_not_failed(tmp_path):
+    [run] = simulate(tmp_path, STOPS_IN_TURN)
+    [heading] = blocks(run, "failover", Heading)
+    assert heading.text.startswith("Faults 1, 2 and 3")
+    [recovery] = rows_of(blocks(run, "failover", Table)[0])["Recovery time"]
+    # A majority is back with the second node, 2.5 s after the first fault.
+    assert float(recovery.removesuffix(" s")) > 2.5
+    assert not any(each.took_the_majority for each in run.sides["leader"].failovers)
+
+
+@pytest.mark.long
+def test_a_leader_that_is_killed_with_its_follower_has_failed(tmp_path):
+    [run] = simulate(tmp_path, TWO_CRASHES)
+    assert [each.old_leader for each in run.sides["leader"].failovers] == ["n1", "n1"]
+    assert not any(each.took_the_majority for each in run.sides["leader"].failovers)
+
+
+@pytest.mark.long
+def test_lost_writes_that_are_undone_deletes_are_called_so(tmp_path):
+    [run] = simulate(tmp_path, UNDONE_DELETES)
+    [side] = run.sides.values()
+    undone = metric_value(side, "deletes-undone")
+    assert undone == metric_value(side, "lost-writes") > 0
+    for page in "report", "failover":
+        assert rows_of(blocks(run, page, Table)[0])["undone deletes"] == [f"{undone:.0f}"]
 
 
 @pytest.mark.long
@@ -161,7 +228,7 @@ def test_a_loss_that_only_reads_could_prove_is_not_shown_as_zero(stock):
     run.sides["leader"].conflicts.lower_bounds.append("lost_count")
     run.sides["leader"].fault_impacts[0].lower_bounds.append("lost_writes")
     assert outcomes(run)["Lost writes"] == ["none seen", "0"]
-    assert rows_of(blocks(run, "failover", Table)[1])["Raft"][2] == "none seen"
+    assert rows_of(blocks(run, "failover", Table)[1])["Lost writes"] == ["none seen", "0"]
 
 
 @pytest.mark.long
@@ -178,18 +245,20 @@ def test_one_side_refuses_what_the_other_merges(likes):
 
 
 @pytest.mark.long
-def test_repetitions_share_a_block_and_keep_their_own_figures(likes):
+def test_repetitions_share_a_block(likes):
     assert not any(side.failovers for side in likes.sides.values())
     assert len(blocks(likes, "failover", Heading)) == 1
-    assert len(blocks(likes, "failover", Table)[0].rows) == 4
+    assert [group.faults for group in likes.sides["leader"].fault_groups] == [[1, 2]]
 
 
 @pytest.mark.long
-def test_a_fault_that_failed_no_request_is_answered_with_its_latency(likes):
-    answer = " ".join(run_failovers.answer(likes))
-    for side in likes.sides.values():
-        median = format_metric("write-p50", side.phases[1].writes.latency.p50_ms)
-        assert f"{side.title} {median}" in answer
+def test_a_fault_that_failed_no_request_shows_its_latency(likes):
+    _, *cells = next(
+        row for row in blocks(likes, "failover", Table)[0].rows if "median" in str(row[0])
+    )
+    for [cell], side in zip(cells, likes.sides.values(), strict=True):
+        slowest_ms = max(phase.writes.latency.p50_ms for phase in side.phases[1:])
+        assert plain_text(cell).endswith(format_metric("write-p50", slowest_ms))
 
 
 @pytest.mark.long

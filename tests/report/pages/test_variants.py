@@ -10,7 +10,6 @@ from xml.etree.ElementTree import fromstring
 import pytest
 from click.testing import CliRunner
 
-from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import format_metric
 from replication.checker.findings import Verdict
 from replication.cli import main
@@ -19,21 +18,23 @@ from replication.plan.metrics import METRICS
 from replication.protocol import Family
 from replication.report import outputs
 from replication.report.pages import summary, variants
-from replication.report.pages.compared_metrics import harm_metrics
 from replication.report.pages.spreadsheet import as_csv
 from replication.report.pages.verdicts import conclusion
 from replication.report.storage.run_directory import create, write_reports
 from replication.wording.amounts import DASH
 from tests.support import reports
 from tests.support.findings_sample import leader_crash as sample
-from tests.support.histories import Script
 
 
 @pytest.mark.parametrize("varied", list(Family))
 def test_every_variant_has_a_column_and_the_shared_side_one(varied: Family) -> None:
     first = replace(sample(), name="demo:one", answer_form="So it is.")
     second = replace(
-        sample(), name="demo:two", sides={varied.value: sample().sides[varied]}, answer="So it is."
+        sample(),
+        name="demo:two",
+        sides={varied.value: sample().sides[varied]},
+        answer="So it is.",
+        answer_form="So it is.",
     )
     shared = next(family.value for family in Family if family is not varied)
     columns = [(c.series.family, c.series.label) for c in variants.columns_of([first, second])]
@@ -55,14 +56,14 @@ def test_several_systems_are_answered_in_one_sentence() -> None:
 
 
 def test_a_single_run_is_as_short_in_markdown_as_in_a_terminal() -> None:
-    run = replace(sample(), answer="It | is *so*.")
+    run = replace(sample(), answer="It | is *so*.", answer_form="It | is *so*.")
     lines = outputs.markdown([run]).splitlines()
     assert lines[:3] == [f"## {run.question}", "", r"**It \| is \*so\*.**"]
-    assert "| Longest write outage | 347 ms | 9.00 ms |" in (
+    assert "| Longest total write outage | 347 ms | 9.00 ms |" in (
         " ".join(line.split()) for line in lines
     )
     assert lines[-1] == f"Reproduce: `{run.again}`"
-    assert len(lines) < 22 + len(run.expectations)
+    assert len(lines) < 26 + len(run.expectations)
 
 
 def test_csv_has_a_row_for_each_side_and_no_formula() -> None:
@@ -108,28 +109,29 @@ def printed_lines(width: int, count: int) -> list[str]:
 
 
 def test_variants_are_columns_if_they_fit() -> None:
-    assert any(line.startswith("Longest write") for line in printed_lines(160, 2))
+    assert any(line.startswith("Longest total write") for line in printed_lines(160, 2))
 
 
-def test_variants_that_do_not_fit_side_by_side_are_rows_under_their_answers() -> None:
+def test_variants_that_do_not_fit_side_by_side_are_blocks_under_their_answers() -> None:
     lines = printed_lines(60, 3)
     assert lines[:3] == ["v0: It is 0.", "v1: It is 1.", "v2: It is 2."]
-    rows = [line for line in lines if re.search(r"v\d +(347|9.00) ms", line)]
-    assert re.findall(r"v\d", "\n".join(rows)) == ["v0", "v0", "v1", "v1", "v2", "v2"]
+    rows = [line for line in lines if line.startswith("Longest total write outage")]
+    assert len(rows) > 1
+    assert re.findall(r"347|9.00", "".join(rows)) == ["347", "9.00"] * 3
 
 
 @pytest.mark.long
-def test_too_many_variants_have_one_answer() -> None:
+def test_too_many_variants_have_the_question_in_place_of_their_answers() -> None:
     text = " ".join(" ".join(printed_lines(60, 6)).split())
     assert text.startswith(sample().question)
-    assert text.count("Longest write outage: from 9.00 ms with Dynamo-style (v") == 1
+    assert "It is" not in text
 
 
 def test_the_metrics_of_the_scenario_come_before_the_harms() -> None:
     runs = [replace(sample(), name=f"demo:{name}", measures=["cpu"]) for name in ("one", "two")]
     labels = [*filter(None, reports.rows_of(summary.main_table(runs)))]
     cpu = "CPU time of all nodes per operation sent"
-    assert labels.index(cpu) < labels.index("Stale reads") < labels.index("Longest read outage")
+    assert labels.index(cpu) < labels.index("Longest total write outage")
     runs = [replace(run, answer_form="[{system} used {cpu}].") for run in runs]
     labels = [*filter(None, reports.rows_of(summary.main_table(runs)))]
     assert labels[0] == cpu
@@ -162,14 +164,3 @@ def test_a_metric_is_formatted_with_its_unit() -> None:
     assert format_metric("handoffs.0.during.p90_ms", 228.384) == "228 ms"
     assert format_metric("handoffs.0.refused_count", 223) == "223"
     assert format_metric("snapshots.0.bytes", 1_250_800) == "1.19 MiB"
-
-
-@pytest.mark.parametrize(("latency_ms", "has_row"), [(3, False), (40, True)])
-def test_variants_that_differ_before_the_fault_show_that_latency(latency_ms, has_row):
-    sides = []
-    for own_ms in 2, latency_ms:
-        script = Script()
-        script.write("c1", "k", 100, 100 + own_ms)
-        script.fault("kill", ["n1"], 300, 600)
-        sides.append(analyse(script.history))
-    assert ("baseline-write-p50" in harm_metrics(sides)) == has_row

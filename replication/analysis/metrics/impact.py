@@ -1,0 +1,151 @@
+"""How many requests failed or were slow, and for how long: in a run, and in each group of faults.
+
+A request has *failed* if its client got an error or a timeout. One that got its result later than
+the run's threshold is *slow*, whenever that was. A write that was refused because of a conflict has
+not failed.
+"""
+
+from collections.abc import Iterable, Sequence
+from copy import deepcopy
+
+import numpy as np
+
+from replication.analysis.metrics.episodes import measure_affected
+from replication.analysis.metrics.losses import classify_losses
+from replication.analysis.metrics.missed_updates import may_hide_stale_reads
+from replication.analysis.metrics.service import answered_mask, classify_requests
+from replication.analysis.metrics.staleness import stale_reads
+from replication.analysis.records.impacts import Impact, RequestImpact
+from replication.analysis.records.phases import PhaseGroup, PhaseRequests, RunPhase
+from replication.checker.view import Mask, View
+from replication.history import Operation, OperationKind
+
+MEDIAN_REQUESTS_MIN = 10  # a smaller phase counts as the slowest only if all are that small
+
+
+def run_impact(view: View, phases: Sequence[RunPhase]) -> Impact:
+    """Return the impact on all requests after the warm-up."""
+    return _impact(view, [], view.columns.measured, [phase for phase in phases if phase.faults])
+
+
+def fault_group_impacts(view: View, phases: Sequence[RunPhase]) -> list[Impact]:
+    """Return the impact of each group of faults, in its phases and in the one after each.
+
+    Faults that overlap are one group, because a request cannot be attributed to one of them.
+    """
+    first_of = {fault.number: fault.first for fault in view.history.schedule}
+    phase_ns = view.cached(classify_requests).phase_ns
+    impacts = []
+    for firsts in connected_groups(phase.faults for phase in phases):
+        own = [phase for phase in phases if firsts.intersection(phase.faults)]
+        selected = np.zeros_like(view.columns.measured)
+        for phase in own:
+            for start_ns, end_ns in phase.intervals_ns:
+                selected |= view.columns.measured & (phase_ns >= start_ns) & (phase_ns < end_ns)
+        repetitions = {number for number, first in first_of.items() if first in firsts}
+        impact = _impact(view, sorted(firsts | repetitions), selected, own)
+        _count_anomalies(view, selected, impact)
+        impacts.append(impact)
+    return impacts
+
+
+def connected_groups(members: Iterable[Iterable[int]]) -> list[set[int]]:
+    """Merge the sets that share a number. The groups keep the order of their first sets."""
+    groups: list[set[int]] = []
+    for numbers in filter(None, map(set, members)):
+        touched = [group for group in groups if group & numbers]
+        if not touched:
+            groups.append(numbers)
+            continue
+        for other in touched[1:]:
+            groups.remove(other)
+        touched[0].update(numbers, *touched[1:])
+    return groups
+
+
+def merge_impacts(impacts: Sequence[Impact]) -> Impact:
+    """Return the total of several groups of faults in one run."""
+    merged = deepcopy(impacts[0])
+    for other in impacts[1:]:
+        merged.faults += other.faults
+        _add_counts(merged, other, "stale_reads", "lost_updates")
+        for total, part in ((merged.writes, other.writes), (merged.reads, other.reads)):
+            if total is not None and part is not None:
+                _add_requests(total, part)
+    return merged
+
+
+def _add_requests(total: RequestImpact, part: RequestImpact) -> None:
+    _add_counts(total, part, "requests", "conflicts")
+    if (part.slowest_p50_ms or 0) > (total.slowest_p50_ms or 0):
+        total.slowest_p50_ms, total.lower_bounds = part.slowest_p50_ms, part.lower_bounds
+    for ours, theirs in ((total.failed, part.failed), (total.slow, part.slow)):
+        _add_counts(ours, theirs, "count", "episodes", "duration_ns", "due")
+        ours.share = ours.count / ours.due if ours.due else None
+        ours.lower_bounds = ours.lower_bounds or theirs.lower_bounds
+
+
+def _add_counts(total: object, part: object, *names: str) -> None:
+    for name in names:
+        if getattr(total, name) is not None:
+            setattr(total, name, getattr(total, name) + getattr(part, name))
+
+
+def _impact(view: View, faults: list[int], selected: Mask, phases: Sequence[RunPhase]) -> Impact:
+    is_write = view.columns.write
+    # As in the table of phases, the sides of a partition are not averaged.
+    parts: list[RunPhase | PhaseGroup] = []
+    for phase in phases:
+        parts += phase.groups or [phase]
+    writes = _request_impact(view, is_write, selected, [part.writes for part in parts])
+    reads = _request_impact(view, ~is_write, selected, [part.reads for part in parts])
+    if writes is not None:
+        refused = view.cached(answered_mask) & ~view.columns.ok
+        # A database may also refuse a plain write that conflicts with another.
+        if refused.any() or any(map(_is_conditional, view.columns.operations)):
+            writes.conflicts = int(np.count_nonzero(refused & selected))
+        updates = (view.by_index[index] for index in view.update_reads)
+        writes.includes_read = any(write.transaction is None for write in updates)
+    return Impact(faults, writes, reads)
+
+
+def _is_conditional(operation: Operation) -> bool:
+    is_transactional = operation.kind.is_write and operation.transaction is not None
+    return is_transactional or operation.kind is OperationKind.COMPARE_AND_SET
+
+
+def _request_impact(
+    view: View, of_kind: Mask, selected: Mask, phases: Sequence[PhaseRequests]
+) -> RequestImpact | None:
+    timeline = view.columns.measured & of_kind
+    if not timeline.any():
+        return None
+    answered = view.cached(answered_mask)
+    late = view.cached(classify_requests).latency_ns > view.history.slow_request_ns
+    impact = RequestImpact(
+        requests=int(np.count_nonzero(timeline & selected)),
+        failed=measure_affected(view, timeline, selected & ~answered),
+        slow=measure_affected(view, timeline, selected & answered & late),
+    )
+    timed = [phase for phase in phases if phase.latency.p50_ms is not None]
+    timed = [phase for phase in timed if phase.count >= MEDIAN_REQUESTS_MIN] or timed
+    if timed:
+        slowest = max(timed, key=lambda phase: phase.latency.p50_ms or 0).latency
+        impact.slowest_p50_ms = slowest.p50_ms
+        if "p50_ms" in slowest.lower_bounds:
+            impact.lower_bounds.append("slowest_p50_ms")
+    return impact
+
+
+def _count_anomalies(view: View, selected: Mask, impact: Impact) -> None:
+    operations = view.columns.operations
+    indexes = {operations[position].index for position in np.flatnonzero(selected).tolist()}
+    if impact.reads is not None:
+        impact.stale_reads = sum(read.index in indexes for read, _ in view.cached(stale_reads))
+        if may_hide_stale_reads(view):
+            impact.lower_bounds.append("stale_reads")
+    updates = view.cached(classify_losses).updates
+    if updates is not None:
+        impact.lost_updates = sum(write.index in indexes for write in updates.writes)
+        if not updates.is_complete:
+            impact.lower_bounds.append("lost_updates")

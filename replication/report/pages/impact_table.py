@@ -1,0 +1,245 @@
+"""The impact table, with which every result opens: what clients saw, and what became of the data.
+
+The scenario and its workload decide which rows it has, and the results never do. One run, several
+seeds, variants and stored runs all have the same rows.
+"""
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+
+from replication.analysis.findings import SideFindings
+from replication.analysis.headline.comparison import NOT_MEASURED
+from replication.analysis.headline.impact import (
+    AT_LEAST_SIGN,
+    Kind,
+    count_requests,
+    describe_affected,
+    request_impact,
+    request_kinds,
+)
+from replication.analysis.metrics.anomalies import catalogued
+from replication.analysis.metrics.lookup import (
+    AT_LEAST,
+    UP_TO,
+    combine_seeds,
+    format_metric,
+    have_mixed_disks,
+    is_lower_bound,
+    metric_value,
+    runs_of,
+    with_companions,
+)
+from replication.analysis.worst_run import WORST_RUN_NOTE
+from replication.plan.metrics import Metric, find_metric
+from replication.plan.quantity import BelowRange, LowerBound
+from replication.report.documents.model import Span, Table
+from replication.report.documents.tables import UNKNOWN_OUTAGE, UNKNOWN_OUTAGE_REASON
+from replication.report.pages import rows
+from replication.report.pages.rows import SIMULATED_DISK, Columns, Row
+from replication.wording.amounts import DASH, format_exact_duration, format_number
+from replication.wording.phrases import join_names
+
+OUTAGE_LABELS = {
+    "write-outage": "Longest total write outage",
+    "read-outage": "Longest total read outage",
+}
+# Every kind of wrong data. A workload that cannot show one has no value for it, and so no row.
+WRONG_DATA = {
+    "lost-writes": "Lost writes",
+    "deletes-undone": "undone deletes",
+    "unexplained-losses": "Missing, cause unknown",
+    "lost-updates": "Lost updates",
+    "lost-elements": "Missing items",
+    "resurrected-elements": "Removed items that came back",
+    "wrong-elements": "Other anomalies of items",
+    "lost-increments": "Missing increments",
+    "duplicated-increments": "Increments applied twice",
+    "miscounts": "Counter reads too low or high",
+    "money-left": "Final total of all accounts",
+    "wrong-sums": "Reads with a wrong total",
+    "half-orders": "Incomplete or mixed orders",
+    "nobody-on-call": "Reads with no doctor on call",
+    "disagreements": "Contradictory orders of posts",
+    "stale-reads": "Stale reads",
+}
+_PARTS = ("deletes-undone",)  # of the row above
+
+
+def impact_table(columns: Columns, named: Sequence[str]) -> Table:
+    """Return the table, with a column for each system. ``named`` are the scenario's metrics."""
+    table = rows.metrics_table(columns, impact_rows(columns, named))
+    return replace(table, note=" ".join(_notes(columns, named)))
+
+
+def impact_rows(columns: Columns, named: Sequence[str]) -> list[Row]:
+    """Return the rows of the ``named`` metrics, and then the standard ones."""
+    sides = combined_sides(columns)
+    named = with_companions(named, sides)
+    result: list[Row] = []
+    if len(rows.sides_of(columns)) > 2:
+        result += rows.unreliable_timing_rows(columns)
+    for name in named:
+        if name in OUTAGE_LABELS or name in WRONG_DATA:
+            result.append(replace(_standard_row(name, columns), is_indented=False))
+        else:
+            result += map(_abbreviate_bounds, rows.metric_rows(columns, name))
+    if any(side.closed_loop and side.slices is None for side in sides):
+        for name in ("throughput", "update-throughput"):
+            if name not in named and _is_measured(name, sides):
+                result += rows.metric_rows(columns, name)
+    result += request_rows(sides)
+    outages = [f"{kind.removesuffix('s')}-outage" for kind in request_kinds(sides)[:1]]
+    for name in (*outages, *WRONG_DATA):
+        if name not in named and (name in outages or _is_measured(name, sides)):
+            row = _standard_row(name, columns)
+            result.append(replace(row, is_indented=name in _PARTS and "lost-writes" not in named))
+    return result
+
+
+def _abbreviate_bounds(row: Row) -> Row:
+    """Return a row of latencies with a sign for "at least", as the standard rows have it."""
+    metric = find_metric(row.name)
+    if metric is None or not metric.is_latency:
+        return row
+    cells = []
+    for cell in row.cells:
+        texts = (span.text.replace(f"{AT_LEAST} ", AT_LEAST_SIGN) for span in cell)
+        cells.append([replace(span, text=text) for span, text in zip(cell, texts, strict=True)])
+    return replace(row, cells=cells)
+
+
+def combined_sides(columns: Columns) -> list[SideFindings]:
+    """Return the findings of each column, over all its seeds."""
+    return [combine_seeds([run.side for run in column.runs]) for column in columns]
+
+
+def _is_measured(name: str, sides: Sequence[SideFindings]) -> bool:
+    return any(metric_value(side, name) is not None for side in sides)
+
+
+def _standard_row(name: str, columns: Columns) -> Row:
+    if name in OUTAGE_LABELS:
+        row = rows.metric_row(catalogued(name), columns, absent=UNKNOWN_OUTAGE)
+        return replace(row, label=OUTAGE_LABELS[name])
+    label = WRONG_DATA[name]
+    initial = {metric_value(side, "money-at-start") for side in rows.sides_of(columns)} - {None}
+    if name == "money-left" and len(initial) == 1:
+        label += f" (initially {format_number(initial.pop())})"
+    return replace(rows.metric_row(catalogued(name), columns, absent=NOT_MEASURED), label=label)
+
+
+def request_rows(sides: Sequence[SideFindings]) -> Iterator[Row]:
+    """Yield the failed and the slow requests and the median latency, of writes and of reads."""
+    thresholds_ns = {run.slow_request_ns for side in sides for run in runs_of(side)}
+    slow = "slow"
+    if len(thresholds_ns) == 1:
+        slow = f"slower than {format_exact_duration(thresholds_ns.pop())}"
+    for kind in request_kinds(sides):
+        yield from _rows_of_kind(sides, kind, slow)
+
+
+def _rows_of_kind(sides: Sequence[SideFindings], kind: Kind, slow: str) -> Iterator[Row]:
+    is_mixed = have_mixed_disks(sides)
+
+    def row(label: str, name: str, text_of: Callable[[SideFindings], str]) -> Row:
+        metric = catalogued(name).with_thresholds(side.slow_request_ns for side in sides)
+        cells = []
+        for side in sides:
+            if not count_requests(side, kind):
+                cells.append([Span(DASH)])
+            elif metric.is_latency and is_mixed and side.simulated_disks:
+                cells.append([Span(SIMULATED_DISK)])
+            else:
+                cells.append([Span(text_of(side))])
+        return Row(label, cells, metric=_if_exact(metric, sides), name=name, is_indented=True)
+
+    label = f"{kind.capitalize()} ({_describe_counts(sides, kind)}): failed"
+    failed = row(label, f"unserved-{kind}", lambda side: describe_affected(side, kind, "failed"))
+    yield replace(failed, is_indented=False)
+    if _is_measured(f"impact.{kind}.conflicts", sides):
+        yield row("refused in a conflict", "refused-conflicts", _describe_conflicts)
+    yield row(slow, f"slow-{kind}", lambda side: describe_affected(side, kind, "slow"))
+    operation = kind.removesuffix("s")
+    if any(_has_fault_phases(side) for side in sides):
+        label, name = "median: no fault, worst phase", f"slowest-phase-{operation}-p50"
+    else:
+        label, name = "median", f"{operation}-p50"
+    yield row(label, name, lambda side: _describe_medians(side, operation))
+
+
+def _if_exact(metric: Metric, sides: Sequence[SideFindings]) -> Metric | None:
+    for side in sides:
+        if metric_value(side, metric.path) is None or is_lower_bound(side, metric.path):
+            return None
+    return metric
+
+
+def _describe_counts(sides: Sequence[SideFindings], kind: Kind) -> str:
+    """Return "434", or "430 to 538" if the columns differ, as those of a closed loop do."""
+    counts = [round(count_requests(side, kind)) for side in sides]
+    counts = [count for count in counts if count]
+    return " to ".join(dict.fromkeys([f"{min(counts):,}", f"{max(counts):,}"]))
+
+
+def _describe_conflicts(side: SideFindings) -> str:
+    return format_metric("refused-conflicts", metric_value(side, "impact.writes.conflicts") or 0)
+
+
+def _has_fault_phases(side: SideFindings) -> bool:
+    return side.impact is not None and any(phase.faults for phase in side.phases)
+
+
+def _describe_medians(side: SideFindings, operation: str) -> str:
+    """Return the median latency before the first fault, and that of the slowest later phase."""
+    if not _has_fault_phases(side):
+        return _format_median(metric_value(side, f"{operation}-p50"))
+    healthy = metric_value(side, f"phases.before_any_fault.{operation}s.latency.p50_ms")
+    slowest = metric_value(side, f"slowest-phase-{operation}-p50")
+    return f"{_format_median(healthy)}, {_format_median(slowest)}"
+
+
+def _format_median(milliseconds: float | None) -> str:
+    """Format a latency without its remark on refused requests, which have their own rows."""
+    if milliseconds is None:
+        return DASH
+    text = format_metric("write-p50", float(milliseconds))
+    return AT_LEAST_SIGN + text if isinstance(milliseconds, LowerBound) else text
+
+
+def _notes(columns: Columns, named: Sequence[str]) -> Iterator[str]:
+    sides = combined_sides(columns)
+    if (seeds := max(len(column.runs) for column in columns)) > 1:
+        yield f"Medians of {seeds} seeds, with their ranges. {WORST_RUN_NOTE}"
+    yield from explain_latency(sides)
+    kinds = request_kinds(sides)
+    outages = []
+    for side in sides:
+        for kind in kinds:
+            name = f"{kind.removesuffix('s')}-outage"
+            if kind == kinds[0] or name in named:
+                outages.append(metric_value(side, name))
+    yield from explain_outages(outages)
+
+
+def explain_latency(sides: Sequence[SideFindings]) -> Iterator[str]:
+    """Yield a sentence if the latency of a side's writes includes a read."""
+    including: list[str] = []
+    others: list[str] = []
+    for side in sides:
+        writes = request_impact(side, "writes")
+        (including if writes and writes.includes_read else others).append(side.title)
+    if including and not others:
+        yield "A write's latency includes the read before it."
+    elif including and {*including}.isdisjoint(others):
+        systems = join_names([*dict.fromkeys(including)], None)
+        yield f"With {systems}, a write's latency includes the read before it."
+    elif including:
+        yield "Where clients read before they write, a write's latency includes that read."
+
+
+def explain_outages(outages: Sequence[float | None]) -> Iterator[str]:
+    """Yield the meaning of each outage that has no proven length."""
+    if any(isinstance(outage, BelowRange) for outage in outages):
+        yield f'"{UP_TO}": all requests failed for this long, perhaps by chance.'
+    if None in outages:
+        yield f'"{UNKNOWN_OUTAGE}": {UNKNOWN_OUTAGE_REASON}.'

@@ -35,6 +35,9 @@ def describe_side_verdict(side: SideFindings) -> str:
             side
         )
     doubt = f", but {side.inconclusive_reason}" if side.inconclusive_reason else ""
+    if not doubt and not side.conflicts.lost_count and side.conflicts.unexplained_count:
+        count = pluralize(side.conflicts.unexplained_count, "update is", "updates are")
+        doubt = f", but {count} missing for an unknown cause"
     limit = ", which allow lost writes" if side.conflicts.lost_count else ""
     return f"{side.title} met its guarantees{limit}{doubt}"
 

@@ -12,6 +12,7 @@ from replication.report.pages.conflict_report import conflict_blocks
 from replication.report.pages.explanations import explain_figures
 from replication.report.pages.failover_report import failover_blocks
 from replication.report.pages.failover_steps import describe_split_brain
+from replication.report.pages.verdicts import describe_side_verdict
 from tests.support.findings_sample import leader_crash
 
 SECOND_NS = 1_000_000_000
@@ -28,6 +29,12 @@ SECOND_NS = 1_000_000_000
 def test_the_losses_of_a_split_brain_are_exact_only_if_they_are_known(lost, lower_bounds, words):
     split = SplitBrain("n1", 1, "n2", 2, 0, SECOND_NS, 36, 5, lost, lower_bounds=lower_bounds)
     assert words in describe_split_brain(leader_crash().sides["leader"], split)
+
+
+def test_meeting_weak_guarantees_does_not_hide_unexplained_losses():
+    side = leader_crash().sides["leader"]
+    side.conflicts.lost_count, side.conflicts.unexplained_count = 0, 22
+    assert describe_side_verdict(side).endswith("but 22 updates are missing for an unknown cause")
 
 
 def run_with_losses(*, is_exact=True):

@@ -12,7 +12,7 @@ Faults before or after that interval don't matter.
 
 from bisect import bisect_left
 from collections.abc import Collection, Iterable
-from itertools import accumulate, pairwise
+from itertools import accumulate, islice, pairwise
 
 from replication.analysis.checks.disruptions import has_restarted, leader_changes, sent_ns
 from replication.analysis.checks.last_write_wins import timestamps_by_write_id
@@ -22,6 +22,9 @@ from replication.checker.verdicts import is_weak_read
 from replication.checker.view import NEVER, View, end_ns
 from replication.history import Operation, OperationKind, Outcome
 from replication.plan.fault_kinds import fault_spec
+
+# How many of a key's next operations are searched for the evidence that a write was replaced.
+OPERATIONS_MAX = 100
 
 
 class Overwrites:
@@ -49,6 +52,7 @@ class Overwrites:
     def is_proven(self, write: Operation) -> bool:
         """Return whether the history shows that a client overwrote the missing ``write``."""
         view = self._view
+        # A merge of siblings left it out, or it precedes a survivor in the leader's log.
         if write.write_id in self._survivors or write.write_id in view.cached(_leader_survivors):
             return True
         if not (self.has_raced(write) or self._was_missed_by_stale_read(write)):
@@ -122,7 +126,7 @@ class Overwrites:
         first = bisect_left(successors, end_ns(write), key=lambda each: each.invoke_ns)
         later = successors[first] if first < len(successors) else None
         later_ns = NEVER if later is None else self._effective_ns(later)
-        for read in self._operations_after(end_ns(write)):
+        for read in islice(self._operations_after(end_ns(write)), OPERATIONS_MAX):
             if read.invoke_ns > later_ns:
                 break
             if read.node == write.node and end_ns(read) < later_ns:
@@ -157,7 +161,7 @@ class Overwrites:
 
     def _replaced_on_node_ns(self, held: Operation, node: str) -> int:
         """Return the time by which ``node`` had a survivor that is newer than ``held``."""
-        for operation in self._operations_after(end_ns(held)):
+        for operation in islice(self._operations_after(end_ns(held)), OPERATIONS_MAX):
             nodes = _serving_nodes(self._view, operation)
             # A read of several replicas does not show which of them had the version.
             is_evidence = node in nodes and (operation.kind.is_write or len(nodes) == 1)

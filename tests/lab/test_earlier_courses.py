@@ -13,7 +13,7 @@ from replication.analysis.findings import METRIC_DEFINITIONS
 from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.cli import ExitCode
 from replication.history.files import read_history
-from replication.lab.answers import is_certainly_wrong
+from replication.lab.answers import check_answer, is_certainly_wrong
 from replication.lab.catalogue import FORMAT, Question, Task
 from replication.lab.checker import check_lab
 from replication.lab.courses import read_course
@@ -32,6 +32,18 @@ MEASURED = {
 }
 LOSSES = EARLIER / "d32b3604"
 RESEND = EARLIER / "8971c842/course-labs/11-resend-gus"
+STALE_COUNTER = """
+run = { duration = "1s", warmup = "0s", side = "leaderless" }
+cluster.nodes = 3
+leaderless.dynamo = { w = 1, r = 1 }
+fault = [{ kind = "partition", at = "200ms", for = "700ms", target = "n3" }]
+
+[workload]
+kind = "counter"
+keys.count = 1
+update.leaderless = "type"
+arrival = { kind = "open", rate = "50/s" }
+"""
 
 
 @pytest.fixture
@@ -183,3 +195,14 @@ def test_code_is_not_graded_if_its_final_state_shows_no_loss(release, is_uncerta
     history = read_history(LOSSES / "recounted/power-loss/leaderless")
     failure = diagnose_history(plan, lab.part[0], "leaderless", history, [], release=release)
     assert failure.is_uncertain is is_uncertain
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("lock_format", "is_accepted"), [(9, True), (FORMAT, False)])
+def test_the_stale_reads_that_a_crdt_showed_keep_their_points(course, lock_format, is_accepted):
+    (course / "12-measure/isolation.toml").write_text(STALE_COUNTER)
+    lab = read_course(course).find("12")
+    question = Question("stale", "isolation.toml", "leaderless", "stale-reads")
+    assert (check_answer(question, {"stale": 0}, lab, 1, lock_format) is None) is is_accepted
+    today = correct_answer(question, lab, 1)
+    assert check_answer(question, {"stale": today}, lab, 1, lock_format) is None

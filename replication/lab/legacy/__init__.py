@@ -12,6 +12,7 @@ metrics      the findings by earlier definitions, and the tolerances for formats
 outages      the earlier definition of an outage
 windows      the earlier success rates, latencies and downtime during a fault
 convergence  the earlier definition of convergence, by which a solution's code is graded
+data_counts  the earlier stale reads, undone deletes and check of conflicts
 coverage     which metrics and scenarios are reproduced; a failure on any other is not graded
 
 The behaviour of this package must not change: ``tests/lab/test_legacy.py`` compares its histories

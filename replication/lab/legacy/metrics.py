@@ -11,9 +11,7 @@ from math import sqrt
 import numpy as np
 
 from replication.analysis.analyse import analyse
-from replication.analysis.checks.conflicts import writes_lost_to_conflicts
 from replication.analysis.findings import SideFindings
-from replication.analysis.metrics.atomicity import with_atomicity
 from replication.analysis.metrics.latency import latency_percentiles
 from replication.analysis.metrics.lookup import is_request_latency, metric_value
 from replication.analysis.metrics.outages import find_outages
@@ -21,14 +19,12 @@ from replication.analysis.metrics.staleness import (
     missed_writes,
     newest_returned_version_time_ns,
     reads_of_old_versions,
-    summarize_stale_reads,
 )
-from replication.analysis.records.data import ConflictReport, Staleness
 from replication.analysis.records.windows import DURING
-from replication.checker.verdicts import versions_identify_writes
 from replication.checker.view import View, end_ns
 from replication.history import History, Outcome
 from replication.lab.legacy.convergence import with_earlier_convergence
+from replication.lab.legacy.data_counts import restore_earlier_data_counts
 from replication.lab.legacy.durability import restore_earlier_durability
 from replication.lab.legacy.outages import longest_outage, normal_latency_ns
 from replication.lab.legacy.windows import (
@@ -90,22 +86,10 @@ def analyse_as_released(history: History, release: int) -> SideFindings:
 
 def _analyse_in_version_7(history: History) -> SideFindings:
     side, view = analyse(history), View(history)
-    _restore_data_counts_of_version_7(side, view)
+    restore_earlier_data_counts(side, view)
     restore_earlier_durability(side, history)
     _record_outages(side, view, definitions=7)
     return side
-
-
-def _restore_data_counts_of_version_7(side: SideFindings, view: View) -> None:
-    """Only old versions were stale, and only the nodes counted undone deletes."""
-    side.conflicts.undone_delete_count = side.conflicts.repairs.get("deletes_undone")
-    side.conflicts.lower_bounds = [*{*side.conflicts.lower_bounds} - {"undone_delete_count"}]
-    if not versions_identify_writes(view):
-        side.staleness, side.conflicts = Staleness(), ConflictReport()
-        return
-    side.staleness = with_atomicity(view, summarize_stale_reads(view, reads_of_old_versions(view)))
-    if side.conflicts.vanished_count is not None:
-        side.conflicts.vanished_count = len(writes_lost_to_conflicts(view))
 
 
 def _record_outages(side: SideFindings, view: View, definitions: int) -> None:

@@ -161,6 +161,8 @@ def test_the_check_of_conflicts_counts_the_lost_updates(family):
     assert (finding.verdict, finding.promised) == (Verdict.VIOLATED, False)
     assert finding.violations == metric_value(side, "lost-updates") > 0
     assert finding.violations == metric_value(side, "vanished-writes")
+    released = analyse_as_released(history, LAST_FORMAT_BEFORE_VERSION_8)
+    assert released.findings["conflicts"].verdict is Verdict.VALID
 
 
 def test_a_store_that_drops_a_sibling_of_a_counter_fails_the_run():

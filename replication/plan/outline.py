@@ -57,7 +57,8 @@ def outline_setup(plan: Plan) -> str:
     workload = plan.workload
     if isinstance(workload, GeneratedWorkload):
         if isinstance(workload.arrival, OpenArrival):
-            parts.append(f"{workload.arrival.rate_per_s:,g} operations/s")
+            rate = workload.arrival.rate_per_s
+            parts.append(f"{rate:,g} {'operation' if rate == 1 else 'operations'}/s")
         elif isinstance(workload.arrival, ClosedArrival):
             parts.append(f"{pluralize(len(plan.clients), 'client')} in a closed loop")
         writes = sum(share for kind, share in workload.mix if OperationKind(kind).is_write)

@@ -71,7 +71,9 @@ def measure_affected(view: View, timeline: Mask, affected: Mask) -> AffectedRequ
         result.duration_ns += episode.end_ns - episode.start_ns
     if episodes:
         result.share = result.count / result.due
-        if _may_go_on(episodes[-1], len(order)):
+        # All faults are healed when the load ends, so a later answer shows nothing.
+        is_evidence = classes.served[order] & (ended_ns < history.load_end_ns)
+        if _may_go_on(episodes[-1], int(np.count_nonzero(is_evidence[episodes[-1].last + 1 :]))):
             result.lower_bounds.append("duration_ns")
     return result
 
@@ -112,7 +114,7 @@ def _log_divisions(total: int, parts: int) -> float:
     return lgamma(total + parts) - lgamma(total + 1) - lgamma(parts)
 
 
-def _may_go_on(episode: _Episode, requests: int) -> bool:
-    """Return whether too few requests followed the last episode to show that it had ended."""
+def _may_go_on(episode: _Episode, served_later: int) -> bool:
+    """Return whether too few served requests followed the last episode to show its end."""
     unaffected_share = 1 - episode.count / (episode.due + 1)
-    return unaffected_share ** (requests - episode.last - 1) > ENDED_CHANCE_MAX
+    return unaffected_share**served_later > ENDED_CHANCE_MAX

@@ -127,7 +127,8 @@ def _request_impact(
         failed=measure_affected(view, timeline, selected & ~answered),
         slow=measure_affected(view, timeline, selected & answered & late),
     )
-    timed = [phase for phase in phases if phase.latency.p50_ms is not None]
+    # A phase in which no request was served has no median, whether they timed out or were refused.
+    timed = [phase for phase in phases if phase.failed < phase.count]
     timed = [phase for phase in timed if phase.count >= MEDIAN_REQUESTS_MIN] or timed
     if timed:
         slowest = max(timed, key=lambda phase: phase.latency.p50_ms or 0).latency

@@ -20,6 +20,8 @@ from replication.report.pages.fault_labels import fault_label, repetitions
 from replication.report.pages.impact_table import (
     OUTAGE_LABELS,
     WRONG_DATA,
+    as_part_of_lost_writes,
+    describe_absence,
     explain_latency,
     explain_outages,
     request_rows,
@@ -147,8 +149,9 @@ def _data_rows(
             values = in_group
         elif not is_only_group:
             label += ", in the whole run"
-        texts = [NOT_MEASURED if value is None else format_metric(name, value) for value in values]
-        yield replace(_row(label, texts), is_indented=name == "deletes-undone")
+        absent = describe_absence(name, sides)
+        texts = [absent if value is None else format_metric(name, value) for value in values]
+        yield as_part_of_lost_writes(replace(_row(label, texts), name=name))
 
 
 def fault_value(side: SideFindings, number: int, field: str) -> float | None:

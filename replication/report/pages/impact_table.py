@@ -37,7 +37,7 @@ from replication.report.documents.tables import UNKNOWN_OUTAGE, UNKNOWN_OUTAGE_R
 from replication.report.pages import rows
 from replication.report.pages.rows import SIMULATED_DISK, Columns, Row
 from replication.wording.amounts import DASH, format_exact_duration, format_number
-from replication.wording.phrases import join_names
+from replication.wording.phrases import join_names, lower_first
 
 OUTAGE_LABELS = {
     "write-outage": "Longest total write outage",
@@ -46,7 +46,7 @@ OUTAGE_LABELS = {
 # Every kind of wrong data. A workload that cannot show one has no value for it, and so no row.
 WRONG_DATA = {
     "lost-writes": "Lost writes",
-    "deletes-undone": "undone deletes",
+    "deletes-undone": "Undone deletes",
     "unexplained-losses": "Missing, cause unknown",
     "lost-updates": "Lost updates",
     "lost-elements": "Missing items",
@@ -62,7 +62,8 @@ WRONG_DATA = {
     "disagreements": "Contradictory orders of posts",
     "stale-reads": "Stale reads",
 }
-_PARTS = ("deletes-undone",)  # of the row above
+# Without a value, these cannot occur on a side. The others were not measured there.
+_OF_SOME_SIDES = ("deletes-undone", "unexplained-losses", "lost-updates", "stale-reads")
 
 
 def impact_table(columns: Columns, named: Sequence[str]) -> Table:
@@ -80,7 +81,7 @@ def impact_rows(columns: Columns, named: Sequence[str]) -> list[Row]:
         result += rows.unreliable_timing_rows(columns)
     for name in named:
         if name in OUTAGE_LABELS or name in WRONG_DATA:
-            result.append(replace(_standard_row(name, columns), is_indented=False))
+            result.append(_standard_row(name, columns))
         else:
             result += map(_abbreviate_bounds, rows.metric_rows(columns, name))
     if any(side.closed_loop and side.slices is None for side in sides):
@@ -92,7 +93,7 @@ def impact_rows(columns: Columns, named: Sequence[str]) -> list[Row]:
     for name in (*outages, *WRONG_DATA):
         if name not in named and (name in outages or _is_measured(name, sides)):
             row = _standard_row(name, columns)
-            result.append(replace(row, is_indented=name in _PARTS and "lost-writes" not in named))
+            result.append(row if "lost-writes" in named else as_part_of_lost_writes(row))
     return result
 
 
@@ -125,7 +126,21 @@ def _standard_row(name: str, columns: Columns) -> Row:
     initial = {metric_value(side, "money-at-start") for side in rows.sides_of(columns)} - {None}
     if name == "money-left" and len(initial) == 1:
         label += f" (initially {format_number(initial.pop())})"
-    return replace(rows.metric_row(catalogued(name), columns, absent=NOT_MEASURED), label=label)
+    absent = describe_absence(name, rows.sides_of(columns))
+    return replace(rows.metric_row(catalogued(name), columns, absent), label=label)
+
+
+def describe_absence(name: str, sides: Sequence[SideFindings]) -> str:
+    """Return the cell of a side that has no value for this kind of wrong data."""
+    is_current = all(side.impact is not None and not side.problems for side in sides)
+    return "does not apply" if is_current and name in _OF_SOME_SIDES else NOT_MEASURED
+
+
+def as_part_of_lost_writes(row: Row) -> Row:
+    """Indent the undone deletes, which are among the lost writes in the row above."""
+    if row.name != "deletes-undone":
+        return row
+    return replace(row, label=lower_first(row.label), is_indented=True)
 
 
 def request_rows(sides: Sequence[SideFindings]) -> Iterator[Row]:

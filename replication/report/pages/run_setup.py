@@ -13,14 +13,17 @@ _FAULTS_MAX = 4  # that are described, each with its repetitions
 def describe_setup(*runs: RunFindings) -> str:
     """Return "5 nodes, 50 operations/s. Dynamo: N=5 R=3 W=3. Leader killed at 3 s for 5 s.".
 
-    Of several runs, only the sentences remain that are true of all.
+    Of several runs, only what is true of all remains.
     """
     first, *others = map(_sentences, [run for run in runs if not run.control] or runs)
-    if len({run.name for run in runs if not run.control}) > 1:
-        # The note of their table has the settings of variants.
-        first = [first[0], first[-1]]
-    common = [text for text in first if text and all(text in own for own in others)]
-    return " ".join(sanitize_prose(f"{text}.") for text in common)
+    load = [part for part in first[0].split(", ") if all(part in o[0].split(", ") for o in others)]
+    # The note of their table has the settings of variants.
+    has_variants = len({run.name for run in runs if not run.control}) > 1
+    sentences = [", ".join(load)]
+    for text in first[-1:] if has_variants else first[1:]:
+        if all(text in own for own in others):
+            sentences.append(text)
+    return " ".join(sanitize_prose(f"{text}.") for text in sentences if text)
 
 
 def _sentences(run: RunFindings) -> list[str]:
@@ -40,7 +43,8 @@ def _describe_faults(run: RunFindings) -> str:
     if hidden := sum(len(repetitions(run, fault.number)) for fault in firsts[_FAULTS_MAX:]):
         clauses.append(f"{hidden:,} more")
     text = "; ".join(clauses)
-    return text if text.startswith(tuple(side.nodes)) else upper_first(text)
+    # The name of a node or of a cloud region keeps its case.
+    return upper_first(text) if text.partition(" ")[0].isalpha() else text
 
 
 def _describe_fault(run: RunFindings, fault: ScheduledFault, load_ns: int) -> str:

@@ -78,3 +78,14 @@ def test_a_blocked_client_of_a_closed_loop_is_affected_for_as_long_as_it_waits()
 
 def test_faults_that_overlap_indirectly_are_one_group():
     assert connected_groups([[], [1], [2], [4], [3, 2], [1, 3]]) == [{1, 2, 3}, {4}]
+
+
+def test_requests_that_the_final_healing_released_do_not_end_the_failures():
+    script = Script(load_ms=3_000)
+    script.fault("kill", ["n1", "n2", "n3"], 1_000, 3_000)
+    for due in range(0, 3_000, 10):
+        end = due + 1 if due < 1_000 else min(due + 500, 3_100)
+        outcome = Outcome.UNKNOWN if 1_000 <= due < 2_600 else Outcome.OK
+        script.write(f"c{due}", f"k{due}", due, end, outcome=outcome)
+    failed = run_impact(View(script.history), []).writes.failed
+    assert (failed.duration_ns, failed.lower_bounds) == (1_600 * MS, ["duration_ns"])

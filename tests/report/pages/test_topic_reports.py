@@ -13,7 +13,6 @@ from replication.report.pages.failover_steps import successor
 from replication.report.pages.phase_table import phase_table
 from replication.report.pages.run_report import run_report
 from replication.report.pages.run_setup import describe_setup
-from replication.report.pages.side_figures import NOT_MEASURED
 from replication.report.pages.sweep_report import sweep_report
 from replication.report.pages.topic_reports import reports_of_run, topic_report_paths
 from replication.report.storage.run_directory import read_findings
@@ -239,7 +238,7 @@ def test_one_side_refuses_what_the_other_merges(likes):
     assert refused == metric_value(raft, "refused-conflicts") > 0
     assert rows["Refused"] == [str(refused), "0"]
     assert rows["Merged by the store"][0] == "0" != rows["Merged by the store"][1]
-    assert rows["Lost writes"] == ["0", NOT_MEASURED]
+    assert rows["Lost writes"] == ["0", "0"]
     assert rows["Increments missing at the end"] == ["0", "0"]
     assert None not in (raft.conflicts.example, dynamo.conflicts.example)
 

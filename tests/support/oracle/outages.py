@@ -1,12 +1,18 @@
 """The true outages: how long requests went unserved, and whether the cluster could serve them."""
 
-from dataclasses import dataclass
+from copy import copy
+from dataclasses import dataclass, replace
 from itertools import pairwise
 from math import inf
 from statistics import median
 
-from replication.history import Operation
-from tests.support.oracle.failovers import find_failovers, has_failover_report, leaderships
+from replication.history import Operation, Outcome
+from tests.support.oracle.failovers import (
+    SINGLE_LEADER,
+    find_failovers,
+    has_failover_report,
+    leaderships,
+)
 from tests.support.oracle.quorums import (
     has_untouched_quorum,
     intervals_without_quorum,
@@ -41,6 +47,7 @@ class Gap:
 
 def outage_truths(run: Run) -> Truths:
     truths: Truths = {}
+    run = _with_rollbacks_as_failures(run)
     for kind, is_write in KINDS.items():
         truths[f"{kind}-outage"] = _longest_outage(run, is_write)
         truths[f"{kind}-outage-resolution"] = _resolution(run, is_write)
@@ -49,6 +56,27 @@ def outage_truths(run: Run) -> Truths:
         elif any(map(has_failover_report, run.faults)):
             truths[f"failover-{kind}-outage"] = _longest_outage(run, is_write, of_failovers=True)
     return truths
+
+
+def _with_rollbacks_as_failures(run: Run) -> Run:
+    """Fail the writes that a deposed leader took in its fault, and its successor never stored."""
+    indexes = set()
+    for failover in find_failovers(run) if run.protocol in SINGLE_LEADER else ():
+        if failover.new is None or failover.new.node == failover.old.node:
+            continue
+        stored = set()
+        for timeline in run.nodes[failover.new.node].keys.values():
+            for _, _, state in timeline.changes():
+                stored.update(version.write_id for version in state.versions)
+        for write in run.acknowledged:
+            is_during = failover.fault.start_ns <= write.invoke_ns < failover.fault.end_ns
+            if is_during and write.node == failover.old.node and write.write_id not in stored:
+                indexes.add(write.index)
+    changed = copy(run)
+    changed.measured = [
+        replace(op, outcome=Outcome.UNKNOWN) if op.index in indexes else op for op in run.measured
+    ]
+    return changed
 
 
 def _resolution(run: Run, is_write: bool) -> Truth:

@@ -122,10 +122,11 @@ def test_a_violation_in_any_run_decides_the_suites_verdict(role):
 
 
 @pytest.mark.parametrize(("promised", "verdict"), [(False, Verdict.VALID), (True, Verdict.UNKNOWN)])
-def test_a_guarantee_is_not_the_outcome_of_a_run(promised, verdict):
+def test_the_guarantee_of_a_stored_run_is_not_its_verdict(promised, verdict):
     series = made_results([1]).series["e.a"]
     side = series.runs[0].side
     finding = replace(side.findings["linearizability"], promised=promised, verdict=verdict)
+    finding.guaranteed = None  # earlier releases did not record it
     side.findings, row = {"linearizability": finding}, Row("", [series])
     [cell] = value_cells([Column("", "linearizability", "guarantee")], row, [row])
     assert cell.value.text == ("yes" if promised else "no")

@@ -16,6 +16,7 @@ from replication.plan.metrics import Unit, find_metric, metric_unit
 from replication.report.charts.grid import (
     CAUSE_WIDTH,
     Column,
+    FailedRequests,
     GridCell,
     Row,
     comparable_rows,
@@ -81,17 +82,19 @@ def text_grid(
     for (written, _), row in zip(listed, rows, strict=True):
         case_ids = written.case_ids(len(columns))
         waits = [is_waiting if row.covers_column else each in pending for each in case_ids]
-        values, anomalies, causes, refusals = [], [], [], []
+        values, anomalies, causes, refusals, failures = [], [], [], [], []
         for is_pending, cell in zip(waits, value_cells(columns, row, rows), strict=True):
             values.append(Span(PENDING, "note") if is_pending else _short(cell))
             anomalies.append(None if is_pending else cell.anomaly)
             causes.append(() if is_pending else cell.causes)
             refusals.append("" if is_pending else cell.refused.strip(" ()"))
+            failures.append(None if is_pending else cell.failed)
             if not is_pending and cell.is_missing:
                 legend.add(_UNKNOWN_LEGEND if cell.is_unknown_outage else _NO_VALUE_LEGEND)
         heading = _wrapped(row.group, width, "note") if row.group != group else []
         first, *rest = _row_lines(row, values, widths)
         rest += _cause_lines(causes, widths)
+        rest += _failure_lines(failures, widths)
         if any(refusals):
             rest += _row_lines(Row("", ()), [Span(text, "note") for text in refusals], widths)
         if any(anomalies):
@@ -167,8 +170,11 @@ def _widths(chart: ChartTable, results: Results, width: int) -> list[int]:
 
 
 def _has_denominator(metric: str) -> bool:
+    """Return whether a row of this metric prints a count with its denominator."""
     known = find_metric(metric)
-    return known is not None and known.unit is Unit.COUNT and known.denominator is not None
+    if known is None:
+        return False
+    return known.is_outage or (known.unit is Unit.COUNT and known.denominator is not None)
 
 
 def _heading_lines(columns: Sequence[Column], widths: Sequence[int]) -> Iterator[Line]:
@@ -229,6 +235,15 @@ def _frequency_lines(anomalies: Sequence[WorstRun | None], widths: Sequence[int]
     return _row_lines(Row("  runs with any", ()), cells, widths)
 
 
+def _failure_lines(
+    failures: Sequence[FailedRequests | None], widths: Sequence[int]
+) -> Iterator[Line]:
+    """Yield the lines below a row of outages, with the failed requests of each kind."""
+    for noun in dict.fromkeys(each.noun for each in failures if each):
+        counts = [each.count if each and each.noun == noun else "" for each in failures]
+        yield from _row_lines(Row(f"  failed {noun}", ()), [*map(Span, counts)], widths)
+
+
 def _cause_lines(causes: Sequence[Sequence[str]], widths: Sequence[int]) -> Iterator[Line]:
     """Yield the lines below a row of verdicts, with the causes of each violation."""
     for position, texts in enumerate(zip_longest(*causes, fillvalue="")):
@@ -244,8 +259,7 @@ def _short(cell: GridCell) -> Span:
     """Return a value without the explanation that the report gives in its cell."""
     if cell.is_missing:
         return Span(UNKNOWN_OUTAGE if cell.is_unknown_outage else NO_VALUE, "note")
-    text = cell.value.text.removesuffix(cell.refused)
-    return Span(NO_OUTAGE if cell.is_no_outage else text, cell.value.style)
+    return Span(cell.value.text.removesuffix(cell.refused), cell.value.style)
 
 
 def _wrap(text: str, width: int) -> list[str]:

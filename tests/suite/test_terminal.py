@@ -104,6 +104,15 @@ def test_the_text_follows_the_table_if_the_screen_has_room_for_both(results):
     assert answer(results, force_terminal=True, height=200).startswith("Figure")
 
 
+def test_the_failed_writes_follow_a_row_of_outages(results):
+    lines = answer(results).splitlines()
+    [position] = (number for number, line in enumerate(lines) if line.startswith("Outage"))
+    figures = [results.series[case].figure("unserved-writes") for case in BOTH]
+    counts = [figure.text + figure.denominator(with_noun=False) for figure in figures]
+    assert lines[position + 1].split() == " ".join(["failed writes", *counts]).split()
+    assert f"{counts[0]} writes failed" in draw_chart(FIGURE, results).html
+
+
 def test_a_row_with_a_missing_ratio_is_not_reported_as_zero(results):
     def are_zero(metric):
         chart = ChartTable(kind="grid", column=[{"metric": metric}], of=["crash.leader"])

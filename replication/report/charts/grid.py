@@ -16,7 +16,7 @@ from replication.analysis.metrics.lookup import (
 )
 from replication.analysis.worst_run import WORST_RUN_NOTE, WorstRun
 from replication.checker.findings import Verdict, worst_verdict
-from replication.plan.metrics import Unit, metric_unit
+from replication.plan.metrics import Unit, find_metric, metric_unit
 from replication.plan.quantity import LowerBound
 from replication.report.charts import plot
 from replication.report.charts.requests import load_axis, request_legend, request_marks
@@ -98,6 +98,17 @@ class Row:
 
 
 @dataclass(frozen=True, slots=True)
+class FailedRequests:
+    """The failures that accompany an outage, since a cluster can also fail only some requests."""
+
+    noun: str  # "writes"
+    count: str  # "4 of 69"
+
+    def __str__(self) -> str:
+        return f"{self.count} {self.noun} failed"
+
+
+@dataclass(frozen=True, slots=True)
 class GridCell:
     """What is drawn in one cell."""
 
@@ -106,7 +117,7 @@ class GridCell:
     control: str = ""  # the value without the fault, if it is needed
     drawing: Markup | None = None
     interval: str = ""  # the value's confidence interval or why it has none, or its frequency
-    is_no_outage: bool = False  # ``value`` says so, and goes on to count the failed requests
+    failed: FailedRequests | None = None  # if the value is an outage
     is_unknown_outage: bool = False  # ``value`` says so, and goes on to give the reason
     anomaly: WorstRun | None = None  # if the value is an anomaly that some of several runs had
     causes: Sequence[str] = ()  # of a violation
@@ -208,6 +219,8 @@ def value_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Ite
             elif row.metric:
                 text = figure.text + figure.denominator(with_noun=False)
                 number = replace(number, text=text, style="strong")
+            if failed := _failed_requests(series, column.metric):
+                number = replace(number, text=figure.text)
             control = notable_control(series, column.metric)
             note = f"{_whole_percent(control.median.value)} without the fault" if control else ""
             if has_intervals and len(figure.samples) < SAMPLES_MIN and not figure.frequency:
@@ -217,10 +230,23 @@ def value_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Ite
                 is_zero=not value,
                 control=note,
                 interval=interval,
-                is_no_outage=figure.is_no_outage,
+                failed=failed,
                 anomaly=worst if figure.frequency else None,
                 refused=describe_refused(value),
             )
+
+
+def _failed_requests(series: Series, metric: str) -> FailedRequests | None:
+    """Return the failed requests that belong to ``metric``, if that is an outage."""
+    name = base_metric(metric)
+    known = find_metric(name)
+    if known is None or not known.is_outage or metric.startswith(RATIO):
+        return None
+    noun = f"{known.operation}s"
+    figure = series.figure(f"{metric.removesuffix(name)}unserved-{noun}")
+    if figure is None:
+        return None
+    return FailedRequests(noun, figure.text + figure.denominator(with_noun=False))
 
 
 def _repeats_earlier_column(position: int, rows: Sequence[Row]) -> bool:
@@ -305,6 +331,11 @@ def _largest(metric: str, columns: Sequence[Column], rows: Sequence[Row]) -> flo
     return 1 if _is_share(metric) else largest or 1
 
 
+def _notes(cell: GridCell) -> Iterator[Span]:
+    for note in filter(None, (cell.interval, cell.control, cell.failed)):
+        yield Span(f" ({note})", "note")
+
+
 def grid_chart(grid: Grid) -> Chart:
     """Return a grid as a chart, which has only its caption if it has no rows."""
     html = Markup(template_environment().get_template("grid.html").render(grid=grid))
@@ -323,9 +354,6 @@ def grid_chart(grid: Grid) -> Chart:
     for group, members in groupby(grid.rows, key=lambda row: row[0].group):
         rows += [[Span(group, "strong"), *[""] * len(heads)]] if group else []
         for row, cells in members:
-            values = (
-                [[c.value, *(Span(f" ({n})", "note") for n in (c.interval, c.control) if n)]]
-                for c in cells
-            )
+            values = ([[cell.value, *_notes(cell)]] for cell in cells)
             rows.append([", ".join(filter(None, [row.label, row.note])), *values])
     return Chart(grid.title, html, Table(["", *heads], rows, content="numbers"), grid.caption)

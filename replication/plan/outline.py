@@ -14,9 +14,11 @@ from replication.plan.model import (
     PlannedFault,
 )
 from replication.plan.plan import Plan
+from replication.plan.schema.tables import RunSection
 from replication.plan.units import duration_text
 from replication.plan.workload import ClosedArrival, GeneratedWorkload, OpenArrival
 from replication.protocol import Family
+from replication.wording.amounts import format_exact_duration
 from replication.wording.phrases import pluralize
 
 _ROLES = {
@@ -46,6 +48,8 @@ _DISKS = {
     DiskEffect.FULL: "disk of {target} full",
     DiskEffect.LOSE_UNSYNCED: "power loss of {target}",
 }
+_KEY_NOUNS = {"counter": "counter", "set": "set", "append": "list", "transfers": "account"}
+_USUAL_TIMEOUT_NS = RunSection().operation_timeout
 
 
 def outline_setup(plan: Plan) -> str:
@@ -64,7 +68,13 @@ def outline_setup(plan: Plan) -> str:
         writes = sum(share for kind, share in workload.mix if OperationKind(kind).is_write)
         is_update = any(map(plan.reads_before_writes, plan.families))
         parts.append(f"{100 * writes:.3g} % {'read-modify-writes' if is_update else 'writes'}")
-        parts.append(pluralize(workload.keys.count, "key"))
+        if deletes := dict(workload.mix).get(OperationKind.DELETE):
+            parts[-1] += f" ({100 * deletes:.3g} % deletes)"
+        parts.append(pluralize(workload.keys.count, _KEY_NOUNS.get(workload.kind, "key")))
+    if plan.sync != "always":
+        parts.append("no fsync")
+    if plan.timing.operation_timeout_ns != _USUAL_TIMEOUT_NS:
+        parts.append(f"timeout {format_exact_duration(plan.timing.operation_timeout_ns)}")
     return ", ".join(parts)
 
 

@@ -13,6 +13,7 @@ import numpy as np
 from replication.analysis.metrics.episodes import measure_affected
 from replication.analysis.metrics.losses import classify_losses
 from replication.analysis.metrics.missed_updates import may_hide_stale_reads
+from replication.analysis.metrics.rollbacks import rolled_back_mask
 from replication.analysis.metrics.service import answered_mask, classify_requests
 from replication.analysis.metrics.staleness import stale_reads
 from replication.analysis.records.impacts import Impact, RequestImpact
@@ -76,7 +77,7 @@ def merge_impacts(impacts: Sequence[Impact]) -> Impact:
 
 
 def _add_requests(total: RequestImpact, part: RequestImpact) -> None:
-    _add_counts(total, part, "requests", "conflicts")
+    _add_counts(total, part, "requests", "conflicts", "rolled_back")
     if (part.slowest_p50_ms or 0) > (total.slowest_p50_ms or 0):
         total.slowest_p50_ms, total.lower_bounds = part.slowest_p50_ms, part.lower_bounds
     for ours, theirs in ((total.failed, part.failed), (total.slow, part.slow)):
@@ -104,6 +105,7 @@ def _impact(view: View, faults: list[int], selected: Mask, phases: Sequence[RunP
         # A database may also refuse a plain write that conflicts with another.
         if refused.any() or any(map(_is_conditional, view.columns.operations)):
             writes.conflicts = int(np.count_nonzero(refused & selected))
+        writes.rolled_back = int(np.count_nonzero(view.cached(rolled_back_mask) & selected))
         updates = (view.by_index[index] for index in view.update_reads)
         writes.includes_read = any(write.transaction is None for write in updates)
     return Impact(faults, writes, reads)

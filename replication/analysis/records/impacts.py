@@ -25,6 +25,7 @@ class RequestImpact:
     slow: AffectedRequests  # it got its result, but later than the run's threshold
     conflicts: int | None = None  # refused because of a conflict; None: no write had a condition
     slowest_p50_ms: float | None = None  # the highest median latency of a phase after an injection
+    rolled_back: int = 0  # acknowledged by an isolated leader and lost, so they end no outage
     includes_read: bool = False  # whether a latency includes the read that preceded the write
     lower_bounds: list[str] = field(default_factory=list)  # latencies among the timeouts
 

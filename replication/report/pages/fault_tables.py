@@ -94,7 +94,8 @@ def group_table(run: RunFindings, numbers: Sequence[int]) -> Table:
     rows += _data_rows(sides, narrowed, numbers)
     rows.append(_row("Recovery time", [_describe_recovery(side, numbers) for side in sides]))
     table = metrics_table([series_of([run], family) for family in run.sides], rows)
-    return replace(table, note=" ".join([*explain_latency(sides), *explain_outages(outages)]))
+    notes = [*explain_latency(sides), *explain_outages(narrowed, outages)]
+    return replace(table, note=" ".join(notes))
 
 
 def overview(run: RunFindings, groups: Sequence[Sequence[int]]) -> Table:

@@ -233,7 +233,7 @@ def _notes(columns: Columns, named: Sequence[str]) -> Iterator[str]:
             name = f"{kind.removesuffix('s')}-outage"
             if kind == kinds[0] or name in named:
                 outages.append(metric_value(side, name))
-    yield from explain_outages(outages)
+    yield from explain_outages(sides, outages)
 
 
 def explain_latency(sides: Sequence[SideFindings]) -> Iterator[str]:
@@ -252,9 +252,14 @@ def explain_latency(sides: Sequence[SideFindings]) -> Iterator[str]:
         yield "Where clients read before they write, a write's latency includes that read."
 
 
-def explain_outages(outages: Sequence[float | None]) -> Iterator[str]:
-    """Yield the meaning of each outage that has no proven length."""
+def explain_outages(
+    sides: Sequence[SideFindings], outages: Sequence[float | None]
+) -> Iterator[str]:
+    """Yield the meaning of each outage that has no proven length, or has acknowledged writes."""
+    runs = (run for side in sides for run in runs_of(side))
+    if any(metric_value(run, "impact.writes.rolled_back") for run in runs):
+        yield "Writes that an isolated leader acknowledged and lost end no outage."
     if any(isinstance(outage, BelowRange) for outage in outages):
-        yield f'"{UP_TO}": all requests failed for this long, perhaps by chance.'
+        yield f'"{UP_TO}": only failures for this long, which may be chance and no outage.'
     if None in outages:
         yield f'"{UNKNOWN_OUTAGE}": {UNKNOWN_OUTAGE_REASON}.'

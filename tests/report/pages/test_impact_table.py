@@ -8,12 +8,14 @@ from random import Random
 
 import pytest
 
+from replication import api
 from replication.analysis.analyse import analyse
 from replication.analysis.headline.compose import build_answer
 from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.checker.findings import Verdict
 from replication.history import Outcome
 from replication.history.files import read_history
+from replication.plan.outline import outline_setup
 from replication.plan.quantity import BelowRange
 from replication.report import outputs
 from replication.report.documents.model import Table, plain_text
@@ -249,6 +251,8 @@ def test_writes_that_are_rolled_back_end_no_outage(tmp_path, rate, workload):
     outage, elected = (metric_value(side, name) for name in ("write-outage", "elected"))
     assert elected > 1_900 * MS
     assert elected - 200 * MS < outage < elected + 500 * MS
+    assert side.impact.writes.rolled_back == metric_value(side, "lost-writes")
+    assert "end no outage" in summary.main_table([run]).note
     # A database's nodes report no versions, so its reads prove only some of the losses.
     history = replace(read_history(Path(run.folder) / "leader"), version_graph=None)
     assert metric_value(analyse(history), "write-outage") == outage
@@ -326,3 +330,12 @@ def test_seeds_and_variants_have_the_rows_of_one_run_with_each_cell_on_one_line(
     [shown] = (run for run in seeds if phases.title == f"Seed {run.seed}")
     assert f"Seed {shown.seed}. Height" in summary_text(*seeds)
     assert [str(Path(link.text).parent) for link in topic_report_paths(seeds)] == [shown.folder] * 2
+
+
+def test_the_setup_names_the_settings_that_can_cause_a_harm(tmp_path):
+    overrides = ["cluster.sync=off", "run.operation_timeout=200ms"]
+    path = tmp_path / "counters.toml"
+    path.write_text('[workload]\nkind = "counter"\narrival = { kind = "closed" }\n')
+    setup = outline_setup(api.load_scenario(path, overrides).plan)
+    assert re.search(r"\d counters?, no fsync, timeout 200 ms$", setup)
+    assert "(5 % deletes)" in outline_setup(api.load_scenario("majority-lost:safe").plan)

@@ -88,7 +88,9 @@ def test_reprs_are_short() -> None:
 
 def test_html_has_text_as_text_and_styles_only_itself() -> None:
     hostile = '<img src=x onerror="alert(1)"><a href="x">'
-    html = DisplayedFindings(replace(sample.hostile(), answer=hostile))._repr_html_()
+    run = sample.hostile()
+    run.sides["leader"].problems = [hostile]
+    html = DisplayedFindings(run)._repr_html_()
     assert not re.search("<(img|script|a|html|body)\\b", html)
     assert "&lt;img" in html
     assert "&lt;a href" in html

@@ -37,7 +37,7 @@ LINUX_COMMANDS = {
 FIRST_STEPS = (
     ("replication compare quick", "Both designs side by side, in a minute."),
     ("replication compare", "The answer: leader-based or leaderless?"),
-    ("replication compare failover", "Failed requests and data loss in each fault."),
+    ("replication compare failover", "Failed requests and data loss per fault."),
     ("replication compare conflicts", "What happens to concurrent writes."),
     ("replication compare etcd cassandra", "The comparison on real databases."),
 )

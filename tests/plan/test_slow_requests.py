@@ -65,8 +65,8 @@ def test_the_labs_of_earlier_releases_keep_their_threshold():
 
 
 def test_a_label_states_a_threshold_only_if_all_runs_have_it():
-    assert metric_label("fault2-slow", [200 * MS] * 2).endswith("took over 200 ms during fault 2")
-    assert metric_label("fault2-slow", [50 * MS, 200 * MS]).endswith("were slow during fault 2")
+    assert metric_label("fault2-slow", [200 * MS] * 2).endswith("fault 2 that took over 200 ms")
+    assert metric_label("fault2-slow", [50 * MS, 200 * MS]).endswith("fault 2 that were slow")
 
 
 @pytest.mark.long

@@ -216,7 +216,7 @@ def test_a_run_with_a_failover_has_its_own_failover_report(finished):
     series = results.series["crash.leader"]
     pages = (results.pages[runs[0].href] for runs in (series.runs, series.controls))
     crashed, control = ((folder / page).parent for page in pages)
-    assert "Write downtime" in (crashed / "failover.md").read_text()
+    assert "Longest total write outage" in (crashed / "failover.md").read_text()
     assert (crashed / "failover.html").is_file()
     assert not (control / "failover.html").exists()
     assert not (crashed / "conflicts.html").exists()

@@ -67,6 +67,7 @@ REGIONAL_ROWS = (  # instead of LATENCY_ROWS, if there are several regions
 ROWS = (
     ("Fraction of the load on the busiest node", FAULT_FREE, "busiest-node"),
     ("Write outage after a crash in these runs (median)", CRASH, "write-outage"),
+    ("Failed writes in these runs (median)", CRASH, "unserved-writes"),
     ("Write latency before one node is slow (p99)", SLOW, "baseline-write-p99"),
     ("Write latency while it is slow (p90)", SLOW, "fault-write-p90"),
     ("Write latency while it is slow (p99)", SLOW, "fault-write-p99"),

@@ -49,7 +49,8 @@ FAILOVER = """\
 - **Write downtime** is the longest time in which no client could write. It is mostly the detection
   timeout, which is a setting. Up to 0.5 s of it comes from the clients' own timeout and pause. It
   depends on the phase of the database's timers and on the placement of roles, so the range of a few
-  runs is not a bound.
+  runs is not a bound. Single writes also fail or time out when there is no outage. They are not
+  counted here: each database's page has the commands that print them.
 - **Partition.** The leader and its clients are isolated for the detection timeout plus 9 to 15 s,
   so a database with a longer timeout gets a longer partition.
 - **Power loss.** All nodes lose power at once, and their

@@ -62,6 +62,13 @@ WRONG_DATA = {
     "disagreements": "Contradictory orders of posts",
     "stale-reads": "Stale reads",
 }
+# These need the final values, which a run may lack. The other metric shows that they apply.
+_APPLIES_WITH = {
+    "lost-writes": "miscounts",
+    "lost-increments": "miscounts",
+    "duplicated-increments": "miscounts",
+    "money-left": "money-at-start",
+}
 # Without a value, these cannot occur on a side. The others were not measured there.
 _OF_SOME_SIDES = ("deletes-undone", "unexplained-losses", "lost-updates", "stale-reads")
 
@@ -91,7 +98,8 @@ def impact_rows(columns: Columns, named: Sequence[str]) -> list[Row]:
     result += request_rows(sides)
     outages = [f"{kind.removesuffix('s')}-outage" for kind in request_kinds(sides)[:1]]
     for name in (*outages, *WRONG_DATA):
-        if name not in named and (name in outages or _is_measured(name, sides)):
+        applies = any(_is_measured(each, sides) for each in (name, _APPLIES_WITH.get(name, name)))
+        if name not in named and (name in outages or applies):
             row = _standard_row(name, columns)
             result.append(row if "lost-writes" in named else as_part_of_lost_writes(row))
     return result

@@ -296,6 +296,23 @@ def test_the_workload_decides_which_rows_exist(tmp_path, workload, present, abse
 
 
 @pytest.mark.long
+@pytest.mark.parametrize(
+    ("kind", "check", "count", "label"),
+    [
+        ("counter", "counter", "lost", "Missing increments"),
+        ("transfers", "money", "left", "Final total of all accounts"),
+    ],
+)
+def test_a_row_stays_if_the_final_values_are_unknown(tmp_path, kind, check, count, label):
+    [run] = simulate_text(tmp_path, f'{SHORT}{OPEN}kind = "{kind}"')
+    for side in run.sides.values():
+        side.findings[check].counts.pop(count, None)
+    shown = reports.rows_of(summary.main_table([run]))
+    [cells] = (cells for name, cells in shown.items() if name.startswith(label))
+    assert set(cells) == {"not measured"}
+
+
+@pytest.mark.long
 def test_a_refused_compare_and_set_has_its_own_row_and_has_not_failed(tmp_path):
     text = SHORT + 'kind = "counter"\nkeys.count = 1\narrival = { kind = "open", rate = "300/s" }'
     [run] = simulate_text(tmp_path, text.replace('"1s"', '"400ms", side = "leader"'))

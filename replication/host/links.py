@@ -26,6 +26,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from random import Random
 from typing import TypeVar
+from weakref import WeakSet
 
 from google.protobuf.message import Message
 
@@ -64,10 +65,19 @@ class InboundConnection(FramedConnection):
         self._expected_proof = peer_proof(secret, self._challenge)
         loop = asyncio.get_running_loop()
         self._hello_timer = loop.call_later(HELLO_SECONDS, self.end, "handshake timed out")
+        self._is_aborted = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
+        if self._is_aborted:
+            self.transport.abort()
         self.write(self._challenge)
+
+    def abort(self) -> None:
+        """Close the connection at once, also if its transport is still being created."""
+        self._is_aborted = True
+        if hasattr(self, "transport"):
+            self.transport.abort()
 
     def _on_hello(self, frame: bytes) -> None:
         hello = peer_pb2.Hello.FromString(frame)
@@ -97,6 +107,27 @@ class InboundConnection(FramedConnection):
         if not self.transport.is_closing():
             self.write(reason.encode())
             self.transport.close()
+
+
+class InboundConnections:
+    """The connections that a node has accepted, including those that no link owns yet."""
+
+    def __init__(self, links: Mapping[str, "Link"], secret: str) -> None:
+        self._connect = partial(InboundConnection, links, secret)
+        self._connections: WeakSet[InboundConnection] = WeakSet()
+        self._is_closed = False
+
+    def accept(self) -> InboundConnection:
+        connection = self._connect()
+        self._connections.add(connection)
+        if self._is_closed:  # the loop accepted the socket before the listener closed
+            connection.abort()
+        return connection
+
+    def close(self) -> None:
+        self._is_closed = True
+        for connection in self._connections:
+            connection.abort()
 
 
 class Link:

@@ -32,7 +32,7 @@ from replication.host.description import describe_cluster
 from replication.host.forwarding import Forwarder, FutureSink
 from replication.host.health import HealthService
 from replication.host.interceptor import AuthAndErrorInterceptor
-from replication.host.links import InboundConnection, Link, send_probes
+from replication.host.links import InboundConnections, Link, send_probes
 from replication.host.node import EventLog, HostNode
 from replication.host.progress import ProgressLog, VersionLog
 from replication.host.server import LazyReflection, make_server
@@ -96,6 +96,7 @@ class HostProcess:
             peer: Link(config.node, peer, config.addresses[peer], config.secret, fault_rng, parse)
             for peer in config.peers
         }
+        self._inbound = InboundConnections(self._links, config.secret)
         progress = get_progress_reporter(core) if config.progress else None
         self._progress = None
         if progress is not None:
@@ -174,7 +175,7 @@ class HostProcess:
         try:
             self._open_grpc_ports()
             self._listener = await asyncio.get_running_loop().create_server(
-                partial(InboundConnection, self._links, self._config.secret),
+                self._inbound.accept,
                 *peer_address,
                 reuse_port=True,
                 start_serving=False,
@@ -269,6 +270,7 @@ class HostProcess:
         for task in self._tasks:
             task.cancel()
         self._listener.close()
+        self._inbound.close()
         for link in self._links.values():
             await link.stop()
         self.node.close()

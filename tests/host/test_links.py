@@ -322,6 +322,37 @@ def test_connection_without_a_hello_times_out_and_peers_stay_connected(
     asyncio.run(run())
 
 
+def test_a_node_that_stops_closes_a_connection_in_its_handshake(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(links_module, "HELLO_SECONDS", 3600)
+
+    async def run() -> None:
+        async with asyncio.timeout(60):
+            async with nodes_in_process(tmp_path, 1) as nodes:
+                address = nodes.processes["n1"]._config.peer_address
+                reader, writer = await asyncio.open_connection(*address)
+                await reader.readexactly(4 + CHALLENGE_BYTES)
+            assert await reader.read() == b""
+            writer.close()
+
+    asyncio.run(run())
+
+
+def test_a_connection_that_was_accepted_while_the_node_stopped_is_closed() -> None:
+    async def run(ours: socket.socket, theirs: socket.socket) -> None:
+        inbound = links_module.InboundConnections({}, SECRET)
+        inbound.close()
+        loop = asyncio.get_running_loop()
+        _, connection = await loop.connect_accepted_socket(inbound.accept, ours)
+        assert await connection.ended == "the peer closed the connection"
+        assert theirs.recv(1) == b""
+
+    ours, theirs = socket.socketpair()
+    with ours, theirs:
+        asyncio.run(run(ours, theirs))
+
+
 async def set_faults(client: Client, *faults: event_pb2.LinkFault) -> None:
     request = control_pb2.SetLinkFaultsRequest(faults=faults)
     await client.control.SetLinkFaults(request, metadata=await client.proof())

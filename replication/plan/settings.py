@@ -80,7 +80,7 @@ def _read_backend(
             names = setting_names(backend.settings_type)
             own = add_region_placement_settings(document, family, own, names, path, problems)
             own = add_spread_settings(document, backend, own, names)
-            own = {**_slowed_timers(backend, document.cluster.cpu_share, problems), **own}
+            own = _with_slowed_timers(backend, own, members, document.cluster.cpu_share, problems)
         settings = read_settings(backend, own, path, members, problems)
         if settings is not None:
             choice = BackendChoice(
@@ -103,20 +103,34 @@ def _model_variant(backend: Backend, document: Document) -> str:
     return next((LIKE + variants[level] for level in asked if level in variants), "")
 
 
-def _slowed_timers(backend: Backend, cpu_share: float, problems: Problems) -> dict[str, str]:
-    """Return the backend's default durations, lengthened for nodes with this share of a core.
+def _with_slowed_timers(
+    backend: Backend,
+    own: Mapping[str, Any],
+    members: int | None,
+    cpu_share: float,
+    problems: Problems,
+) -> Mapping[str, Any]:
+    """Add to ``own`` the default durations, lengthened for nodes with this share of a core.
 
-    Heartbeats then take the same part of a node's CPU time as on a whole core. A model keeps the
-    timeouts of its product. A backend that cannot be limited is added to ``problems``.
+    Heartbeats then take the same part of a node's CPU time as on a whole core. They are lengthened
+    only as far as the timers in ``own`` allow. A model keeps the timeouts of its product. A backend
+    that cannot be limited is added to ``problems``.
     """
     if cpu_share == 1:
-        return {}
+        return own
     if backend.create is None or backend.hosted or backend.program:
         problem = f"only built-in nodes can be limited to a share of a core, not {backend.title}"
         problems.add(("cluster", "cpu_share"), problem)
-        return {}
+        return own
     # A whole factor keeps the ratios between the timers, which their validation relies on.
-    factor = round(1 / cpu_share)
+    for factor in range(round(1 / cpu_share), 1, -1):
+        table = {**_slowed_timers(backend, factor), **own}
+        if read_settings(backend, table, (), members, Problems("")) is not None:
+            return table
+    return own
+
+
+def _slowed_timers(backend: Backend, factor: int) -> dict[str, str]:
     return {
         setting.name.removesuffix("_ns"): duration_text(setting.default * factor)
         for setting in fields(backend.settings_type)

@@ -73,6 +73,13 @@ def test_default_timers_are_longer_in_proportion_and_stated_ones_stay():
     assert dynamo.write_timeout_ns == 5_000_000_000
 
 
+@pytest.mark.parametrize(("timeout_ms", "heartbeat_ms"), [(150, 50), (450, 150), (900, 200)])
+def test_default_timers_grow_only_as_far_as_stated_ones_allow(timeout_ms, heartbeat_ms):
+    timers = [f"raft.election_timeout_min={timeout_ms}ms", "raft.election_timeout_max=1s"]
+    plan = api.load_scenario("steady", ["cluster.cpu_share=25%", *timers]).plan
+    assert plan.backends[Family.LEADER].settings.heartbeat_ns == heartbeat_ms * 1_000_000
+
+
 @pytest.mark.parametrize("leader", ["raft", "sharded", "primary_backup", "multi_leader"])
 @pytest.mark.parametrize("leaderless", ["dynamo", "epaxos"])
 def test_every_built_in_system_accepts_the_smallest_share(leader, leaderless):

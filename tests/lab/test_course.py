@@ -242,13 +242,13 @@ def test_answers_copied_from_the_output_are_accepted(
     run, _ = re.findall(r"replication (simulate .*)", sheet)
     output = " ".join(command(*run.split()).split())
     for name, pattern in {
-        "raft-outage": r"Longest write outage: Raft (\S+ ms)",
-        "dynamo-outage": r"ms, Dynamo (none)",
+        "raft-outage": r"Longest total write outage (\S+ ms)",
+        "dynamo-outage": r"Longest total write outage \S+ ms (no outage)",
         "dynamo-p99": r"Write latency during the fault, p99\D+\S+ m?s\D+(\S+ m?s)",
         "raft-acknowledged": r"Acknowledged writes, including the warm-up (\d+)",
         "dynamo-acknowledged": r"Acknowledged writes, including the warm-up \d+ (\d+)",
-        "raft-lost": r"Acknowledged writes lost (\d+)",
-        "dynamo-lost": r"Acknowledged writes lost \d+ (\d+)",
+        "raft-lost": r"Lost writes (\d+)",
+        "dynamo-lost": r"Lost writes \d+ (\d+)",
         "raft-order": r"Linearizability violations (\d+)",
         "dynamo-order": r"Linearizability violations \d+ (\d+)",
     }.items():

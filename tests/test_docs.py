@@ -38,7 +38,7 @@ HOW_TO_REGENERATE = "run: uv run python tests/support/manual.py"
 FENCED = re.compile(r"^```(\w*)\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 # The manual says to install these, or they belong to the reader's application.
 OPTIONAL = {"matplotlib", "pandas", "alembic", "django", "sqlalchemy", "shop"}
-WRITTEN_BY_THE_READER = {"replication/analysis/metrics/slow_writes.py"}
+WRITTEN_BY_THE_READER = {"replication/analysis/metrics/missed_targets.py"}
 # Required parts of a scenario, which an example may omit.
 REQUIRED_PARTS = {
     "title": 'title = "t"\n',

@@ -91,21 +91,21 @@ def test_every_block_says_where_it_goes_and_fits_the_source() -> None:
 def test_the_metric_and_the_fault_work_as_written(tmp_path: Path) -> None:
     copy_source(tmp_path, EDITS)
 
-    output, side = run_guide_command(tmp_path, "slow-writes")
+    output, side = run_guide_command(tmp_path, "missed-targets")
     assert re.search(r"writes slower than 100 ms\W+0\b", output, re.I), output
-    assert side["slow_writes"] == 0
-    report = ("report", "slow-writes/latest", "--format", "csv")
+    assert side["missed_targets"] == 0
+    report = ("report", "missed-targets/latest", "--format", "csv")
     heading = next(
         csv.reader(run_python(tmp_path, "-m", "replication", *report).stdout.splitlines())
     )
-    assert heading[heading.index(CSV_COLUMNS[0]) :] == [*CSV_COLUMNS, "slow-writes"]
+    assert heading[heading.index(CSV_COLUMNS[0]) :] == [*CSV_COLUMNS, "missed-targets"]
 
     _, side = run_guide_command(tmp_path, "flicker")
     (fault,) = side["faults"]
     assert fault["effective"]
     assert fault["words"].endswith("twice for 200ms")
     assert 150 < side["writes"]["max_ms"] < 250
-    assert side["slow_writes"] > 0
+    assert side["missed_targets"] > 0
 
 
 @pytest.mark.long

@@ -66,8 +66,8 @@ def test_a_crash_without_an_outage_is_stated_with_its_failed_writes(w, has_failu
     results.series["crash.leaderless"] = runs
     [sentence] = [text for text in printed_sentences(results) if "no failover" in text]
     failed = round(runs.figure("unserved-writes").shown.value)
-    assert f"a crash failed {failed} of 69 writes" in sentence
-    assert bool(failed) is has_failures
+    assert (f"But {failed} of 69 writes failed." in sentence) is has_failures
+    assert ("No write failed." in sentence) is not has_failures
 
 
 def test_the_labels_and_notes_name_the_regions_that_ran():

@@ -27,6 +27,9 @@ ALWAYS_ZERO = {"failed-visible", "gossip-unheard", "resurrected-elements", "capa
 # Nor did any record the data that arrived at a node, and no stored catch-up has a request.
 # tests/suite/test_recovery.py checks these.
 ALWAYS_ZERO |= {"catch-up-sent", "catch-up-p99"}
+# These need a store with a defect, or one without reports. test_positive_controls.py and
+# headline/test_losses.py check these.
+ALWAYS_ZERO |= {"wrong-elements", "unexplained-losses", "duplicated-increments"}
 
 
 @pytest.mark.long

@@ -64,7 +64,7 @@ def test_every_report_shows_the_configuration_and_older_findings_render_without(
     tmp_path: Path,
 ) -> None:
     terminal = simulate(tmp_path)
-    opening = terminal.split("\n\n")[0]
+    _answer, opening, *_ = terminal.split("\n\n")
     assert all(
         text in " ".join(opening.split())
         for text in ("300-600 ms", "N=3 R=2 W=2", "strict", "siblings")

@@ -44,7 +44,11 @@ _FIXED = (
     LOWER_BOUNDS, "writes-refused", "reads-refused", "fault-writes-refused", "fault-reads-refused",
     "update-throughput", "fault-failed", "fault-slow", "capacity", "handoff-max",
     "concurrent-siblings", "blind-siblings", "catch-up-time", "catch-up-missed", "catch-up-sent",
-    "catch-up-p99",
+    "catch-up-p99", "write-failure-duration", "write-failure-share", "write-failure-gap",
+    "slow-writes", "slow-write-duration", "slow-write-share", "slowest-phase-write-p50",
+    "read-failure-duration", "read-failure-share", "read-failure-gap", "slow-reads",
+    "slow-read-duration", "slow-read-share", "slowest-phase-read-p50", "unexplained-losses",
+    "duplicated-increments", "wrong-elements",
 )  # fmt: skip
 
 CSV_COLUMNS = (*_FIXED, *(metric.name for metric in METRICS if metric.name not in _FIXED))

@@ -343,7 +343,7 @@ def test_every_number_on_the_page_matches_the_run_it_links_to(
     assert any(line.startswith("trying other requirements") for line in progress)
     text = path.read_text()
     figures = FIGURE.findall(text)
-    assert len(figures) == 7 * 2
+    assert len(figures) == 8 * 2
     names = [name for *_, name in (*REGIONAL_ROWS, *ROWS) for _ in advice.trials]
     for name, (folder, with_range, median) in zip(names, figures, strict=True):
         findings = run_directory.read_findings(path.parent / folder)

@@ -19,6 +19,7 @@ from replication.plan.triggers import Trigger
 from replication.protocol import Family, NodeId
 
 CLIENTS_MAX = 10_000  # one request in flight each: enough for 3,000/s between the farthest regions
+DEFAULT_OPERATION_TIMEOUT_NS = 1_000_000_000
 
 
 class Route(StrEnum):

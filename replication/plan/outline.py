@@ -6,6 +6,7 @@ from replication.history import OperationKind
 from replication.history.schedule import ScheduledFault
 from replication.plan.faults import ALL_TARGETS, TargetRole, action_values, parse_target
 from replication.plan.model import (
+    DEFAULT_OPERATION_TIMEOUT_NS,
     ClockFault,
     Direction,
     DiskEffect,
@@ -14,7 +15,6 @@ from replication.plan.model import (
     PlannedFault,
 )
 from replication.plan.plan import Plan
-from replication.plan.schema.tables import RunSection
 from replication.plan.units import duration_text
 from replication.plan.workload import ClosedArrival, GeneratedWorkload, OpenArrival
 from replication.protocol import Family
@@ -49,7 +49,6 @@ _DISKS = {
     DiskEffect.LOSE_UNSYNCED: "power loss of {target}",
 }
 _KEY_NOUNS = {"counter": "counter", "set": "set", "append": "list", "transfers": "account"}
-_USUAL_TIMEOUT_NS = RunSection().operation_timeout
 
 
 def outline_setup(plan: Plan) -> str:
@@ -73,7 +72,7 @@ def outline_setup(plan: Plan) -> str:
         parts.append(pluralize(workload.keys.count, _KEY_NOUNS.get(workload.kind, "key")))
     if plan.sync != "always":
         parts.append("no fsync")
-    if plan.timing.operation_timeout_ns != _USUAL_TIMEOUT_NS:
+    if plan.timing.operation_timeout_ns != DEFAULT_OPERATION_TIMEOUT_NS:
         parts.append(f"timeout {format_exact_duration(plan.timing.operation_timeout_ns)}")
     return ", ".join(parts)
 

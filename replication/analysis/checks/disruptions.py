@@ -72,7 +72,7 @@ def leader_changes(view: View) -> list[LeaderChange]:
     for window in view.cached(restarts):
         roles += [(window.start_ns, node, False) for node in window.fault.nodes]
     changes, leaders = [], set[str]()
-    pending: list[tuple[str, int]] = []  # the elections since which there are several leaders
+    pending: list[tuple[str, int]] = []  # the elections that began the current split brain
     for at_ns, node, leads in sorted(roles, key=lambda role: role[0]):
         if leads:
             leaders.add(node)

@@ -22,6 +22,7 @@ from replication.history import OperationKind
 from replication.plan.keys import KeyDistribution
 from replication.plan.model import (
     CLIENTS_MAX,
+    DEFAULT_OPERATION_TIMEOUT_NS,
     Direction,
     DiskEffect,
     FaultKind,
@@ -115,7 +116,7 @@ class RunSection(Section):
         5_000_000_000, "longest wait for the replicas to converge after the load"
     )
     operation_timeout: Duration = schema_field(
-        1_000_000_000, "client timeout per operation, retries included"
+        DEFAULT_OPERATION_TIMEOUT_NS, "client timeout per operation, retries included"
     )
     slow_request: Duration | None = schema_field(
         None, "a request that takes longer is slow; default: 50ms, more between regions", "200ms"

@@ -246,7 +246,7 @@ def test_every_scenario_is_answered_from_its_run(name: str) -> None:
         family.value: analyse(simulate(plan, family).history)
         for family in plan.sides(tuple(Family))
     }
-    headline = build_headline(plan.answer, result)
+    headline = build_answer(plan.answer, result)
     assert headline
     assert not set("[]{}") & set(headline)
     assert any(side.title in headline for side in result.values()) or len(result) == 1

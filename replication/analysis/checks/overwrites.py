@@ -77,7 +77,7 @@ class Overwrites:
         read = self._rival_read(write)
         if read is None or self._may_return_deleted_value(read, write):
             return False
-        if view.cached(_last_read_times_ns).get(write.write_id or "", 0) > end_ns(read):
+        if view.cached(last_read_times_ns).get(write.write_id or "", 0) > end_ns(read):
             return True
         # A deposed leader may still answer reads.
         asks_leader = promises.has_leader_per_key and not promises.forwards
@@ -207,7 +207,8 @@ def _leader_survivors(view: View) -> set[str]:
     return surviving_leader_reads(view)[1]
 
 
-def _last_read_times_ns(view: View) -> dict[str, int]:
+def last_read_times_ns(view: View) -> dict[str, int]:
+    """Return, by write id, when the last read that returned the write began."""
     times_ns = {}
     for operation in view.operations:
         for version in operation.seen:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from replication.analysis.checks.disruptions import data_losing_faults
 from replication.analysis.checks.loss_causes import LossCause
 from replication.analysis.checks.lost_writes import find_lost_writes
+from replication.analysis.checks.overwrites import last_read_times_ns
 from replication.analysis.metrics.failover import RECOVERY_WINDOW_NS, find_recovery
 from replication.analysis.metrics.losses import classify_losses
 from replication.analysis.metrics.outages import load_outages
@@ -111,7 +112,7 @@ def _losing_fault(
 
 def _erasing_fault(view: View, write: Operation) -> FaultWindow | None:
     """Return the first fault after a write's last read by which its known copies were erased."""
-    stored_ns = view.cached(_last_read_times_ns).get(write.write_id or "", write.invoke_ns)
+    stored_ns = view.cached(last_read_times_ns).get(write.write_id or "", write.invoke_ns)
     holders = {*write.replicas} or {write.node or ""}
     last = None
     for window in view.cached(data_losing_faults):
@@ -121,11 +122,3 @@ def _erasing_fault(view: View, write: Operation) -> FaultWindow | None:
             if not holders:
                 break
     return last
-
-
-def _last_read_times_ns(view: View) -> dict[str, int]:
-    times_ns = {}
-    for operation in view.operations:
-        for version in operation.seen:
-            times_ns[version.write_id] = operation.invoke_ns
-    return times_ns

@@ -50,9 +50,6 @@ class HintsForNode:
     sent_hints: int = 0
     in_flight: dict[str, int] = field(default_factory=dict)  # by key: its position in ``window``
     window: SendWindow | None = None  # during a long replay
-    # A write has timed out during the replay, perhaps behind it. Unless the replay lets the link's
-    # queue drain, it could cause hints as fast as it delivers them.
-    is_congested: bool = False
     replay_from_ns: int | None = None  # None until the target is seen alive with hints waiting
     next_page_ns: int = 0
     page_hints: int = 0  # acknowledged, and not yet reported
@@ -144,9 +141,7 @@ class HintedHandoff:
         return True
 
     def _add_hint(self, now: Instant, target: NodeId, key: str, *, is_fallback: bool) -> None:
-        of_target = self._targets[target]
-        of_target.is_congested = of_target.window is not None and bool(of_target.in_flight)
-        hints = of_target.hints
+        hints = self._targets[target].hints
         hint = hints.get(key)
         if hint is not None:
             hint.last_missed_write = next(self._node.request_numbers)
@@ -320,8 +315,6 @@ class HintedHandoff:
         if target.window is None:
             return not target.in_flight
         target.window.expire(now_ns)
-        if target.is_congested and target.in_flight:
-            return False
         # Half of the capacity for background work is left to read repair and anti-entropy.
         hints_max = max(1, self._node.settings.pending_max // (2 * BACKGROUND_DIVISOR))
         return target.window.has_room and len(target.in_flight) < min(len(target.hints), hints_max)
@@ -386,8 +379,6 @@ class HintedHandoff:
         position = target.in_flight.pop(hint.key)
         if target.window is not None:
             target.window.on_acknowledged(now.monotonic_ns, position)
-            if target.is_congested and not target.in_flight:
-                target.window, target.is_congested = self._node.create_window(), False
         stored = target.hints.get(hint.key)
         if stored is not None and stored.last_missed_write == hint.last_missed_write:
             self._remove_hint(sender, hint.key)

@@ -61,6 +61,13 @@ def test_the_limits_hold_with_two_writing_nodes_and_reordered_messages(mechanism
     assert outcome.is_within_limits, outcome
 
 
+def test_the_hints_of_lost_writes_do_not_slow_down_a_replay():
+    case = Case("dynamo-hints", "crash", 1_000_000, 100, 3_000_000, 10_000, 0.25, loss=0.05)
+    outcome = simulate_case(case, invariants=True)
+    assert outcome.has_caught_up
+    assert max(outcome.time_ratio, outcome.bytes_ratio) < 1.3
+
+
 @pytest.mark.processes
 def test_a_real_node_gets_its_snapshot_about_once(tmp_path):
     case = Case("multi_leader-snapshot", "wipe", 400_000, 20, 1_000_000, 10_000, load=0)

@@ -203,6 +203,7 @@ class DynamoCore:
         self._submitted_at = None
         self._advance_failure_detector(now)
         self._node.heard_ns[sender] = now.monotonic_ns
+        self._forwarder.on_peer_heard(sender)
         same_life = self._node.peer_lifetime_ids.get(sender) == message.life
         if not same_life:
             # Process lifetimes are unordered, since a peer that lost its disk may restart with any
@@ -320,6 +321,10 @@ class DynamoCore:
 
     def refuse_forwarded(self, request: ForwardedRequest, error: Overloaded) -> None:
         self._node.reply_with_error(request.origin, error)
+
+    def on_connection_changed(self, peer: NodeId, is_open: bool) -> None:
+        """Let forwarded operations avoid a peer that has exited (``node.connections``)."""
+        self._forwarder.on_connection_changed(peer, is_open)
 
     def begin_drain(self, now: Instant) -> None:
         """Announce this node's shutdown, and refuse forwarded operations from now on."""

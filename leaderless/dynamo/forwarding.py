@@ -4,6 +4,9 @@ A write has one coordinator at a time, because a second one would give it a seco
 another replica only after a refusal, which is final: a duplicate of the message gets the same
 reply. A read has no effect, so it also goes to another replica if the first is late.
 
+A replica whose connection is closed is chosen only if no other can coordinate. It is not suspected
+for that: quorums, fallback nodes and hints follow the failure detector alone.
+
 At the coordinator, the operation waits for admission like one from a client
 (``replication.node.forwarded``).
 """
@@ -47,11 +50,13 @@ class RequestForwarder:
         # By sender and its process lifetime.
         self._duplicate_filters: dict[tuple[NodeId, int], DuplicateFilter] = {}
         self._received: list[ForwardedRequest] = []  # not yet passed to admission control
+        # Peers whose connection has closed, each with whether it has opened again.
+        self._disconnected: dict[NodeId, bool] = {}
 
     def forward(
         self, now: Instant, request_id: RequestId, body: KeyRequestBody, deadline_ns: int
     ) -> None:
-        """Send the operation to the first primary of its key that is alive and not slow.
+        """Send the operation to the first primary of its key that is connected and not slow.
 
         That node checks whether a quorum is reachable. If this node has not heard from a primary
         yet, as after its start, the operation waits for the first contact.
@@ -67,6 +72,17 @@ class RequestForwarder:
         halfway_ns = (now_ns + deadline_ns) // 2
         self._route(now, PendingForward(request_id, body, needed, halfway_ns, deadline_ns))
 
+    def on_connection_changed(self, peer: NodeId, is_open: bool) -> None:
+        self._disconnected[peer] = is_open
+
+    def on_peer_heard(self, peer: NodeId) -> None:
+        """Use a peer again at its first message after its connection has opened.
+
+        Only that message gives its process lifetime. An earlier one may be from the dead process.
+        """
+        if self._disconnected.get(peer):
+            del self._disconnected[peer]
+
     def on_first_contact(self, now: Instant, peer: NodeId) -> None:
         """Forward the operations that were waiting for a first message from ``peer``."""
         for number, item in self._node.pending.items():
@@ -80,7 +96,8 @@ class RequestForwarder:
             self._contact_unknown_primaries(operation)
         elif self._should_hedge(now_ns, operation):
             excluded = (self._node.name, *operation.tried)
-            if others := [peer for peer in self._live_primaries(operation) if peer not in excluded]:
+            primaries = self._connected(self._live_primaries(operation))
+            if others := [peer for peer in primaries if peer not in excluded]:
                 self._send(now_ns, number, operation, others)
 
     def relay_reply(self, now: Instant, sender: NodeId, message: dynamo_pb2.Forwarded) -> None:
@@ -182,7 +199,7 @@ class RequestForwarder:
         node, now_ns = self._node, now.monotonic_ns
         primaries = self._live_primaries(operation)
         if (
-            operation.tried.issuperset(primaries)
+            operation.tried.issuperset(self._connected(primaries))
             and self._should_await_contact(now_ns, operation)
             and self._contact_unknown_primaries(operation)
         ):
@@ -190,6 +207,7 @@ class RequestForwarder:
             node.start_retransmit_timer(now_ns, number)
             return
         candidates = primaries or self._live_fallbacks(operation.body)
+        candidates = self._connected(candidates) or candidates
         untried = [peer for peer in candidates if peer not in operation.tried]
         if not untried or now_ns >= operation.deadline_ns:
             self._refuse(operation, untried)
@@ -246,6 +264,9 @@ class RequestForwarder:
             return [node.name]
         fallbacks = list(filter(self._can_coordinate, node.ring.fallback_nodes(body.key)))
         return fallbacks[: node.settings.n]
+
+    def _connected(self, peers: list[NodeId]) -> list[NodeId]:
+        return [peer for peer in peers if peer not in self._disconnected]
 
     def _can_coordinate(self, replica: NodeId) -> bool:
         # The message names the receiver's process lifetime, which must therefore be known.

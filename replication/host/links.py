@@ -35,6 +35,7 @@ from replication.host.config import MESSAGE_BYTES_MAX, split_address
 from replication.host.effects import EffectExecutor
 from replication.host.forwarding_queue import ForwardingQueue
 from replication.host.framing import FramedConnection, OutboundConnection
+from replication.node.connections import ConnectionReporter
 from replication.node.link_faults import QUEUE_BYTES_MAX, LinkFaultInjector, MessageFault, SendQueue
 from replication.v1 import control_pb2, peer_pb2
 
@@ -146,6 +147,11 @@ class Link:
         self.peer = peer
         self.connected = False  # the peer accepts messages, as far as this node knows
         self.on_forwarded: Callable[[peer_pb2.Forwarded], None] = lambda _forwarded: None
+        # It gets False when the connection is closed or refused, and True when it is open again.
+        self.on_connection_changed: Callable[[bool], None] = lambda _is_open: None
+        self._reporter = ConnectionReporter(
+            lambda is_open: self.on_connection_changed(is_open), _call_after
+        )
         self._node = node
         self._secret = secret
         self._address = address
@@ -293,6 +299,7 @@ class Link:
         """
         self.outbound.fault = outbound
         self.inbound.fault = inbound
+        self._reporter.update(outbound, inbound)
         if outbound is not None and outbound.loss >= 1:
             self.outbound.dropped += len(self._queue)
             self._clear_queues()
@@ -378,6 +385,8 @@ class Link:
                     socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, TCP_USER_TIMEOUT_MS
                 )
             except OSError as error:
+                if isinstance(error, ConnectionError):  # not a timeout
+                    self._report_connection(is_open=False)
                 self._on_connection_lost(str(error) or "connection timed out")
             else:
                 try:
@@ -385,7 +394,9 @@ class Link:
                     # stopped.
                     if not self.connected:
                         self._expect_ack()
-                    self._on_connection_lost(await outgoing.ended)
+                    reason = await outgoing.ended
+                    self._report_connection(is_open=False)
+                    self._on_connection_lost(reason)
                 finally:
                     transport.abort()
             with contextlib.suppress(TimeoutError):
@@ -437,7 +448,12 @@ class Link:
         self._is_logged_as_down = False
         self._unreachable = False
         self.connected = True
+        self._report_connection(is_open=True)
         self.flush()
+
+    def _report_connection(self, *, is_open: bool) -> None:
+        self._reporter.is_open = is_open
+        self._reporter.update(self.outbound.fault, self.inbound.fault)
 
     def _cancel_ack_timer(self) -> None:
         if self._ack_timer is not None:
@@ -501,6 +517,13 @@ def _send_probe(link: Link, probe: peer_pb2.Probe) -> None:
 
 def _call_at(when_ns: int, call: Callable[[], None]) -> None:
     asyncio.get_running_loop().call_at(when_ns / 1e9, call)
+
+
+def _call_after(delay_ns: int, call: Callable[[], None]) -> None:
+    if delay_ns:
+        asyncio.get_running_loop().call_later(delay_ns / 1e9, call)
+    else:
+        call()
 
 
 def _apply_link_fault(

@@ -12,6 +12,7 @@ import asyncio
 import logging
 import os
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from time import monotonic_ns, process_time_ns
 from typing import Any, Protocol, TypeAlias
@@ -27,6 +28,7 @@ from replication.host.progress import ProgressLog, VersionLog
 from replication.host.store import Store
 from replication.host.turns import TurnScheduler
 from replication.node.admission import RequestQueue
+from replication.node.connections import ConnectionAwareCore
 from replication.node.cpu_limit import CpuLimit
 from replication.node.draining import DrainingCore
 from replication.node.events import event_record
@@ -189,6 +191,9 @@ class HostNode:
         self.inbox_refused = 0
         self.disk = DiskThread(store, self._loop, self._on_synced, self.fail)
         self.executor = EffectExecutor(store, self, self.disk if sync_writes else None)
+        if isinstance(core, ConnectionAwareCore):
+            for peer, link in links.items():
+                link.on_connection_changed = partial(self._on_connection_changed, core, peer)
 
     @property
     def inbox_length(self) -> int:
@@ -280,6 +285,16 @@ class HostNode:
             return
         self._messages.append((sender, message, self.now_ns()))
         self.turns.schedule()
+
+    def _on_connection_changed(
+        self, core: ConnectionAwareCore, peer: NodeId, is_open: bool
+    ) -> None:
+        if self._halted:
+            return
+        try:
+            core.on_connection_changed(peer, is_open)
+        except Exception as error:
+            self.fail(error)
 
     def perform(self, effects: list[Effect]) -> None:
         """Perform effects that a core produced on its own, outside of a call from this node.

@@ -4,6 +4,7 @@ A student may run a scenario with or without ``--side``, and with one variant or
 can then hit other nodes, so each of these commands has its own results.
 """
 
+from dataclasses import replace
 from enum import Enum, auto
 from functools import lru_cache
 from pathlib import Path
@@ -18,7 +19,7 @@ from replication.errors import ConfigError
 from replication.history import History
 from replication.lab.catalogue import FORMAT, Lab, Part, Question
 from replication.lab.legacy.metrics import analyse_as_released
-from replication.lab.legacy.releases import SAME_RUNS_RELEASE
+from replication.lab.legacy.releases import UNSEEN_CRASHES_RELEASE, as_in_release
 from replication.lab.legacy.runs import analyse_run_of_release
 from replication.plan.fault_kinds import FaultKind
 from replication.plan.faults import TargetRole, parse_target
@@ -118,16 +119,16 @@ def analyse_side(
     """
     family = Family(side)
     families = (family,) if command is Command.ONE_SIDE else tuple(Family)
-    if release < SAME_RUNS_RELEASE:
+    if release < UNSEEN_CRASHES_RELEASE:
         sides = analyse_run_of_release(scenario, families, seed, release)
     elif command is Command.ALL_VARIANTS:
-        sides = _execute(_runs_among_variants(scenario, family, seed))
+        sides = _execute(_runs_among_variants(scenario, family, seed), release)
     else:
-        sides = _execute(_run_alone(scenario, families, seed))
+        sides = _execute(_run_alone(scenario, families, seed), release)
     if family not in sides:
         raise ConfigError([f"{scenario} with seed {seed} has no results for the {family} side"])
     findings, history = sides[family]
-    if SAME_RUNS_RELEASE <= release < FORMAT:
+    if UNSEEN_CRASHES_RELEASE <= release < FORMAT:
         findings = analyse_as_released(history, release)
     return findings, history
 
@@ -170,11 +171,17 @@ def _runs_among_variants(scenario: str, family: Family, seed: int) -> tuple[Plan
 
 
 @lru_cache(maxsize=32)
-def _execute(planned: tuple[PlannedRun, ...]) -> dict[Family, AnalysedSide]:
+def _execute(planned: tuple[PlannedRun, ...], release: int) -> dict[Family, AnalysedSide]:
     """Return the sides of the last run. After Ctrl-C, raise KeyboardInterrupt instead."""
     for run in planned:
         require_simulatable(run.scenario.plan, run.scenario.plan.sides(run.families))
     simulations: list[Simulation] = []
-    list(Batch(None, workers=1, on_simulation=simulations.append).execute(planned))
+    runs = [_in_release(run, release) for run in planned]
+    list(Batch(None, workers=1, on_simulation=simulations.append).execute(runs))
     last = simulations[-1]
     return {family: (last.findings.sides[family], each) for family, each in last.histories.items()}
+
+
+def _in_release(run: PlannedRun, release: int) -> PlannedRun:
+    plan = as_in_release(run.scenario.plan, release)
+    return replace(run, scenario=replace(run.scenario, plan=plan))

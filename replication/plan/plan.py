@@ -40,6 +40,7 @@ from replication.wording.phrases import pluralize
 # In format 1, every scenario was stretched as with ``run.stretch``. Up to format 2, simulated
 # restarts were slow.
 FORMAT = 3
+FAST_RESTART_LAB_FORMAT = 9  # the first format of ``lab.lock`` whose release restarted quickly
 ASSUMED_COSTS = Note(
     "assumed-costs",
     "Throughput follows from this scenario's own CPU costs, in which storing a write is free. "
@@ -237,7 +238,8 @@ class Plan:
 
         By default, a lab restarts slowly, and so does a model: a database is no forked process.
         """
-        if self.lab_format or self.model(family):
+        is_slow_lab = self.lab_format is not None and self.lab_format < FAST_RESTART_LAB_FORMAT
+        if is_slow_lab or self.model(family):
             return self.with_slow_restart_by_default().room
         return self.room
 

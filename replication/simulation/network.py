@@ -309,6 +309,7 @@ class Network:
         self._faults: dict[tuple[str, str], dict[str, MessageFault]] = {}  # active, by kind
         # Of every route and kind of message that ever had a fault; the kind "" means all.
         self._gates: dict[tuple[str, str], dict[str, LinkFaultInjector]] = {}
+        self.on_faults_changed: Callable[[], None] = lambda: None
 
     def create_link(self, sender: NodeId, receiver: NodeId, deliver: Deliver) -> VirtualLink:
         """Create the link from ``sender`` to ``receiver``. Call this only once per direction."""
@@ -356,6 +357,11 @@ class Network:
         for way in {**before, **self._faults}:
             if before.get(way) != self._faults.get(way):
                 self._apply_link_fault(*way)
+        self.on_faults_changed()
+
+    def fault(self, source: str, destination: str) -> MessageFault | None:
+        """Return the active fault that affects all messages of a route, if there is one."""
+        return self._faults.get((source, destination), {}).get("")
 
     def affected_message_counts(
         self, verb: str, links: Iterable[tuple[str, str]]

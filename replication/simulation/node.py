@@ -10,13 +10,14 @@ from dataclasses import dataclass
 from functools import partial
 from heapq import heappush
 from random import Random
-from typing import Any, Protocol
+from typing import Any, Protocol, cast
 
 from google.protobuf.message import Message
 
 from replication.errors import Indefinite, Overloaded, TryAgain, Unreachable
 from replication.node.admission import RequestQueue
 from replication.node.clock import ClockFault, FaultyClock
+from replication.node.connections import ConnectionAwareCore
 from replication.node.cpu_limit import CpuLimit
 from replication.node.draining import DrainingCore
 from replication.node.forwarded import ForwardedRequest, ForwardingCore
@@ -43,6 +44,7 @@ from replication.protocol import (
     RequestBody,
     RequestId,
 )
+from replication.simulation.connections import PeerConnections
 from replication.simulation.disk import Disk
 from replication.simulation.effects import VirtualEffectQueue
 from replication.simulation.invariants import ClientCall, CoreFailed, check_recovery
@@ -78,6 +80,7 @@ class Environment(Protocol):
     progress: list[ProgressReport] | None
     version_reports: list[VersionReport] | None
     triggers: TriggerSet
+    connections: PeerConnections
     watchers: list[Invariants[Any]]
     auxiliary: Invariants[Any] | None  # one of ``watchers``
 
@@ -137,6 +140,7 @@ class VirtualNode:
             self._settings.cpu_share
         )
         self._forwarding: ForwardingCore | None = None
+        self.is_connection_aware = False
         self._submitted: list[tuple[RequestId, RequestBody]] = []  # in this turn
         self.calls: dict[int, ClientCall] = {}  # accepted and not yet answered
         self._next_request = 1
@@ -168,6 +172,8 @@ class VirtualNode:
             self._version_changes = observe_versions(core)
         self._leadership = get_leadership_reporter(core)
         self._forwarding = core if isinstance(core, ForwardingCore) else None
+        self.is_connection_aware = isinstance(core, ConnectionAwareCore)
+        self._world.connections.on_start(self.name)
         instant = self.clock.instant(self.timeline.now_ns)
         for watcher in self.watchers:
             watcher.clock_runs(self.name, self.clock.ppm)
@@ -184,7 +190,7 @@ class VirtualNode:
         """Kill the process, and return the number of disk commits that were lost.
 
         ``lose_unsynced`` and ``torn`` simulate a power loss, as in ``Disk.crash``. Waiting clients
-        see a broken connection; peers are not notified.
+        and peers see their connections close.
         """
         assert self.alive, f"{self.name} is not running"
         self.alive = False
@@ -197,6 +203,7 @@ class VirtualNode:
         for link in self.links.values():
             link.reset()
         self._reset_process_state()
+        self._world.connections.on_exit(self.name)
         lost = self.disk.crash(lose_unsynced, torn)
         for watcher in self.watchers:
             watcher.stopped(self.name, wiped=False)
@@ -351,6 +358,18 @@ class VirtualNode:
         self._requests.add(number, since_ns, since_ns + call.timeout_ns)
         if not self._turn_due and not self.paused:
             self._schedule_turn()
+
+    def on_connection_changed(self, incarnation: int, peer: NodeId, is_open: bool) -> None:
+        """Pass the change to the core, if the process ``incarnation`` still runs.
+
+        A paused core gets it too, because it can act on it only in a later turn.
+        """
+        if incarnation != self.incarnation or not self.alive:
+            return
+        try:
+            cast(ConnectionAwareCore, self.core).on_connection_changed(peer, is_open)
+        except Exception as error:
+            raise CoreFailed(self.name, error) from error
 
     def _schedule_turn(self) -> None:
         self._turn_due = True

@@ -21,6 +21,7 @@ from google.protobuf.message import Message as Body
 from google.protobuf.wrappers_pb2 import BytesValue
 
 from replication.history.steps import Message, Step
+from replication.node.connections import ConnectionAwareCore
 from replication.node.events import event_record
 from replication.node.forwarded import ForwardingCore
 from replication.node.invariants import Result
@@ -164,6 +165,8 @@ class _RecordingCore:
         if isinstance(core, ForwardingCore):
             self.take_forwarded, self.refuse_forwarded = core.take_forwarded, core.refuse_forwarded
             self.start_forwarded = core.start_forwarded
+        if isinstance(core, ConnectionAwareCore):
+            self.on_connection_changed = core.on_connection_changed
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         return self._record_step(lambda: self.core.start(now, saved), starts=True)

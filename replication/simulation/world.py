@@ -28,6 +28,7 @@ from replication.protocol import (
     RequestBody,
     validate_request,
 )
+from replication.simulation.connections import PeerConnections
 from replication.simulation.invariants import ClientCall, Result, TrafficObserver
 from replication.simulation.loop import Timeline
 from replication.simulation.network import Deliver, Network, VirtualLink
@@ -129,6 +130,9 @@ class World:
         self.nodes = {name: VirtualNode(name, self) for name in spec.all_nodes}
         for name, node in self.nodes.items():
             node.links = _Links(partial(self._create_link, name))
+        draw_delay_ns = settings.network.within.sampler(named_rng(seed, "connections"))
+        self.connections = PeerConnections(self.nodes, self.network, self.timeline, draw_delay_ns)
+        self.network.on_faults_changed = self.connections.on_faults_changed
         # State per ordered pair of nodes. Links are created on first use, because a large cluster
         # uses few of them.
         self._index = {name: index for index, name in enumerate(spec.all_nodes)}

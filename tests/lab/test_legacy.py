@@ -9,7 +9,7 @@ from replication.errors import ConfigError
 from replication.lab.answers import check_answer
 from replication.lab.catalogue import FORMAT, LOCK, Task, read_task
 from replication.lab.courses import find_lab
-from replication.lab.experiments import analyse_side
+from replication.lab.experiments import Command, analyse_side
 from replication.plan.load import load_scenario
 from tests.support.released_runs import DIGESTS, digest
 
@@ -29,6 +29,7 @@ from tests.support.released_runs import DIGESTS, digest
     "majority-lost:available leaderless 6 11",
     "table.toml:n3-w1-r3 leaderless 6 11",  # a request is shed just before its timeout
     "majority-lost:available leaderless 7 11",
+    "leader-crash:blind-writes leaderless 9 11",
 )
 @pytest.mark.parametrize("run", DIGESTS["labs"])
 def test_the_run_of_a_question_has_its_released_history(run: str) -> None:
@@ -37,6 +38,12 @@ def test_the_run_of_a_question_has_its_released_history(run: str) -> None:
         scenario = str(find_lab("06-table").folder / scenario)
     _, history = analyse_side(scenario, side, int(seed), int(release))
     assert digest(history) == DIGESTS["labs"][run]
+
+
+@pytest.mark.long
+def test_a_variant_that_takes_its_targets_from_another_run_has_its_released_history() -> None:
+    _, history = analyse_side("majority-lost:available", "leaderless", 11, 9, Command.ALL_VARIANTS)
+    assert digest(history) == DIGESTS["labs"]["majority-lost:available leaderless 9 11"]
 
 
 @pytest.mark.long

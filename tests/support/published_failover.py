@@ -45,7 +45,8 @@ def failover_svg(run: RunFindings) -> str:
         parts += _panel(side, own_y, left)
         left += PANEL_WIDTH + GAP
     top = TOP + PANEL_HEIGHT + 32
-    parts += _legend(top)
+    has_failures = any(not point.is_served for side in sides for point in side.latency_points)
+    parts += _legend(top, has_failures)
     return svg_file(parts, left - GAP + 20, top + 26, "Every request through a leader's crash")
 
 
@@ -70,13 +71,13 @@ def _panel(side: SideFindings, y: plot.Axis, left: int) -> Iterator[str]:
     yield svg.element("svg", frame, x=left, y=TOP, width=PANEL_WIDTH, height=PANEL_HEIGHT)
 
 
-def _legend(top: int) -> Iterator[str]:
+def _legend(top: int, has_failures: bool) -> Iterator[str]:
+    entries = [(plot.swatch("dots key"), "a request, by its start and its latency")]
+    if has_failures:
+        entries.append((svg.path(["M11 6", CROSS], "line loss"), "it failed"))
+    entries.append((plot.swatch("fault"), "one node is down; in Raft it was the leader"))
     left: float = LEFT
-    for symbol, meaning in (
-        (plot.swatch("dots key"), "a request, by its start and its latency"),
-        (svg.path(["M11 6", CROSS], "line loss"), "it failed"),
-        (plot.swatch("fault"), "one node is down; in Raft it was the leader"),
-    ):
+    for symbol, meaning in entries:
         yield svg.element("svg", symbol, x=left, y=top, class_="swatch")
         yield svg.text(meaning, left + 26, top + 11, "")
         left += 40 + svg.text_width(meaning, 12)

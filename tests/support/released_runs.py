@@ -1,4 +1,4 @@
-"""Digests of simulated runs, recorded with lock formats 4 to 7. Never regenerate them."""
+"""Digests of simulated runs, recorded with lock formats 4 to 9. Never regenerate them."""
 
 import hashlib
 import json

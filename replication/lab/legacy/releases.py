@@ -24,7 +24,7 @@ from replication.plan.model import PlannedClient
 from replication.plan.plan import Plan
 from replication.plan.regions import longest_round_trip_ns
 from replication.promises import Promises
-from replication.protocol import Family, Instant, Membership
+from replication.protocol import Family, Instant, Membership, NodeId
 from replication.runner.load import session_factory
 from replication.simulation.network import VirtualLink
 
@@ -35,7 +35,7 @@ UNBOUNDED_TURNS_RELEASE = 5  # it has today's links, and today's routing in Dyna
 FREE_FORWARDING_RELEASE = 6  # it also has today's CPU costs and turns
 STAGGERED_CRASHES_RELEASE = 7  # it differs from the next only in the scenario ``majority-lost``
 INFERRED_LOSSES_RELEASE = 8  # it has slow restarts, and version 6 of the metric definitions
-SAME_RUNS_RELEASE = 9  # it has today's runs, and version 7 of the metric definitions
+UNSEEN_CRASHES_RELEASE = 9  # Dynamo ignores closed connections; version 7 of the metrics
 
 EARLIER_SLOW_REQUEST = "50ms"  # up to ``INFERRED_LOSSES_RELEASE``, also between regions
 # Stating this cost selects all of ``replication.plan.hardware.UNFITTED_PROCESSOR``.
@@ -61,7 +61,7 @@ def earlier_releases(lock_format: int, scenario: str = "") -> list[int]:
 
     A release that ran ``scenario`` like the next one is left out.
     """
-    releases = [*range(max(lock_format, UNFITTED_RELEASE), SAME_RUNS_RELEASE + 1)]
+    releases = [*range(max(lock_format, UNFITTED_RELEASE), UNSEEN_CRASHES_RELEASE + 1)]
     if STAGGERED_CRASHES_RELEASE in releases and not _is_majority_lost(scenario):
         releases.remove(STAGGERED_CRASHES_RELEASE)
     return releases
@@ -126,7 +126,7 @@ def workload_overrides_of_release(tables: Mapping[str, Any], release: int) -> li
 
 def as_in_release(plan: Plan, release: int) -> Plan:
     """Return ``plan`` with the clients, the links and the nodes of ``release``."""
-    if release > INFERRED_LOSSES_RELEASE:
+    if release > UNSEEN_CRASHES_RELEASE:
         return plan
     if release >= FREE_FORWARDING_RELEASE:  # they honoured a scenario's own ``run.lab_format``
         return replace(plan, lab_format=plan.lab_format or release)
@@ -137,8 +137,11 @@ def as_in_release(plan: Plan, release: int) -> Plan:
 
 def substitutes(plan: Plan) -> list[tuple[object, object]]:
     """Return today's classes and factories, each with its substitute for ``plan.lab_format``."""
+    dynamo = (_DynamoCore, _ConnectionUnawareDynamoCore)
+    if plan.lab_format == UNSEEN_CRASHES_RELEASE:
+        return [dynamo]
     if plan.lab_format in (STAGGERED_CRASHES_RELEASE, INFERRED_LOSSES_RELEASE):
-        return [(session_factory, partial(session_factory, session_type=StickySession))]
+        return [(session_factory, partial(session_factory, session_type=StickySession)), dynamo]
     requests: list[tuple[object, object]] = [
         (session_factory, partial(session_factory, session_type=EarlierSession)),
         (Session, EarlierSession),
@@ -209,6 +212,13 @@ class _LegacyRaftCore(_RaftCore):  # type: ignore[misc]
         self._restart_election_timer()
 
 
+class _ConnectionUnawareDynamoCore(_DynamoCore):  # type: ignore[misc]
+    """Forwards operations to a crashed node until the failure detector suspects it."""
+
+    def on_connection_changed(self, peer: NodeId, is_open: bool) -> None:
+        pass
+
+
 class _FreeForwarder(_DynamoCore.forwarder_type):  # type: ignore[misc]
     """Starts a forwarded operation on receipt, at no CPU cost, and reroutes one that was shed."""
 
@@ -219,7 +229,7 @@ class _FreeForwarder(_DynamoCore.forwarder_type):  # type: ignore[misc]
         return isinstance(error, Overloaded | QuorumUnreachable)
 
 
-class _FreeForwardingDynamoCore(_DynamoCore):  # type: ignore[misc]
+class _FreeForwardingDynamoCore(_ConnectionUnawareDynamoCore):
     forwarder_type = _FreeForwarder
 
 
@@ -236,7 +246,7 @@ class _SingleAttemptForwarder(_FreeForwarder):
         return False
 
 
-class _LegacyDynamoCore(_DynamoCore):  # type: ignore[misc]
+class _LegacyDynamoCore(_ConnectionUnawareDynamoCore):
     """It has today's graceful stop, which no question's scenario uses."""
 
     forwarder_type = _SingleAttemptForwarder

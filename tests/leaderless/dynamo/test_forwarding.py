@@ -92,6 +92,70 @@ def test_read_moves_on_from_a_crashed_replica_at_the_first_retransmission():
     assert cluster.replies[number].served.node == "n2"
 
 
+def crash(cluster, node):
+    cluster.stop(node)
+    for core in cluster.cores.values():
+        core.on_connection_changed(node, False)
+
+
+@every_detector
+@every_request
+def test_no_operation_is_forwarded_over_a_closed_connection(detector, body):
+    cluster = Cluster(DynamoSettings(detector=detector))
+    crash(cluster, "n1")
+    assert immediate_result(cluster, "n4", body).served.node == "n2"
+    assert not cluster.events_of_kind("peer_suspected")
+
+
+def test_write_that_was_forwarded_before_the_connection_closed_gets_no_second_coordinator():
+    cluster = Cluster()
+    number = cluster.send("n4", put(KEY, "a1"))
+    crash(cluster, "n1")
+    cluster.run(1_000 * MS)
+    assert cluster.replies[number] == ForwardingTimeout("", 2)
+    assert not coordinated(cluster, "writes")
+
+
+def test_closed_connections_are_used_if_no_other_replica_can_coordinate():
+    cluster = Cluster()
+    for node in ("n1", "n2", "n3"):
+        cluster.cores["n4"].on_connection_changed(node, False)
+    assert immediate_result(cluster, "n4", put(KEY, "a1")).served.node == "n1"
+
+
+def test_refusal_of_the_connected_replicas_is_final():
+    cluster = Cluster()
+    crash(cluster, "n1")
+    for node in ("n2", "n3"):
+        begin_drain(cluster, node)
+    cluster.queue.clear()
+    assert isinstance(immediate_result(cluster, "n4", put(KEY, "a1")), TryAgain)
+
+
+def test_peer_is_used_again_at_its_first_message_after_the_connection_has_opened():
+    cluster = Cluster()
+    cluster.write("n1", put(KEY, "a1"))
+    late = next(each for each in cluster.effects["n1"] if getattr(each, "to", "") == "n4")
+    crash(cluster, "n1")
+    cluster.queue.append(("n1", "n4", late.message))
+    cluster.deliver()
+    cluster.cores["n4"].on_connection_changed("n1", True)
+    assert immediate_result(cluster, "n4", put(KEY, "a2")).served.node == "n2"
+    cluster.start("n1")
+    cluster.deliver()
+    assert immediate_result(cluster, "n4", put(KEY, "a3")).served.node == "n1"
+
+
+def test_restarted_node_waits_for_a_replica_whose_connection_is_not_closed():
+    cluster = Cluster()
+    cluster.blocked_links |= {("n2", "n4"), ("n3", "n4")}
+    cluster.start("n4")
+    cluster.deliver()
+    crash(cluster, "n1")
+    cluster.heal()
+    assert immediate_result(cluster, "n4", put(KEY, "a1")).served.node == "n2"
+
+
 def test_read_stays_longer_with_a_replica_that_is_heard():
     cluster = Cluster(DynamoSettings(heartbeat_ns=10 * MS))
     cluster.blocked_links.add(("n4", "n1"))

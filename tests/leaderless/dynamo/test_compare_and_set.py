@@ -409,13 +409,13 @@ def is_linearizable(history: History) -> bool:
 
 @pytest.mark.long
 def test_every_seed_is_linearizable() -> None:
-    histories = [contended_history(seed) for seed in range(10)]
+    histories = [contended_history(seed) for seed in range(14)]
     assert all(map(is_linearizable, histories))
     outcomes = Counter(
         operation.outcome for history in histories for operation in history.operations
     )
     events = Counter(event.name for history in histories for event in history.events)
-    assert outcomes[Outcome.OK] > 10 * 30
+    assert outcomes[Outcome.OK] > 14 * 30
     assert outcomes[Outcome.UNKNOWN] > 7
     assert events["proposal_recovered"] > 7
 

@@ -13,7 +13,9 @@ The clients at one location share what they learn, as the threads of an applicat
 So the cost of noticing a fault does not grow with the number of clients.
 
 A plain client (``Route.PLAIN``) ranks nothing, like gRPC's ``round_robin`` policy. The clients at
-one location take the nodes in turn, and further attempts continue in the same order.
+one location take the nodes in turn, and further attempts continue in the same order. On the
+leader-based side these are all nodes, as for etcd's Go client. On the leaderless side they are
+those of the client's region, as for the ``DCAwareRoundRobinPolicy`` of Cassandra's Python driver.
 """
 
 from collections import defaultdict

@@ -21,6 +21,7 @@ CONSISTENCY = "Requested consistency"
 ITEMS_MAX = "Items that a client keeps in a set"
 CONFLICT_RETRIES = "Retries of a read-modify-write after a conflict"
 REFUSED_REQUESTS = "Requests refused for lack of a leader or quorum"
+PLAIN_CLIENT_NODES = "Nodes that the plain client uses"
 
 _ONE_TRANSACTION, _INTERACTIVE = "one transaction", "interactive transaction"
 
@@ -55,7 +56,22 @@ def client_policy(plan: Plan, family: Family, promises: Promises) -> dict[str, s
     if family is Family.LEADERLESS or promises.has_leader:
         retried = "retried until the timeout" if resends else "retried once on each other node"
         policy[REFUSED_REQUESTS] = "not retried" if client.route is Route.PINNED else retried
+    if nodes := describe_plain_client_nodes(plan, family):
+        policy[PLAIN_CLIENT_NODES] = nodes
     return policy
+
+
+def describe_plain_client_nodes(plan: Plan, family: Family) -> str:
+    """Return a phrase for the nodes that a plain client contacts on one side.
+
+    It is empty for other clients, and for a cluster in one region.
+    """
+    client = plan.clients[0]
+    if client.route is not Route.PLAIN or len(client.local_nodes) in (0, len(plan.nodes)):
+        return ""
+    if family is Family.LEADERLESS:
+        return "only the nodes of its own region, like Cassandra's Python driver"
+    return "the nodes of all regions, like etcd's Go client"
 
 
 def describe_transfer_client(policy: Mapping[str, str]) -> str:

@@ -7,6 +7,7 @@ from itertools import combinations
 
 from replication.compat import with_callable_module
 from replication.history import OperationKind
+from replication.plan.client_policy import describe_plain_client_nodes
 from replication.plan.faults import (
     ALL_TARGETS,
     TargetRole,
@@ -140,7 +141,11 @@ def _describe_clients(plan: Plan) -> str:
     places = ", ".join(f"{clients_at[node]} at {node}" for node in plan.nodes if clients_at[node])
     route = _ROUTE_DESCRIPTIONS[plan.clients[0].route]
     extra = " More are added while they are busy." if plan.adds_clients else ""
-    return f"{pluralize(len(plan.clients), 'client')}: {places}. They {route}.{extra}"
+    text = f"{pluralize(len(plan.clients), 'client')}: {places}. They {route}.{extra}"
+    for family in plan.families:
+        if nodes := describe_plain_client_nodes(plan, family):
+            text += f" On the {family} side, each uses {nodes}."
+    return text
 
 
 def _describe_preload(plan: Plan) -> str:

@@ -38,6 +38,7 @@ from replication.plan.model import (
     PlannedClient,
     PlannedFault,
     PlannedOperation,
+    Route,
     Update,
 )
 from replication.plan.model_settings import subtable
@@ -257,7 +258,8 @@ def build_clients(document: ScenarioDocument) -> tuple[PlannedClient, ...]:
     homes = _home_nodes(document)
     think_ns = workload.arrival.think or 0 if workload.arrival is not None else 0
     names, far_ns = client_names(document), longest_node_round_trip_ns(document)
-    stays_local = any(level in LOCAL_LEVELS for level in workload.consistency.leaderless.values())
+    levels = workload.consistency.leaderless.values()
+    stays_local = workload.route is Route.PLAIN or any(level in LOCAL_LEVELS for level in levels)
     regions = (
         assign_regions(document.cluster.regions, member_names(document), {}) if stays_local else {}
     )

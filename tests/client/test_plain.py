@@ -10,7 +10,9 @@ from replication.history import OperationKind, Outcome, Phase
 from replication.plan.load import load_scenario
 from replication.plan.model import PlannedClient, PlannedOperation, Route
 from replication.plan.scenario import make_plan
+from replication.promises import Promises
 from replication.protocol import SECOND_NS, Family
+from replication.runner.load import workload_sessions
 from replication.v1 import storage_pb2
 
 NODES = "n1", "n2", "n3"
@@ -52,6 +54,23 @@ def test_the_clients_at_one_location_share_the_rotation():
     shared, topology = SharedState(CLIENT), Topology(Family.LEADERLESS, NODES)
     nodes = [begin(Session(CLIENT, topology, SECOND_NS, shared)).node for _ in range(4)]
     assert nodes == ["n2", "n3", "n1", "n2"]
+
+
+@pytest.mark.parametrize(
+    ("family", "nodes"),
+    [(Family.LEADER, ["n1", "n2", "n3", "n4", "n5", "n6"]), (Family.LEADERLESS, ["n1", "n4"])],
+)
+def test_it_stays_in_its_region_only_on_the_leaderless_side(
+    family: Family, nodes: list[str]
+) -> None:
+    regions = 'cluster.regions=["Frankfurt", "Virginia", "Oregon"]'
+    overrides = ["cluster.nodes=6", regions, 'workload.placement=["n1"]', "workload.route=plain"]
+    plan = load_scenario("steady", overrides).plan
+    session = workload_sessions(plan, family, Promises(""))[0]
+    tried = [begin(session).node]
+    while len(tried) < 6 and isinstance(step := session.on_result(1, Unreachable("")), Attempt):
+        tried.append(step.node)
+    assert tried == nodes
 
 
 @pytest.mark.parametrize(("emulates", "via"), [(True, "n2"), (False, "")])

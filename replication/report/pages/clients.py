@@ -24,7 +24,8 @@ _SERVICE_GROUPS = (MetricGroup.CLIENTS, MetricGroup.FAULTS, MetricGroup.SERVICE)
 def client_notes(runs: Sequence[RunFindings]) -> list[Note]:
     """Return report notes on how the systems' clients differed and on why requests were slow."""
     sides = [side for run in runs for side in run.sides.values()]
-    return [*_transfer_clients(sides), *_policy_differences(sides), *_latency_causes(runs)]
+    clients = [*_transfer_clients(sides), *_plain_client_nodes(sides)]
+    return [*clients, *_policy_differences(sides), *_latency_causes(runs)]
 
 
 def request_notes(runs: Sequence[RunFindings]) -> Iterator[Note]:
@@ -53,12 +54,23 @@ def _transfer_clients(sides: Sequence[SideFindings]) -> list[Note]:
     return distinct_notes(notes)
 
 
+def _plain_client_nodes(sides: Sequence[SideFindings]) -> list[Note]:
+    notes = []
+    for side in sides:
+        if nodes := side.client_policy.get(client_policy.PLAIN_CLIENT_NODES):
+            text = f"With {side.title}, the plain client uses {nodes}."
+            notes.append(Note("plain-client", text, Priority.EXPLANATION, side.family))
+    return distinct_notes(notes)
+
+
 def _policy_differences(sides: Sequence[SideFindings]) -> Iterator[Note]:
     values: dict[str, dict[str, dict[str, None]]] = {}  # by subject and system; ordered sets
     for side in sides:
         for subject, value in side.client_policy.items():
             values.setdefault(subject, {}).setdefault(side.title, {})[value] = None
-    values.pop(client_policy.TRANSFER_CLIENT, None)  # reported even if it is the same
+    # These are reported even if they are the same.
+    values.pop(client_policy.TRANSFER_CLIENT, None)
+    values.pop(client_policy.PLAIN_CLIENT_NODES, None)
     for subject, by_system in values.items():
         if len({frozenset(used) for used in by_system.values()}) > 1:
             uses = (f"{' or '.join(used)} with {title}" for title, used in by_system.items())

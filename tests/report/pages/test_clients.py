@@ -86,6 +86,17 @@ def test_read_modify_write_method_appears_in_every_output(tmp_path: Path) -> Non
         assert " ".join(text.split()).count(remark) == 1
 
 
+@pytest.mark.parametrize(("regions", "count"), [('"Dublin"', 0), ('"Dublin", "London"', 2)])
+def test_a_run_with_regions_names_the_nodes_of_the_plain_client(
+    tmp_path: Path, regions: str, count: int
+) -> None:
+    plain = "workload.route=plain", f"cluster.regions=[{regions}]", "run.duration=0.3s"
+    findings = run(tmp_path, *plain)
+    notes = [note for note in client_notes([findings]) if note.kind == "plain-client"]
+    assert [note.side for note in notes] == ["leader", "leaderless"][:count]
+    assert ("its own region" in " ".join(reports.terminal(findings).split())) == bool(count)
+
+
 def test_each_transfer_client_is_named_once(tmp_path: Path) -> None:
     findings = run(tmp_path, "workload.kind=transfers", "run.duration=0.3s")
     raft, dynamo, *others = note_texts(client_notes([findings, findings]))

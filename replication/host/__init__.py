@@ -14,6 +14,7 @@ durable. All persists of a turn, and of the turns that run while the disk is bus
     turns        when a turn begins; ``timers`` has timers that are more precise than the loop's
     effects      effect ordering and group commit
     progress     the file of replication progress, for replication lag and convergence
+    log_files    bounds the size of a long-running cluster's logs
     contents     lists the replica's keys without blocking the node
     store        the append-only log on disk and the ordered maps in memory
     links        connections to the peers (``framing``), and probes that measure message latency

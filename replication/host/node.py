@@ -9,6 +9,7 @@ Operations that a peer has forwarded wait with those of the clients.
 """
 
 import asyncio
+import contextlib
 import logging
 import os
 from collections.abc import Callable, Mapping, Sequence
@@ -21,6 +22,7 @@ import msgspec
 from google.protobuf.message import Message
 
 from replication.errors import NotLeader, OperationError, Overloaded, TryAgain
+from replication.host import log_files
 from replication.host.clock import NodeClock
 from replication.host.effects import DiskThread, EffectExecutor
 from replication.host.links import Link
@@ -66,6 +68,10 @@ _LOGGED_EVENTS = frozenset(
         *("replication_changed", "acknowledgement_changed"),
     )
 )
+# The latest event of each of these kinds describes the node's state, however old it is.
+_STATE_EVENT_MARKERS = tuple(
+    b'"event":"%s"' % name for name in (b"node_started", b"role_changed", b"link_faults_changed")
+)
 
 
 class EventLog:
@@ -76,11 +82,13 @@ class EventLog:
     ``t`` is the node's monotonic clock in nanoseconds (on one machine all nodes share it) and the
     other fields are those of ``replication.node.events``.
 
-    Events that cannot be written are dropped, unless the log ``is_required``: a measured run must
-    fail rather than compute its metrics from a part of them.
+    The oldest events are dropped when the file grows too large (``log_files``), and so are events
+    that cannot be written. That does not apply if the log ``is_required``: a measured run must fail
+    rather than compute its metrics from a part of them.
     """
 
     def __init__(self, path: Path, node: str, *, is_required: bool) -> None:
+        self._path = path
         self._node = node
         self._is_required = is_required
         self._is_failing = False
@@ -112,6 +120,9 @@ class EventLog:
             if not self._is_failing:
                 log.warning("events=dropped detail=%r", str(error))
         self._is_failing = bool(data)
+        if not self._is_required and os.lseek(self._fd, 0, os.SEEK_END) > log_files.LOG_BYTES_MAX:
+            with contextlib.suppress(OSError):
+                log_files.trim_log(self._path, _STATE_EVENT_MARKERS)
 
     def close(self) -> None:
         self.flush()

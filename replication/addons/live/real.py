@@ -42,6 +42,7 @@ from replication.cluster.processes import parse_events
 from replication.errors import ConfigError
 from replication.history import NodeEvent, OperationKind, Phase
 from replication.host.config import EVENTS_FILE
+from replication.host.log_files import LogFollower
 from replication.host.timers import TimerfdClock
 from replication.plan.fault_kinds import fault_spec
 from replication.plan.model import PlannedOperation
@@ -211,7 +212,9 @@ class RealClusterObserver:
         self._driver = LoadDriver(self)
         self._control = ControlClient(state.endpoints, state.secret)
         self._pipelines = Pipelines(state.endpoints)
-        self._event_offsets = dict.fromkeys(state.endpoints, 0)  # offset in each node's event file
+        self._event_logs = {
+            node: LogFollower(state.folder / node / EVENTS_FILE) for node in state.endpoints
+        }
         self._unreachable_peers: dict[NodeId, set[NodeId]] = {}  # as each node reports them
         # Numbers of the active faults, by the down or paused node, or by the isolated nodes.
         self._faults: dict[NodeId | tuple[NodeId, ...], int] = {}
@@ -366,12 +369,7 @@ class RealClusterObserver:
 
     def _read_new_events(self, node: NodeId) -> Iterator[NodeEvent]:
         """Yield the events that a node has logged since the previous call, or since it began."""
-        with open(self.state.folder / node / EVENTS_FILE, "rb") as stream:
-            stream.seek(self._event_offsets[node])
-            lines = stream.read()
-        whole = lines[: lines.rfind(b"\n") + 1]
-        self._event_offsets[node] += len(whole)
-        yield from parse_events(whole, self.clock.zero_ns)
+        yield from parse_events(self._event_logs[node].read_new_lines(), self.clock.zero_ns)
 
     def _update_unreachable_peers(self, node: NodeId, events: Sequence[NodeEvent]) -> None:
         for event in events:

@@ -28,7 +28,7 @@ from replication.addons.service.cluster import ManagedCluster
 from replication.addons.service.control import SOCKET_FILE
 from replication.addons.service.deployment import Deployment
 from replication.addons.service.messages import DaemonConfig, Reply, Request, error_reply
-from replication.addons.service.node_folders import release_data_folders
+from replication.addons.service.node_folders import release_data_folders, trim_logs
 from replication.addons.service.protocol_deployment import ProtocolDeployment
 from replication.addons.service.state import STATE_FILE
 from replication.backends.registry import load_backend
@@ -37,6 +37,7 @@ from replication.portability import require_open_files
 
 REQUEST_BYTES_MAX = 1 << 30  # a request may contain a database schema
 FOLDER_POLL_INTERVAL_S = 0.25
+LOG_TRIM_INTERVAL_S = 1.0
 
 
 def create_deployment(config: DaemonConfig) -> Deployment:
@@ -76,6 +77,13 @@ async def _wait_until_deleted(path: Path) -> None:
         except (OSError, RuntimeError):
             pass  # an I/O error, or no thread could be started: the file may well exist
         await asyncio.sleep(FOLDER_POLL_INTERVAL_S)
+
+
+async def _keep_logs_trimmed(config: DaemonConfig) -> None:
+    while True:
+        with contextlib.suppress(RuntimeError):  # no thread could be started
+            await asyncio.to_thread(trim_logs, Path(config.folder), config.nodes)
+        await asyncio.sleep(LOG_TRIM_INTERVAL_S)
 
 
 async def _serve_request(
@@ -127,6 +135,7 @@ async def run_cluster(config: DaemonConfig, on_ready: Callable[[], None]) -> Non
             return
         await starting
         monitoring = asyncio.create_task(cluster.monitor())
+        trimming = asyncio.create_task(_keep_logs_trimmed(config))
         # Newer Pythons would look for the socket at the path that it had before its rename.
         options: dict[str, Any] = {"cleanup_socket": False} if sys.version_info >= (3, 13) else {}
         server = await asyncio.start_unix_server(
@@ -139,6 +148,7 @@ async def run_cluster(config: DaemonConfig, on_ready: Callable[[], None]) -> Non
         await stopping
         server.close()
         monitoring.cancel()
+        trimming.cancel()
     finally:
         await cluster.stop()
 

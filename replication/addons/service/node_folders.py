@@ -7,11 +7,13 @@ the manifest lists as a whole until the database has stopped and only the log is
 import os
 import shutil
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from replication.addons.service.state import LOG_FILE as DAEMON_LOG_FILE
 from replication.cluster.process import LOG_FILE
 from replication.host.config import ARRIVALS_FILE, CONFIG_FILE, EVENTS_FILE, PROGRESS_FILE
+from replication.host.log_files import trim_log
 from replication.ownership import OutputFolder, is_real_file, is_real_folder, require_own
 from replication.protocol import NodeId
 
@@ -53,6 +55,13 @@ def release_data_folders(folder: Path, nodes: Sequence[NodeId]) -> None:
             emptied.append(path)
     if emptied:
         output.forget(emptied)
+
+
+def trim_logs(folder: Path, nodes: Sequence[NodeId]) -> None:
+    """Bound the size of the logs of a running daemon and of its nodes, whatever their system."""
+    for log in (folder / DAEMON_LOG_FILE, *(folder / node / LOG_FILE for node in nodes)):
+        with suppress(OSError):  # the cluster serves without it
+            trim_log(log)
 
 
 def require_no_foreign_files(folder: Path, nodes: Sequence[NodeId]) -> None:

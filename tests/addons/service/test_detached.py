@@ -34,9 +34,11 @@ from replication.cluster.control import ControlClient
 from replication.cluster.launcher import ClusterSpec
 from replication.cluster.process import process_state
 from replication.errors import ConfigError
+from replication.host.log_files import LOG_BYTES_MAX
 from replication.plan.model import BackendChoice
 from replication.protocol import Family
 from replication.system import NodeFailed
+from tests.support.harness.host_cluster import eventually
 
 RAFT = "leader.raft:backend"
 
@@ -54,6 +56,24 @@ def all_exit(state: ClusterState, within_s: float = 60) -> bool:
             return False
         time.sleep(0.01)
     return True
+
+
+@pytest.mark.long
+@pytest.mark.processes
+def test_the_daemon_trims_its_own_log_and_those_of_the_nodes(tmp_path: Path) -> None:
+    state = start_protocol_cluster("mine", spec(tmp_path / "mine", ("n1",)))
+    logs = state.folder / "daemon.log", state.folder / "n1/node.log"
+
+    def are_trimmed() -> bool:
+        return all(log.stat().st_size <= LOG_BYTES_MAX for log in logs)
+
+    try:
+        for log in logs:
+            with log.open("ab") as file:
+                file.write(b"line\n" * (LOG_BYTES_MAX // 4))
+        asyncio.run(eventually(are_trimmed, "the logs are trimmed"))
+    finally:
+        stop_cluster(state)
 
 
 @pytest.mark.long

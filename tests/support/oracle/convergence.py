@@ -64,13 +64,17 @@ def convergence_truths(run: Run) -> Truths:
     return truths
 
 
+def _replicas(run: Run, key: str) -> frozenset[str]:
+    return run.replicas(key) | run.learners(key)
+
+
 def _repair(run: Run, write: Operation, healed_ns: float) -> Repair:
     """Return when the replicas agreed on a write that began before the faults had ended.
 
     They certainly lacked it if it was acknowledged and one of them stored it. They may also be said
     to lack a write that was still in flight, or that they had logged and not yet applied.
     """
-    key, replicas = write.key, run.replicas(write.key)
+    key, replicas = write.key, _replicas(run, write.key)
     if is_rolled_back(run, write):
         logs = [run.nodes[node].entries[write.write_id] for node in replicas]
         last_ns = max(log.times_ns[-1] for log in logs)
@@ -94,14 +98,14 @@ def _logs_agreed_ns(run: Run, healed_ns: float) -> float:
     """Return when the logs agreed on the entries without a write, such as the first of a term."""
     agreed_ns = healed_ns
     for entry in {e for record in run.nodes.values() for e in record.entries if type(e) is tuple}:
-        logs = [run.nodes[node].entries[entry] for node in run.members]
+        logs = [run.nodes[node].entries[entry] for node in run.members | run.learners(entry[0])]
         if any(log.at(healed_ns) for log in logs):
             agreed_ns = max(agreed_ns, *(log.times_ns[-1] for log in logs))
     return agreed_ns
 
 
 def _is_divergent(run: Run, key: str, time_ns: float) -> bool:
-    stored = (run.nodes[node].keys[key].at(time_ns) for node in run.replicas(key))
+    stored = (run.nodes[node].keys[key].at(time_ns) for node in _replicas(run, key))
     return len({frozenset(each.write_ids) for each in stored}) > 1
 
 
@@ -110,6 +114,6 @@ def _divergent_keys(run: Run, time_ns: float) -> set[str]:
 
 
 def _equal_ns(run: Run, key: str, from_ns: float) -> float:
-    changes_ns = [t for node in run.replicas(key) for t in run.nodes[node].keys[key].times_ns]
+    changes_ns = [t for node in _replicas(run, key) for t in run.nodes[node].keys[key].times_ns]
     candidates_ns = sorted(t for t in [from_ns, *changes_ns] if t >= from_ns)
     return next((t for t in candidates_ns if not _is_divergent(run, key, t)), inf)

@@ -40,6 +40,9 @@ class Role(NamedTuple):
     suspected: frozenset[str] = frozenset()
     members: frozenset[str] = frozenset()  # empty during a membership change
     shard_members: tuple[tuple[str, frozenset[str]], ...] = ()  # the same for each range, in order
+    learners: tuple[
+        tuple[str, frozenset[str]], ...
+    ] = ()  # by the first key of each range, in order
 
 
 def _write_id(message: Any) -> str:
@@ -109,7 +112,10 @@ class RaftReader(CoreReader):
         replica = core.replica
         name = "leader" if core.leader else "candidate" if core.candidacy else "follower"
         members = () if replica.is_reconfiguring else replica.configuration.all_voters
-        return Role(name, replica.term, core.known_leader, members=frozenset(members))
+        learners = (("", frozenset(replica.configuration.learners)),)
+        return Role(
+            name, replica.term, core.known_leader, members=frozenset(members), learners=learners
+        )
 
 
 class ShardedReader(CoreReader):
@@ -127,7 +133,11 @@ class ShardedReader(CoreReader):
         shards = {group.name: RaftReader().role(group.core).members for group in core.groups}
         memberships = {*shards.values()}
         members = memberships.pop() if len(memberships) == 1 else frozenset()
-        return Role("replica", members=members, shard_members=(*shards.items(),))
+        learners = tuple(
+            (group.name, frozenset(group.core.replica.configuration.learners))
+            for group in core.groups
+        )
+        return Role("replica", members=members, shard_members=(*shards.items(),), learners=learners)
 
 
 class PrimaryBackupReader(CoreReader):

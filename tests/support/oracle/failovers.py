@@ -188,7 +188,11 @@ def _leader_steps(run: Run, failover: Failover) -> Truths:
         )
     ]
     # A node that resumes may be a candidate only within one step, until it reads its messages.
-    resumed_ns = [f.healing_ns for f in run.faults if f.paused - {old.node}]
+    resumed_ns = [
+        run.nodes[node].is_paused.first(pause.start_ns, lambda is_paused: not is_paused)
+        for pause in run.faults
+        for node in pause.paused - {old.node}
+    ]
     earliest_ns = [roles.first(fault.start_ns, suspects) for roles in others]
     detected = _step(
         run,

@@ -46,6 +46,7 @@ class NodeRecord:
 
     def __init__(self) -> None:
         self.role = Timeline(Role())
+        self.is_paused = Timeline(False)
         self.keys: dict[str, Timeline[Stored]] = defaultdict(lambda: Timeline(Stored()))
         # Whether the log has an entry: the id of a write, or else (log, position, bytes).
         self.entries: dict[Any, Timeline[bool]] = defaultdict(lambda: Timeline(False))
@@ -105,9 +106,13 @@ class Observer(Invariants[Any]):
         for entry, is_present in entries.items():
             record.entries[entry].set(self.now_ns(), is_present)
 
+    def set_paused(self, node: str, is_paused: bool) -> None:
+        self.nodes[node].is_paused.set(self.now_ns(), is_paused)
+
     def stopped(self, node, wiped):
         record = self.nodes[node]
         record.role.set(self.now_ns(), Role())
+        record.is_paused.set(self.now_ns(), False)
         for purge in record.purges:
             if wiped or not self.stores.reached_disk(purge.commit):
                 purge.lost_ns = min(purge.lost_ns, self.now_ns())

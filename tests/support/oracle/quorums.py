@@ -15,8 +15,7 @@ def _is_responsive(run: Run, node: str, time_ns: float, is_write: bool) -> bool:
             continue
         if is_write and node in fault.stalled:
             return False
-        # A process that started after the injection is not paused.
-        if node in fault.paused and roles.first(fault.start_ns, _is_down) > time_ns:
+        if node in fault.paused and run.nodes[node].is_paused.at(time_ns):
             return False
     return not _is_down(roles.at(time_ns))
 
@@ -68,6 +67,8 @@ def intervals_without_quorum(run: Run, is_write: bool) -> list[tuple[float, floa
     edges = {inf}
     for fault in run.faults:
         edges |= {fault.start_ns, fault.healing_ns, fault.end_ns}
+        for node in fault.paused:
+            edges.update(t for t in run.nodes[node].is_paused.times_ns if fault.is_active(t))
         for node in fault.down:
             edges.update(t for t in run.nodes[node].role.times_ns if fault.is_active(t))
     intervals: list[tuple[float, float]] = []

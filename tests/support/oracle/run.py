@@ -135,12 +135,36 @@ class Run:
         has_failed = change.end_ns < inf and not is_known
         return self.first_members if has_failed else members
 
+    def learners(self, key: str) -> frozenset[str]:
+        """Return the spares that a failed change has left as non-voting replicas of ``key``."""
+        listed = []
+        for node in self.members:
+            ranges = self.nodes[node].role.at(self.final_reads_ns).learners
+            earlier = [learners for first_key, learners in ranges if first_key <= key]
+            listed.append(earlier[-1] if earlier else frozenset())
+        return frozenset.intersection(*listed) - self.first_members - self.members
+
     def replicas(self, key: str, time_ns: float = inf) -> frozenset[str]:
         """Return the nodes that are meant to store ``key``, before or after a membership change."""
         if self.members == self.first_members:
             time_ns = min(time_ns, self.final_reads_ns)
         placement = self.nodes[min(self.members)].placement.at(time_ns)
         return self.members if placement is None else frozenset(placement(key))
+
+
+def _observe_pauses(node: Any, observer: Observer) -> None:
+    """Record when a node is paused. Another fault may end a pause before its own fault does."""
+    pause, resume = node.pause, node.resume
+
+    def observed_pause() -> None:
+        observer.set_paused(node.name, True)
+        pause()
+
+    def observed_resume() -> int:
+        observer.set_paused(node.name, False)
+        return resume()
+
+    node.pause, node.resume = observed_pause, observed_resume
 
 
 def observe(plan: Plan, family: Family) -> Run:
@@ -151,6 +175,8 @@ def observe(plan: Plan, family: Family) -> Run:
     def make_observed_world(*arguments: Any, **options: Any) -> Any:
         world = make_world(*arguments, **options)
         observer.now_ns = lambda: world.now_ns
+        for node in world.nodes.values():
+            _observe_pauses(node, observer)
         return world
 
     stores = observer.stores.installed(plan.backends[family].name)

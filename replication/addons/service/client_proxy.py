@@ -102,6 +102,7 @@ class ClientProxy:
             str
         ] = ()  # imitate standbys; the readers' address avoids them
         self._tasks = BackgroundTasks()
+        self._accepted: set[socket.socket] = set()  # until their tasks begin
         self._is_closed = False
 
     def set_kill_trigger(self, trigger: KillTrigger) -> None:
@@ -167,10 +168,12 @@ class ClientProxy:
         return next(filter(self._is_reachable, self._nodes), "")
 
     def _on_accept(self, listener: Listener, client: socket.socket) -> None:
+        self._accepted.add(client)
         self._tasks.spawn(self._relay_connection(listener, client))
 
     async def _relay_connection(self, listener: Listener, client: socket.socket) -> None:
         """Relay a client connection to a node until both directions are closed."""
+        self._accepted.remove(client)
         reader, writer = await asyncio.open_connection(sock=client)
         with contextlib.closing(writer):
             await self._link_up.wait()
@@ -286,3 +289,5 @@ class ClientProxy:
         for listener in self._listeners:
             listener.close()
         await self._tasks.cancel_all()
+        while self._accepted:
+            self._accepted.pop().close()

@@ -165,6 +165,17 @@ def test_the_leader_address_follows_a_failover_and_a_dead_node_refuses_connectio
     run_with_proxy(scenario)
 
 
+def test_a_connection_that_is_accepted_just_before_the_proxy_closes_is_closed() -> None:
+    async def scenario(nodes: ProxiedNodes) -> None:
+        accepted, client = socket.socketpair()
+        with accepted, client:
+            nodes.proxy._on_accept(nodes.proxy._listeners[0], accepted)
+            await nodes.proxy.close()
+            assert accepted.fileno() == -1
+
+    run_with_proxy(scenario)
+
+
 def test_a_dead_connection_is_reset_on_use_and_reported() -> None:
     async def scenario(nodes: ProxiedNodes) -> None:
         async with nodes.client(LEADER) as pooled:

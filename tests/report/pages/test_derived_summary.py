@@ -35,12 +35,12 @@ fault = [{ kind = "kill", at = "500ms", for = "2s", target = "n2" }]
 """
 
 
-COORDINATOR_CRASHES = """
+COORDINATOR_HANGS = """
 run = { duration = "1500ms", warmup = "0s", side = "leaderless" }
 cluster = { nodes = 6 }
 leaderless = { dynamo = { w = 1, r = 1, versions = "lww" } }
-workload = { arrival = { kind = "open", rate = "150/s" }, mix = { put = 1 } }
-fault = [{ kind = "kill", at = "500ms", target = "n2" }]
+workload = { arrival = { kind = "open", rate = "150/s" }, mix = { put = 1 }, placement = ["n1"] }
+fault = [{ kind = "pause", at = "500ms", target = "n2" }]
 """
 
 
@@ -49,8 +49,8 @@ def variants(*settings: str) -> str:
 
 
 @pytest.mark.long
-def test_a_write_that_was_forwarded_to_a_crashed_node_did_not_lack_a_quorum(tmp_path):
-    [run] = simulate_text(tmp_path, COORDINATOR_CRASHES)
+def test_a_write_that_was_forwarded_to_a_silent_node_did_not_lack_a_quorum(tmp_path):
+    [run] = simulate_text(tmp_path, COORDINATOR_HANGS)
     cause = run.sides["leaderless"].availability["writes"].failure_cause
     assert cause == "forwarding timed out: no answer from n2"
     assert cause in summary_text(run)
@@ -237,7 +237,7 @@ fault = [{{ kind = "kill", at = "0s", for = "4s", target = "n3" }}]
 @pytest.mark.long
 def test_a_stall_that_changes_no_percentile_is_named(tmp_path):
     text = """
-run = { duration = "20s", warmup = "0s", side = "leaderless" }
+run = { duration = "30s", warmup = "0s", side = "leaderless" }
 cluster = { nodes = 4 }
 leaderless = { dynamo = { read_fanout = "digest" } }
 workload = { arrival = { kind = "open", rate = "50/s" }, mix = { get = 1 } }

@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from dataclasses import dataclass, replace
+from itertools import product
 from math import inf
 
 from tests.support.oracle.cores import Role
@@ -85,6 +86,10 @@ def _find_failover(run: Run, fault: Fault) -> Failover | None:
         if new and fault.end_ns < later.start_ns < new.start_ns and old.node in later.nodes:
             is_leader = run.nodes[old.node].role.at(later.start_ns - 1).name == "leader"
             new = None if is_leader else new
+    # If the terms have started again, a higher one may be due to a fault on a later leader.
+    for each, later in product(terms[len(earlier) :], run.faults):
+        if new and each.start_ns < later.start_ns < new.start_ns and each.node in later.nodes:
+            new = None
     return Failover(fault, old, new, failed_ns)
 
 

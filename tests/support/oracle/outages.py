@@ -185,10 +185,12 @@ def _unserved_ns(
         waited = [op for op in victims if op.intended_ns < up_ns and end_ns(op) > down_ns]
         if waited and gap.start_ns < up_ns:
             # If the service outlived the injection, clients see it fail with their next request.
+            # Only a response that was in flight, with a healthy latency, does not show that.
+            in_flight_ns = max(healthy_latencies_ns(run, waited[0].kind.is_write))
             is_injection = any(fault.start_ns == down_ns for fault in run.faults)
-            from_ns = (
-                down_ns if is_injection else max(down_ns, min(op.intended_ns for op in waited))
-            )
+            from_ns = down_ns
+            if not is_injection or gap.start_ns > down_ns + in_flight_ns:
+                from_ns = max(down_ns, min(op.intended_ns for op in waited))
             until_ns = max([up_ns, *(end_ns(op) for op in waited if is_served(op))])
             length_ns = min(until_ns, gap.end_ns, run.end_ns) - max(from_ns, gap.start_ns)
             longest_ns = max(longest_ns, length_ns)

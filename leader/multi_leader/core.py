@@ -18,6 +18,7 @@ from leader.multi_leader.log import (
     vector_to_messages,
     writes_of,
 )
+from leader.multi_leader.log_transfer import Batch
 from leader.multi_leader.peers import Peer, ReplicationRouter, create_window, source_timeout_ns
 from leader.multi_leader.settings import MultiLeaderSettings
 from leader.multi_leader.snapshots import SnapshotTransfers
@@ -323,24 +324,34 @@ class AsyncCore:
             self.routes.schedule_retransmission(now_ns, peer)
             has_other_source = peer.prefers_other_source(self.node)
             self._snapshots.on_heartbeat(now_ns, peer, has_other_source=has_other_source)
-        batches: list[list[messages.Record]] = []
-        if peer.origin and peer.outgoing_snapshot is None:
+        batches: list[Batch] = []
+        if peer.outgoing_snapshot is not None:
+            self._snapshots.resend_lost_pages(now_ns, peer, peer.outgoing_snapshot)
+        elif peer.origin:
             batches, needs_snapshot = self.routes.next_batches(
                 now_ns, self.log, peer, self._earlier_writes
             )
             if needs_snapshot and not peer.prefers_other_source(self.node):
                 self._snapshots.begin_transfer(now_ns, peer, next(self._request_numbers))
         if heartbeat and not batches:
-            batches.append([])
+            batches.append(Batch([]))
         # During a transfer, buffered writes are no sign of a loss.
         gap = heartbeat and bool(self._buffered_records) and not self._sources
-        for records in batches:
-            self._send_records(peer.node, records, gap=gap)
+        for batch in batches:
+            self._send_records(peer.node, batch.records, gap, batch.number)
 
-    def _send_records(self, to: NodeId, records: list[messages.Record], gap: bool) -> None:
+    def _send_records(
+        self, to: NodeId, records: list[messages.Record], gap: bool, batch_number: int = 0
+    ) -> None:
+        news = self._make_news(self.peers[to], records)
+        news.gap = gap
+        if news.transferring:
+            news.sent_ns, news.batch = self._now_ns, batch_number
+        self._send(to, "news", news)
+
+    def _make_news(self, peer: Peer, records: list[messages.Record]) -> messages.News:
         applied = vector_to_messages(self.log.applied)
-        news = messages.News(origin=self.origin, applied=applied, records=records, gap=gap)
-        peer = self.peers[to]
+        news = messages.News(origin=self.origin, applied=applied, records=records)
         # A transfer without acknowledgements is stalled, so it must not hold up other sources.
         if peer.has_transfer and not self.routes.is_suspected(self._now_ns, peer):
             news.transferring = True
@@ -348,7 +359,7 @@ class AsyncCore:
             news.sources.extend(self._sources)
             news.buffered.extend(vector_to_messages(self._buffered_positions()))
         self._counters["records_sent"] += len(records)
-        self._send(to, "news", news)
+        return news
 
     def _on_peer_update(self, peer: Peer, news: messages.News) -> None:
         peer.record_progress(self._now_ns, news, self._settings.relay_after_ns)
@@ -363,8 +374,10 @@ class AsyncCore:
             self._sources.pop(peer.node, None)
             return
         self._record_source(peer.node, news.ByteSize())
-        if news.records:
-            self._send_records(peer.node, [], gap=False)
+        if news.records or news.sent_ns:
+            answer = self._make_news(peer, [])
+            answer.answered_sent_ns, answer.answered_batch = news.sent_ns, news.batch
+            self._send(peer.node, "news", answer)
 
     def _record_source(self, node: NodeId, message_bytes: int) -> None:
         expires_ns = self._now_ns + source_timeout_ns(self._settings, message_bytes)

@@ -4,6 +4,7 @@ from collections import deque
 from collections.abc import Iterator
 from heapq import merge
 from itertools import accumulate
+from typing import NamedTuple
 
 from leader.multi_leader.log import Log, Positions, vector_includes
 from leader.v1 import multi_leader_pb2 as messages
@@ -26,22 +27,33 @@ def _causal_depth(record: messages.Record) -> int:
     return record.number + sum(position.number for position in record.after)
 
 
+class Batch(NamedTuple):
+    """The records of one message."""
+
+    records: list[messages.Record]
+    number: int = 0  # within a transfer, from 1
+
+
 class LogTransfer:
     """The batches of one backlog that a peer has not acknowledged."""
 
     def __init__(self, window: SendWindow) -> None:
         self._window = window
         self.origins: set[str] = set()  # whose backlog is not completely sent
-        self._batches: deque[tuple[int, Positions]] = deque()  # each with its last records
-        self._next_batch = 0
+        self._batches: deque[tuple[Batch, Positions]] = deque()  # each with its last records
+        self._next_batch = 1
 
     @property
     def is_finished(self) -> bool:
         return not self.origins and not self._batches
 
+    def take_lost_batches(self, now_ns: int) -> list[Batch]:
+        numbers = self._window.take_lost(now_ns, now_ns)
+        return [batch for batch, _ in self._batches if batch.number in numbers]
+
     def take_batches(
         self, now_ns: int, log: Log, sent: Positions, records_max: int
-    ) -> Iterator[list[messages.Record]]:
+    ) -> Iterator[Batch]:
         """Yield the batches that the window allows, and advance ``sent``."""
         upto = {origin: last for origin, last in log.applied.items() if origin in self.origins}
         records = _records_between(log, sent, upto)
@@ -57,19 +69,21 @@ class LogTransfer:
             records_max -= len(batch)
             last_numbers = {record.origin: record.number for record in batch}
             sent.update(last_numbers)
-            self._window.on_sent(now_ns, self._next_batch, size)
-            self._batches.append((self._next_batch, last_numbers))
+            numbered = Batch(batch, self._next_batch)
+            self._window.on_sent(now_ns, numbered.number, size, now_ns)
+            self._batches.append((numbered, last_numbers))
             self._next_batch += 1
-            yield batch
+            yield numbered
         if vector_includes(sent, upto):
             self.origins.clear()
 
-    def on_report(self, now_ns: int, received: Positions) -> None:
+    def on_report(self, now_ns: int, received: Positions, answered_batch: int) -> None:
         acknowledged = None
         while self._batches and vector_includes(received, self._batches[0][1]):
             acknowledged, _ = self._batches.popleft()
         if acknowledged is not None:
-            self._window.on_acknowledged(now_ns, acknowledged)
+            self._window.on_acknowledged(now_ns, acknowledged.number)
+        self._window.on_arrived_early(now_ns, answered_batch)
 
     def go_back(self) -> None:
         """Forget the batches in flight. Their numbers are reused, which marks retransmissions."""

@@ -10,7 +10,7 @@ from leader.multi_leader.log import (
     vector_from_messages,
     vector_includes,
 )
-from leader.multi_leader.log_transfer import LogTransfer, exceeds_bytes
+from leader.multi_leader.log_transfer import Batch, LogTransfer, exceeds_bytes
 from leader.multi_leader.settings import MultiLeaderSettings, Topology
 from leader.v1 import multi_leader_pb2 as messages
 from replication.node.flow_control import SLOW_BYTES_PER_S, SendWindow
@@ -110,8 +110,10 @@ class Peer:
             if number > self.buffered.get(origin, 0):
                 self.last_progress_ns[origin] = now_ns
         self.sources, self.buffered = news.sources[:], buffered
+        if news.answered_sent_ns:
+            self.window.on_round_answered(now_ns, news.answered_sent_ns)
         if self.log_transfer is not None:
-            self.log_transfer.on_report(now_ns, self.received())
+            self.log_transfer.on_report(now_ns, self.received(), news.answered_batch)
         elif news.gap or self.has_skipped_backlog:
             self.sent = self.received()
         if self.has_skipped_backlog:
@@ -168,7 +170,7 @@ class ReplicationRouter:
 
     def next_batches(
         self, now_ns: int, log: Log, peer: Peer, earlier: Positions
-    ) -> tuple[list[list[messages.Record]], bool]:
+    ) -> tuple[list[Batch], bool]:
         """Return the batches to send to ``peer`` now, and whether it needs a snapshot.
 
         ``earlier`` are the writes of earlier turns. Those that are still unsent are the backlog.
@@ -190,15 +192,19 @@ class ReplicationRouter:
                 backlog[origin] = earlier[origin]
         if backlog and peer.log_transfer is None:
             self._begin_transfer_if_large(now_ns, log, peer, backlog)
+        batches: list[Batch] = []
         if transfer := peer.log_transfer:
+            batches += transfer.take_lost_batches(now_ns)
             transfer.origins = set(origins) if backlog else set()
             if transfer.is_finished:
                 peer.log_transfer = None
             elif backlog:
                 records_max = self._settings.batch_records_max
-                return [*transfer.take_batches(now_ns, log, peer.sent, records_max)], False
-        batch = self._take_batch(log, peer, origins)
-        return [batch] if batch else [], False
+                batches += transfer.take_batches(now_ns, log, peer.sent, records_max)
+                return batches, False
+        if records := self._take_batch(log, peer, origins):
+            batches.append(Batch(records))
+        return batches, False
 
     def is_suspected(self, now_ns: int, peer: Peer) -> bool:
         return now_ns - peer.heard_ns >= self._relay_after_ns

@@ -48,6 +48,11 @@ def _build_next_page(snapshot: OutgoingSnapshot, page_bytes: int) -> messages.Pa
             size += value_bytes + len(key) + 64
             end += 1
         bounds.append(end)
+    return _build_page(snapshot, number)
+
+
+def _build_page(snapshot: OutgoingSnapshot, number: int) -> messages.Page:
+    bounds = snapshot.bounds
     page = messages.Page(copy=snapshot.number, page=number)
     for key, siblings in snapshot.keys[bounds[number] : bounds[number + 1]]:
         page.keys.add(key=key, siblings=encode(siblings))
@@ -98,13 +103,17 @@ class SnapshotTransfers:
             copying.next_page = copying.pages_acknowledged
             self._send_pages(now_ns, peer, copying)
 
+    def resend_lost_pages(self, now_ns: int, peer: Peer, copying: OutgoingSnapshot) -> None:
+        for number in peer.window.take_lost(now_ns, now_ns):
+            self._send(peer.node, "page", _build_page(copying, number))
+
     def _send_pages(self, now_ns: int, peer: Peer, copying: OutgoingSnapshot) -> None:
         for _ in range(PAGES_PER_STEP_MAX):
             if not peer.window.has_room or copying.ends_before(copying.next_page):
                 return
             page_bytes = min(self._settings.copy_bytes_max, peer.window.message_bytes)
             page = _build_next_page(copying, page_bytes)
-            peer.window.on_sent(now_ns, page.page, page.ByteSize())
+            peer.window.on_sent(now_ns, page.page, page.ByteSize(), now_ns)
             copying.next_page += 1
             self._send(peer.node, "page", page)
 
@@ -120,6 +129,8 @@ class SnapshotTransfers:
         copying.pages_acknowledged = acknowledgement.pages
         copying.next_page = max(copying.next_page, acknowledgement.pages)
         peer.window.on_acknowledged(now_ns, acknowledgement.pages - 1)
+        if acknowledgement.early_page:
+            peer.window.on_arrived_early(now_ns, acknowledgement.early_page)
         if copying.ends_before(acknowledgement.pages):
             peer.finish_snapshot()
         else:
@@ -151,6 +162,7 @@ class SnapshotTransfers:
                 following = receiving.early_pages.pop(receiving.pages, None)
         elif page.page > receiving.pages:
             receiving.early_pages[page.page] = page
+            answer.early_page = page.page
         answer.pages = receiving.pages
         self._send(sender, "page_taken", answer)
 

@@ -19,6 +19,7 @@ from leader.primary_backup.log import Epoch
 from leader.primary_backup.monitor import Position
 from leader.primary_backup.replica import Replica
 from leader.primary_backup.settings import DefaultRead, FailoverMode, Mode, PrimaryBackupSettings
+from leader.raft.auxiliary_invariants import EarlyCommits
 from leader.raft.log import Index
 from leader.v1.primary_backup_pb2 import PrimaryBackupMessage
 from replication.errors import OperationError
@@ -52,6 +53,7 @@ class _NodeInvariants:
             self._primary_contact_ns = None  # its responses were lost with the write of the epoch
         self._voted_epoch = core.replica.state.epoch
         self._epochs: dict[Epoch, _EpochEvidence] = {}
+        self._early_commits = EarlyCommits()
         self._writes: set[RequestId] = set()
         self._reads_ns: dict[RequestId, int] = {}  # when each read at the primary arrived
         self._remember(core)
@@ -59,6 +61,7 @@ class _NodeInvariants:
     def _remember(self, core: PrimaryBackupCore) -> None:
         replica = self._replica = core.replica
         self._primary, self._commit_index = core.primary, replica.commit_index
+        self._early_commits.forget_committed(replica.commit_index)
         self._last_primary = replica.state.primary
         self._position = replica.log.last_term, replica.log.last_index
 
@@ -123,7 +126,9 @@ class _NodeInvariants:
         match message.WhichOneof("kind"):
             case "replicate":
                 records = message.replicate
-                return min(records.commit_index, records.prev_index + len(records.records))
+                return self._early_commits.on_append(
+                    message.epoch, records.prev_index, len(records.records), records.commit_index
+                )
             case "resync_chunk":
                 return message.resync_chunk.index
             case "failover_vote" if (vote := message.failover_vote).granted:

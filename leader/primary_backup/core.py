@@ -24,6 +24,7 @@ from leader.primary_backup.settings import (
     PrimaryBackupSettings,
 )
 from leader.primary_backup.standby import IncomingResync
+from leader.raft.early_appends import EarlyAppends
 from leader.raft.reads import Keys
 from leader.v1 import primary_backup_pb2
 from replication.errors import InvalidRequest, NotLeader, OperationError, Overloaded
@@ -44,6 +45,7 @@ class PrimaryBackupCore:
         self.monitor = Monitor(self.replica, rng)
         self.primary: Primary | None = None
         self._incoming = IncomingResync()
+        self._early = EarlyAppends[primary_backup_pb2.Replicate](settings.inflight_messages_max)
         self._settings = settings
         self._now_ns = 0
         self._peer_heard_ns: dict[NodeId, int] = {}
@@ -321,7 +323,7 @@ class PrimaryBackupCore:
         if self.replica.is_arbiter:
             arbiter.handle_position(self.replica, sender, message.replicate)
         elif message.WhichOneof("kind") == "replicate":
-            standby.handle_replicate(self.replica, sender, message.replicate)
+            standby.handle_replicate(self.replica, sender, message.replicate, self._early)
             self._lacks_records = standby.lacks_records(self.replica, message.replicate)
         else:
             self._lacks_records = True
@@ -353,6 +355,7 @@ class PrimaryBackupCore:
         replica.save_state(config_epoch=epoch, primary=replica.node)
         self.monitor.failover, self.monitor.promotable_index = None, 0
         self._incoming = IncomingResync()
+        self._early.clear()
         delay_ns = self._settings.promotion_delay_ns if takes_over else 0
         self.primary = Primary(replica, self._now_ns, delay_ns)
 

@@ -260,6 +260,17 @@ class Primary:
                 self._begin_full_resync(standby)
         elif standby.on_response(now_ns, result, hint):
             self._commit_and_acknowledge()
+        elif not result.success:
+            self._resend_lost_records(standby, now_ns)
+
+    def _resend_lost_records(self, standby: Standby, now_ns: int) -> None:
+        log = self.replica.log
+        for indexes in standby.inflight.take_lost(now_ns, now_ns):
+            if indexes.start <= log.start_index:
+                standby.go_back(now_ns, indexes.start)  # they were trimmed, so it needs a resync
+                return
+            records = [log.data_at(index) for index in indexes]
+            self._send_records(standby, now_ns, indexes.start - 1, records)
 
     def on_resync_acknowledged(
         self, now_ns: int, sender: NodeId, taken: primary_backup_pb2.ResyncTaken
@@ -269,7 +280,7 @@ class Primary:
         transfer = standby.transfer
         if transfer is None or transfer.number != taken.transfer:
             return
-        if transfer.acknowledge_chunks(now_ns, taken.number):
+        if transfer.acknowledge_chunks(now_ns, taken):
             standby.end_resync(now_ns, transfer)
             self._commit_and_acknowledge()
 
@@ -319,20 +330,21 @@ class Primary:
         replica = self.replica
         log, settings = replica.log, replica.settings
         transfer = standby.transfer
-        if heartbeat and transfer is not None:
-            was_interrupted = transfer.go_back_if_lost(now_ns, standby.confirmed_ns)
-            if was_interrupted and transfer.index < log.start_index:
+        if transfer is not None:
+            lost = transfer.take_lost_chunks(now_ns, standby.confirmed_ns)
+            if lost and transfer.index < log.start_index:
                 self._begin_full_resync(standby)
+            else:
+                for chunk in lost:
+                    self._send_chunk(standby, chunk)
         needs_resync = standby.next_index <= log.start_index  # needs records that were trimmed
         # A snapshot for an unresponsive standby would be outdated by the time it returns.
         responsive = now_ns - standby.heard_ns < settings.lease_ns
         if standby.transfer is None and needs_resync and responsive:
             self._begin_full_resync(standby)
         if standby.transfer is not None:
-            while (chunk := standby.transfer.next_chunk(now_ns)) is not None:
-                message = replica.new_message()
-                message.resync_chunk.CopyFrom(chunk)
-                replica.send(standby.node, message)
+            for chunk in standby.transfer.take_new_chunks(now_ns):
+                self._send_chunk(standby, chunk)
         if standby.transfer is not None or needs_resync:
             if heartbeat:
                 self._send_records(standby, now_ns, log.start_index, [])  # it may not match
@@ -351,6 +363,11 @@ class Primary:
             heartbeat = False
         if heartbeat:
             self._send_records(standby, now_ns, standby.next_index - 1, [])
+
+    def _send_chunk(self, standby: Standby, chunk: primary_backup_pb2.ResyncChunk) -> None:
+        message = self.replica.new_message()
+        message.resync_chunk.CopyFrom(chunk)
+        self.replica.send(standby.node, message)
 
     def _send_records(
         self, standby: Standby, now_ns: int, prev_index: Index, records: list[bytes]

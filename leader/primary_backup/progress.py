@@ -8,7 +8,7 @@ from leader.primary_backup.settings import PrimaryBackupSettings
 from leader.raft.inflight import InflightAppends
 from leader.raft.log import Index
 from leader.v1 import primary_backup_pb2
-from replication.node.flow_control import BACKOFF_FACTOR_MAX, SendWindow
+from replication.node.flow_control import SendWindow
 from replication.protocol import NodeId
 from replication.v1 import event_pb2
 
@@ -42,11 +42,8 @@ class Standby:
         self.confirmed_ns = now_ns - settings.lease_ns
         self.caught_up_ns = now_ns  # when it last had the whole log
         self.required = True  # sync: writes wait for it
-        # On a fast link, the timeout backs off to one lease.
-        self._window = SendWindow(
-            settings.lease_ns // BACKOFF_FACTOR_MAX,
-            initial_message_bytes=settings.initial_message_bytes,
-        )
+        # Heartbeats detect losses, so the window's timer is not used.
+        self._window = SendWindow(0, initial_message_bytes=settings.initial_message_bytes)
         self.inflight = InflightAppends(settings.inflight_messages_max, sys.maxsize, self._window)
         self._resync_bytes = 0  # of the last complete resync
         self._resent_ns = now_ns  # when records were last sent again
@@ -60,7 +57,9 @@ class Standby:
     def record_sent(
         self, now_ns: int, last_index: Index, batch_last_index: Index, size: int
     ) -> None:
-        self.inflight.on_sent(now_ns, batch_last_index, size, batch_last_index == last_index)
+        is_log_end = batch_last_index == last_index
+        # The time of sending serves as the round, because the response has it.
+        self.inflight.on_sent(now_ns, now_ns, self.next_index, batch_last_index, size, is_log_end)
         self.next_index = batch_last_index + 1
         if self._catch_up_target is None or self._catch_up_target[1] <= self.match_index:
             self._catch_up_target = (now_ns, last_index)
@@ -85,15 +84,22 @@ class Standby:
                 self.caught_up_ns = max(self.caught_up_ns, self._catch_up_target[0])
             return True
         self.detect_lost_records(now_ns, result.sent_ns, hint)
+        if result.sent_ns < self._resent_ns:
+            return False  # it predates the last retransmission
+        match_index = max(hint, self.match_index)
+        if self.inflight.on_gap(now_ns, result.sent_ns, match_index, result.early_index):
+            return False
         if self._window.is_measured and 0 < result.prev_index <= self.match_index:
             return False  # the gap has closed since, and resending a backlog is expensive
-        outdated = result.sent_ns < self._resent_ns  # predates the last retransmission
-        has_gap = self.inflight or result.prev_index == self.next_index - 1
-        if not outdated and has_gap and self.inflight.confirm_gap(now_ns, result.prev_index):
-            self.inflight.on_rejected()
-            self._resent_ns = now_ns
-            self.next_index = max(min(result.prev_index, hint + 1), self.match_index + 1)
+        if self.inflight or result.prev_index == self.next_index - 1:
+            self.go_back(now_ns, min(result.prev_index, hint + 1))
         return False
+
+    def go_back(self, now_ns: int, index: Index) -> None:
+        """Send the records from ``index`` on again, except those that are acknowledged."""
+        self.inflight.on_rejected()
+        self._resent_ns = now_ns
+        self.next_index = max(index, self.match_index + 1)
 
     def detect_lost_records(self, now_ns: int, sent_ns: int, hint: Index) -> None:
         """Forget the standby's acknowledgements if its rejection proves that it has lost records.

@@ -1,6 +1,7 @@
 """The primary's side of a full resync: a snapshot of all keys, sent to a standby in chunks."""
 
 from collections import deque
+from collections.abc import Iterator
 
 from leader.primary_backup.replica import Replica
 from leader.v1 import primary_backup_pb2
@@ -25,51 +26,55 @@ class ResyncTransfer:
         self._unacknowledged: deque[primary_backup_pb2.ResyncChunk] = deque()
         self._chunks_made = 0
         self._chunks_inflight = 0  # the first ones of ``_unacknowledged``
-        # A lost chunk is resent alone, because the standby may have the following ones.
-        self._is_repairing = False
 
-    def next_chunk(self, now_ns: int) -> primary_backup_pb2.ResyncChunk | None:
-        """Take the next chunk to send; None if all are sent or a response must come first."""
+    def take_new_chunks(self, now_ns: int) -> Iterator[primary_backup_pb2.ResyncChunk]:
+        """Yield the chunks that the window allows."""
         self._window.narrow_if_idle(now_ns)
-        if not self._window.has_room or (self._is_repairing and self._chunks_inflight):
-            return None
-        if not self._window.is_measured and self._chunks_inflight >= self._initial_chunks:
-            return None
-        if self._chunks_inflight == len(self._unacknowledged):
-            if self._chunks_made and not self._keys:
-                return None
-            self._unacknowledged.append(self._make_chunk())
-        chunk = self._unacknowledged[self._chunks_inflight]
-        chunk.unacknowledged = self._chunks_inflight
-        self._chunks_inflight += 1
-        self._window.on_sent(now_ns, chunk.number, chunk.ByteSize())
-        return chunk
+        while self._window.has_room:
+            if not self._window.is_measured and self._chunks_inflight >= self._initial_chunks:
+                return
+            if self._chunks_inflight == len(self._unacknowledged):
+                if self._chunks_made and not self._keys:
+                    return
+                self._unacknowledged.append(self._make_chunk())
+            chunk = self._unacknowledged[self._chunks_inflight]
+            chunk.unacknowledged = self._chunks_inflight
+            self._chunks_inflight += 1
+            self._window.on_sent(now_ns, chunk.number, chunk.ByteSize(), now_ns)
+            yield chunk
 
-    def acknowledge_chunks(self, now_ns: int, number: int) -> bool:
-        """Record that the standby has the chunks up to ``number``; return whether that is all."""
-        self._window.on_acknowledged(now_ns, number)
-        while self._unacknowledged and self._unacknowledged[0].number <= number:
+    def acknowledge_chunks(self, now_ns: int, taken: primary_backup_pb2.ResyncTaken) -> bool:
+        """Record which chunks the standby has; return whether that is all."""
+        self._window.on_acknowledged(now_ns, taken.number)
+        self._window.on_arrived_early(now_ns, taken.early_number)
+        while self._unacknowledged and self._unacknowledged[0].number <= taken.number:
             chunk = self._unacknowledged.popleft()
             self._chunks_inflight = max(0, self._chunks_inflight - 1)
-            self._is_repairing = False
             self.acknowledged_bytes += chunk.ByteSize()
             if chunk.last:
                 return True
+        if self._window.is_stalled:
+            self._window.forget_messages()
+            self._chunks_inflight = 0
         return False
 
-    def go_back_if_lost(self, now_ns: int, confirmed_ns: int) -> bool:
-        """Return whether the oldest chunk in flight is lost. If so, sending resumes from it.
+    def take_lost_chunks(
+        self, now_ns: int, confirmed_ns: int
+    ) -> list[primary_backup_pb2.ResyncChunk]:
+        """Return the chunks to resend now.
 
-        It is lost if it is overdue, and the standby has answered a later heartbeat, which was sent
-        at ``confirmed_ns``. So a slow or silent standby gets no chunk twice.
+        A chunk is lost only if the standby has answered a later one, or a later heartbeat, which
+        was sent at ``confirmed_ns``. So a slow or silent standby gets no chunk twice.
         """
-        sent_ns = self._window.oldest_sent_ns
-        if sent_ns is None or confirmed_ns <= sent_ns or not self._window.expire(now_ns):
-            return False
-        # The first copies will not be acknowledged any more, so the second ones measure the link.
-        self._window.restart()
-        self._chunks_inflight, self._is_repairing = 0, True
-        return True
+        self._window.on_round_answered(now_ns, confirmed_ns)
+        chunks = []
+        for number in self._window.take_lost(now_ns, now_ns):
+            if number and not self.acknowledged_bytes:
+                continue  # without the first chunk, the standby cannot report that it has others
+            offset = number - self._unacknowledged[0].number
+            chunks.append(self._unacknowledged[offset])
+            chunks[-1].unacknowledged = offset
+        return chunks
 
     def _make_chunk(self) -> primary_backup_pb2.ResyncChunk:
         chunk = primary_backup_pb2.ResyncChunk(

@@ -4,21 +4,27 @@ A response is queued after the disk write that it confirms, so success means dur
 """
 
 from dataclasses import dataclass, field
+from functools import partial
 
 from leader.primary_backup.log import Epoch, Log
 from leader.primary_backup.replica import Replica
+from leader.raft.early_appends import EarlyAppends
 from leader.raft.log import Index
 from leader.v1 import primary_backup_pb2
 from replication.protocol import NodeId
 
 
 def handle_replicate(
-    replica: Replica, primary: NodeId, message: primary_backup_pb2.Replicate
+    replica: Replica,
+    primary: NodeId,
+    message: primary_backup_pb2.Replicate,
+    early: EarlyAppends[primary_backup_pb2.Replicate],
 ) -> None:
     """Append the primary's records if the logs match before them, and respond.
 
     A rejection has a hint of where the logs may match. It asks for a resync if they diverge before
-    the checkpoint, because the standby cannot rewind that far.
+    the checkpoint, because the standby cannot rewind that far. A message that begins after the end
+    of the log is rejected, but kept in ``early``.
     """
     answer = replica.new_message()
     result = answer.replicated
@@ -27,17 +33,21 @@ def handle_replicate(
     log = replica.log
     matches = log.matches(message.prev_index, message.prev_epoch)
     if matches and not _diverges_before_checkpoint(replica, message):
-        match_index = _append(replica, message)
-        # Not the end of our log: records after the primary's may differ from its log.
-        commit_index = max(replica.commit_index, min(message.commit_index, match_index))
-        replica.persist_log(commit_index)
-        replica.commit(commit_index)
+        match_index = _accept(replica, message)
+        # Before the checkpoint, records are not compared when they are appended.
+        if early.term and match_index >= log.start_index:
+            match_index = early.append_following(
+                replica.state.config_epoch, match_index, log.last_index, partial(_accept, replica)
+            )
         result.success = True
         result.match_index = match_index
     else:
         result.hint_index = log.last_index_with_term_at_most(message.prev_index, message.prev_epoch)
         result.hint_epoch = log.epoch_at(result.hint_index)
         result.resync = matches or result.hint_index < log.start_index
+        is_early = message.prev_index > log.last_index and len(message.records) > 0
+        if is_early and early.keep(replica.state.config_epoch, message.prev_index, message):
+            result.early_index = message.prev_index + len(message.records)
     replica.send(primary, answer)
 
 
@@ -56,6 +66,16 @@ def _diverges_before_checkpoint(replica: Replica, message: primary_backup_pb2.Re
         if log.epoch_at(index) != primary_backup_pb2.LogRecord.FromString(data).epoch:
             return True
     return False
+
+
+def _accept(replica: Replica, message: primary_backup_pb2.Replicate) -> Index:
+    """Store and commit the records of a matching message; return the index of its last record."""
+    match_index = _append(replica, message)
+    # Not the end of our log: records after the primary's may differ from its log.
+    commit_index = max(replica.commit_index, min(message.commit_index, match_index))
+    replica.persist_log(commit_index)
+    replica.commit(commit_index)
+    return match_index
 
 
 def _append(replica: Replica, message: primary_backup_pb2.Replicate) -> Index:
@@ -110,10 +130,12 @@ class IncomingResync:
         answer = replica.new_message()
         if copy != self.transfer_id or acknowledged > self.next_number:
             answer.resync_lost.transfer = chunk.transfer
-        elif chunk.number > self.next_number:
-            self.early_chunks[chunk.number] = chunk
-            return
         else:
+            if chunk.number > self.next_number:
+                self.early_chunks[chunk.number] = chunk
+                answer.resync_taken.early_number = chunk.number
+            if not self.next_number and chunk.number:
+                return  # an answer would acknowledge the first chunk
             if chunk.number == self.next_number:
                 self._add_chunk(replica, chunk)
             while self.next_number in self.early_chunks:

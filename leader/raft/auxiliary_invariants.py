@@ -10,6 +10,7 @@
 See ``replication.node.invariants``. Sharded Raft and multi-leader certification use these too.
 """
 
+from bisect import insort
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
@@ -50,6 +51,34 @@ class _Read:
     read_index_number: int
 
 
+class EarlyCommits:
+    """What a leader's messages allow a follower to commit, if it keeps those that come early."""
+
+    def __init__(self) -> None:
+        self._term = 0
+        # Of the messages with entries: the index before them, their last index, and what commits.
+        self._appends: list[tuple[Index, Index, Index]] = []
+
+    def on_append(self, term: Term, prev_index: Index, count: int, commit_index: Index) -> Index:
+        """Return the index that a message allows to commit, with the earlier ones that it joins."""
+        end = prev_index + count
+        allowed = min(commit_index, end)
+        if term < self._term:
+            return allowed
+        if term > self._term:
+            self._term, self._appends = term, []
+        if count:
+            insort(self._appends, (prev_index, end, allowed))
+        for before, last, committed in self._appends:
+            if before <= end:
+                end, allowed = max(end, last), max(allowed, committed)
+        return allowed
+
+    def forget_committed(self, commit_index: Index) -> None:
+        while self._appends and self._appends[0][1] <= commit_index:
+            del self._appends[0]
+
+
 class RaftNodeInvariants:
     """Checks the turns of one node in one Raft group, across restarts."""
 
@@ -62,6 +91,7 @@ class RaftNodeInvariants:
         if not core.replica.term:
             self._leader_contact_ns = None  # its responses were lost with the write of the term
         self._evidence = _TermEvidence(core.replica.term)
+        self._early_commits = EarlyCommits()
         self._reads: dict[RequestId, _Read] = {}
         self._read_indexes: dict[int, Index | None] = {0: None}  # by number; None: no answer yet
         self._remember(core)
@@ -69,6 +99,7 @@ class RaftNodeInvariants:
     def _remember(self, core: RaftCore) -> None:
         replica = self._replica = core.replica
         self._term, self._commit_index = replica.term, replica.commit_index
+        self._early_commits.forget_committed(replica.commit_index)
         self._led = core.leader
         self._configuration = replica.configuration
         self._log_end = replica.log.last_term, replica.log.last_index
@@ -135,7 +166,9 @@ class RaftNodeInvariants:
         match message.WhichOneof("kind"):
             case "append_entries":
                 append = message.append_entries
-                return min(append.commit_index, append.prev_log_index + len(append.entries))
+                return self._early_commits.on_append(
+                    message.term, append.prev_log_index, len(append.entries), append.commit_index
+                )
             case "install_snapshot":
                 return message.install_snapshot.snapshot.index
             case "append_entries_result":

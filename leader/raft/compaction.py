@@ -36,9 +36,11 @@ def send_snapshot_chunks(
     if install.snapshot.is_released and install.answered:
         replica.snapshots.is_awaited = True
     initial_chunks = replica.settings.initial_chunks_inflight
-    while (data := install.next_chunk(replica.now_ns, initial_chunks)) is not None:
+    for position, data in install.take_chunks(replica.now_ns, round_number, initial_chunks):
+        install.bytes_sent += len(data)
         replica.counters.chunks_sent += 1
         message = _make_install_snapshot_message(replica, install, round_number)
+        message.install_snapshot.position = position
         message.install_snapshot.data = data
         replica.send(follower.node, message)
         announce = False

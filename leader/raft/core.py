@@ -19,6 +19,7 @@ from google.protobuf.message import Message
 from leader.raft import follower
 from leader.raft.compaction import Compaction
 from leader.raft.deadlines import earliest
+from leader.raft.early_appends import EarlyAppends
 from leader.raft.election import Candidacy, may_vote, send_vote
 from leader.raft.leader import Leader
 from leader.raft.log import Term
@@ -84,6 +85,7 @@ class RaftCore:
         self.candidacy: Candidacy | None = None
         self._known_leader: NodeId = ""
         self._lacks_entries = False  # according to the last message of a leader
+        self._early_appends = EarlyAppends[raft_pb2.AppendEntries](settings.inflight_appends_max)
         self._leader_heard_ns: int | None = None  # no vote for others soon after
         self._last_contact_ns = 0  # of any leader, or the start of the node
         self._election_due_ns = 0
@@ -364,7 +366,7 @@ class RaftCore:
 
     def _on_append_entries(self, sender: NodeId, append: raft_pb2.AppendEntries) -> None:
         self._record_leader_contact(sender)
-        follower.handle_append_entries(self.replica, sender, append)
+        follower.handle_append_entries(self.replica, sender, append, self._early_appends)
         self._lacks_entries = follower.lacks_entries(self.replica, append)
 
     def _record_leader_contact(self, sender: NodeId) -> None:
@@ -490,6 +492,7 @@ class RaftCore:
 
     def _become_leader(self) -> None:
         self.candidacy = None
+        self._early_appends.clear()
         self.leader = self.leader_type(self.replica, self._now_ns)
         self._known_leader = self.replica.node
         self.requests.on_new_leader(self.replica.node)

@@ -276,14 +276,28 @@ class Leader:
         index = self.replica.log.last_index_with_term_at_most(result.hint_index, result.hint_term)
         # The hint is the lower of the two if it precedes the start of this log.
         match_index_max = min(index, result.hint_index)
+        has_entries = follower.match_index >= self.replica.log.start_index
         if follower.has_lost_entries(result.round, match_index_max):
             follower.on_entries_lost(match_index_max, self.reads.round)
             # Only the responses to a new round count, so begin one with the next flush.
             self._heartbeat_due_ns = now_ns
         elif follower.is_rejection_superseded(result.round):
             return
+        elif has_entries and follower.on_gap(now_ns, result):
+            self._resend_lost_appends(follower, now_ns)
         elif follower.on_append_rejected(now_ns, result.prev_log_index, index + 1):
             follower.resent_round = self.reads.round
+
+    def _resend_lost_appends(self, follower: Progress, now_ns: int) -> None:
+        replica = self.replica
+        for indexes in follower.inflight.take_lost(now_ns, self.reads.round):
+            # The follower may have acknowledged a part of the message, from an earlier copy.
+            first_index = max(indexes.start, follower.match_index + 1)
+            message = self._make_empty_append_message(first_index)
+            entries = map(replica.log.data_at, range(first_index, indexes.stop))
+            message.append_entries.entries.extend(entries)
+            replica.send(follower.node, message)
+            replica.counters.appends_sent += 1
 
     def on_snapshot_response(
         self, now_ns: int, sender: NodeId, result: raft_pb2.InstallSnapshotResult
@@ -388,8 +402,9 @@ class Leader:
             message, batch_last_index, size = batch
             replica.send(follower.node, message)
             replica.counters.appends_sent += 1
+            is_log_end = batch_last_index == last_index
             follower.record_sent(
-                replica.now_ns, batch_last_index, size, batch_last_index == last_index
+                replica.now_ns, self.reads.round, batch_last_index, size, is_log_end
             )
             announce = False
         if announce:

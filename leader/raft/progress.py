@@ -1,5 +1,6 @@
 """The leader's view of one follower's replication progress, and flow control."""
 
+from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum
 
@@ -19,7 +20,8 @@ class State(Enum):
                    refusal moves ``next_index`` back by an entry or more, usually by a whole term.
         REPLICATE  The logs match at ``match_index``. ``next_index`` runs ahead of the answers, as
                    far as the limits on what is in flight allow. A refusal (a message was lost or
-                   overtaken) leads back to PROBE at ``match_index + 1``.
+                   overtaken) leads back to PROBE at ``match_index + 1``. A backlog needs no probe,
+                   because its window limits it, and only its lost messages are resent.
         SNAPSHOT   The leader's log no longer has what the follower lacks. A snapshot is sent
                    (``SnapshotTransfer``); when it is installed, REPLICATE begins after it.
 
@@ -37,8 +39,8 @@ class State(Enum):
 class SnapshotTransfer:
     """The progress of sending a snapshot to one follower.
 
-    As many chunks are in flight as ``window`` allows. After a lost chunk, sending resumes from that
-    chunk. Only a response proves a loss, so a slow or silent follower gets none twice.
+    As many chunks are in flight as ``window`` allows. A lost chunk is resent alone. Only a response
+    proves a loss, so a slow or silent follower gets none twice.
     """
 
     snapshot: CompleteSnapshot
@@ -49,27 +51,24 @@ class SnapshotTransfer:
     received_round: int = 0  # the newest round when it said so
     position: int = 0  # chunks it has once everything in flight arrives
     bytes_sent: int = 0
-    _gone_back_to: int = -1
-    _gone_back_round: int = -1
 
-    def next_chunk(self, now_ns: int, initial_chunks: int) -> bytes | None:
-        """Take the next chunk to send; None if all are sent or a response must come first.
+    def take_chunks(
+        self, now_ns: int, round_number: int, initial_chunks: int
+    ) -> Iterator[tuple[int, bytes]]:
+        """Yield the position and the data of each chunk to send now, the lost ones first.
 
         At most ``initial_chunks`` are in flight until the bandwidth is measured.
         """
-        chunks = self.snapshot.chunks
-        if not self.answered or self.position >= len(chunks) or not self.window.has_room:
-            return None
-        if not self.window.is_measured and self.position - self.received >= initial_chunks:
-            return None
-        # A lost chunk is resent alone, because the follower may have the following ones.
-        if self._gone_back_to == self.received < self.position:
-            return None
-        data = chunks[self.position]
-        self.position += 1
-        self.bytes_sent += len(data)
-        self.window.on_sent(now_ns, self.position, len(data))
-        return data
+        chunks, window = self.snapshot.chunks, self.window
+        for position in window.take_lost(now_ns, round_number):
+            yield position, chunks[position - 1]
+        while self.answered and self.position < len(chunks) and window.has_room:
+            if not window.is_measured and self.position - self.received >= initial_chunks:
+                return
+            data = chunks[self.position]
+            self.position += 1
+            window.on_sent(now_ns, self.position, len(data), round_number)
+            yield self.position, data
 
     def on_response(
         self, now_ns: int, result: raft_pb2.InstallSnapshotResult, newest_round: int
@@ -88,14 +87,13 @@ class SnapshotTransfer:
             self.received, self.received_round = result.received, newest_round
             self.position = max(self.position, result.received)
             self.window.on_acknowledged(now_ns, result.received)
-        # A chunk was lost. Every later answer says so, and going back once is enough. If the
-        # repetition is lost too, the answer to a message of a later round shows it.
-        lost = result.received < result.position and result.received == self.received
-        is_new = result.round > self._gone_back_round
-        if lost and is_new and self.window.confirm_gap(now_ns):
-            self._gone_back_to = self.position = result.received
-            self._gone_back_round = newest_round
-            self.window.on_lost()
+        # Before its first chunk, the follower keeps no others.
+        if not result.heartbeat and 0 < result.received < result.position:
+            self.window.on_arrived_early(now_ns, result.position)
+        self.window.on_round_answered(now_ns, result.round)
+        if self.window.is_stalled:
+            self.position = self.received
+            self.window.forget_messages()
         return self.received >= self.snapshot.header.chunks
 
 
@@ -145,8 +143,10 @@ class Progress:
             return False
         return self.inflight.has_room()
 
-    def record_sent(self, now_ns: int, last_index: Index, size: int, is_log_end: bool) -> None:
-        self.inflight.on_sent(now_ns, last_index, size, is_log_end)
+    def record_sent(
+        self, now_ns: int, round_number: int, last_index: Index, size: int, is_log_end: bool
+    ) -> None:
+        self.inflight.on_sent(now_ns, round_number, self.next_index, last_index, size, is_log_end)
         if self.state is State.PROBE:
             self._probing = True
         else:
@@ -167,6 +167,12 @@ class Progress:
         self.match_index = match_index
         return True
 
+    def on_gap(self, now_ns: int, result: raft_pb2.AppendEntriesResult) -> bool:
+        """Record a rejection; return whether it is enough to resend a backlog's lost messages."""
+        if self.state is not State.REPLICATE:
+            return False
+        return self.inflight.on_gap(now_ns, result.round, self.match_index, result.early_index)
+
     def on_append_rejected(self, now_ns: int, prev_index: Index, next_index: Index) -> bool:
         """Move ``next_index`` back after the follower rejected an AppendEntries.
 
@@ -175,9 +181,12 @@ class Progress:
         the highest index from which a retry can succeed (see ``Log.last_index_with_term_at_most``).
         """
         if self.state is State.REPLICATE:
-            if prev_index <= self.match_index or not self.inflight.confirm_gap(now_ns, prev_index):
+            if prev_index <= self.match_index:
                 return False
             self.next_index = self.match_index + 1
+            if self.inflight.is_lagging(now_ns):
+                self.inflight.on_rejected()
+                return True
         elif self.state is State.SNAPSHOT:
             return False
         else:

@@ -25,7 +25,7 @@ _sym_db = _symbol_database.Default()
 from replication.v1 import storage_pb2 as replication_dot_v1_dot_storage__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1cleader/v1/multi_leader.proto\x12\tleader.v1\x1a\x1creplication/v1/storage.proto\"\x84\x02\n\x12MultiLeaderMessage\x12\x1f\n\x04news\x18\x01 \x01(\x0b\x32\x0f.leader.v1.NewsH\x00\x12\x1f\n\x04page\x18\x02 \x01(\x0b\x32\x0f.leader.v1.PageH\x00\x12*\n\npage_taken\x18\x03 \x01(\x0b\x32\x14.leader.v1.PageTakenH\x00\x12\x35\n\x08proposal\x18\x04 \x01(\x0b\x32!.replication.v1.PipelineOperationH\x00\x12\x31\n\x07outcome\x18\x05 \x01(\x0b\x32\x1e.replication.v1.PipelineResultH\x00\x12\x0e\n\x04raft\x18\x06 \x01(\x0cH\x00\x42\x06\n\x04kind\"\xc1\x01\n\x04News\x12\x0e\n\x06origin\x18\x01 \x01(\t\x12$\n\x07\x61pplied\x18\x02 \x03(\x0b\x32\x13.leader.v1.Position\x12\"\n\x07records\x18\x03 \x03(\x0b\x32\x11.leader.v1.Record\x12\x0b\n\x03gap\x18\x04 \x01(\x08\x12\x14\n\x0ctransferring\x18\x06 \x01(\x08\x12\x0f\n\x07sources\x18\x07 \x03(\t\x12%\n\x08\x62uffered\x18\x08 \x03(\x0b\x32\x13.leader.v1.PositionJ\x04\x08\x05\x10\x06\"*\n\x08Position\x12\x0e\n\x06origin\x18\x01 \x01(\t\x12\x0e\n\x06number\x18\x02 \x01(\x04\"k\n\x06Record\x12\x0e\n\x06origin\x18\x01 \x01(\t\x12\x0e\n\x06number\x18\x02 \x01(\x04\x12\x0b\n\x03key\x18\x03 \x01(\t\x12\x10\n\x08siblings\x18\x04 \x01(\x0c\x12\"\n\x05\x61\x66ter\x18\x05 \x03(\x0b\x32\x13.leader.v1.Position\"\x8a\x01\n\x04Page\x12\x0c\n\x04\x63opy\x18\x01 \x01(\x04\x12\x0c\n\x04page\x18\x02 \x01(\r\x12\x1d\n\x04keys\x18\x03 \x03(\x0b\x32\x0f.leader.v1.Held\x12$\n\x07\x61pplied\x18\x04 \x03(\x0b\x32\x13.leader.v1.Position\x12!\n\x04upto\x18\x05 \x03(\x0b\x32\x13.leader.v1.Position\"%\n\x04Held\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\x10\n\x08siblings\x18\x02 \x01(\x0c\":\n\tPageTaken\x12\x0c\n\x04\x63opy\x18\x01 \x01(\x04\x12\r\n\x05pages\x18\x02 \x01(\r\x12\x10\n\x08outdated\x18\x03 \x01(\x08\"B\n\x04Read\x12)\n\x08write_id\x18\x01 \x01(\x0b\x32\x17.replication.v1.WriteId\x12\x0f\n\x07missing\x18\x02 \x01(\x08\x42\x39\n\x15replication.leader.v1P\x01Z\x1ereplication/leader/v1;leaderv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1cleader/v1/multi_leader.proto\x12\tleader.v1\x1a\x1creplication/v1/storage.proto\"\x84\x02\n\x12MultiLeaderMessage\x12\x1f\n\x04news\x18\x01 \x01(\x0b\x32\x0f.leader.v1.NewsH\x00\x12\x1f\n\x04page\x18\x02 \x01(\x0b\x32\x0f.leader.v1.PageH\x00\x12*\n\npage_taken\x18\x03 \x01(\x0b\x32\x14.leader.v1.PageTakenH\x00\x12\x35\n\x08proposal\x18\x04 \x01(\x0b\x32!.replication.v1.PipelineOperationH\x00\x12\x31\n\x07outcome\x18\x05 \x01(\x0b\x32\x1e.replication.v1.PipelineResultH\x00\x12\x0e\n\x04raft\x18\x06 \x01(\x0cH\x00\x42\x06\n\x04kind\"\x93\x02\n\x04News\x12\x0e\n\x06origin\x18\x01 \x01(\t\x12$\n\x07\x61pplied\x18\x02 \x03(\x0b\x32\x13.leader.v1.Position\x12\"\n\x07records\x18\x03 \x03(\x0b\x32\x11.leader.v1.Record\x12\x0b\n\x03gap\x18\x04 \x01(\x08\x12\x14\n\x0ctransferring\x18\x06 \x01(\x08\x12\x0f\n\x07sources\x18\x07 \x03(\t\x12%\n\x08\x62uffered\x18\x08 \x03(\x0b\x32\x13.leader.v1.Position\x12\x0f\n\x07sent_ns\x18\t \x01(\x03\x12\r\n\x05\x62\x61tch\x18\n \x01(\x04\x12\x18\n\x10\x61nswered_sent_ns\x18\x0b \x01(\x03\x12\x16\n\x0e\x61nswered_batch\x18\x0c \x01(\x04J\x04\x08\x05\x10\x06\"*\n\x08Position\x12\x0e\n\x06origin\x18\x01 \x01(\t\x12\x0e\n\x06number\x18\x02 \x01(\x04\"k\n\x06Record\x12\x0e\n\x06origin\x18\x01 \x01(\t\x12\x0e\n\x06number\x18\x02 \x01(\x04\x12\x0b\n\x03key\x18\x03 \x01(\t\x12\x10\n\x08siblings\x18\x04 \x01(\x0c\x12\"\n\x05\x61\x66ter\x18\x05 \x03(\x0b\x32\x13.leader.v1.Position\"\x8a\x01\n\x04Page\x12\x0c\n\x04\x63opy\x18\x01 \x01(\x04\x12\x0c\n\x04page\x18\x02 \x01(\r\x12\x1d\n\x04keys\x18\x03 \x03(\x0b\x32\x0f.leader.v1.Held\x12$\n\x07\x61pplied\x18\x04 \x03(\x0b\x32\x13.leader.v1.Position\x12!\n\x04upto\x18\x05 \x03(\x0b\x32\x13.leader.v1.Position\"%\n\x04Held\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\x10\n\x08siblings\x18\x02 \x01(\x0c\"N\n\tPageTaken\x12\x0c\n\x04\x63opy\x18\x01 \x01(\x04\x12\r\n\x05pages\x18\x02 \x01(\r\x12\x10\n\x08outdated\x18\x03 \x01(\x08\x12\x12\n\nearly_page\x18\x04 \x01(\r\"B\n\x04Read\x12)\n\x08write_id\x18\x01 \x01(\x0b\x32\x17.replication.v1.WriteId\x12\x0f\n\x07missing\x18\x02 \x01(\x08\x42\x39\n\x15replication.leader.v1P\x01Z\x1ereplication/leader/v1;leaderv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -36,17 +36,17 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_MULTILEADERMESSAGE']._serialized_start=74
   _globals['_MULTILEADERMESSAGE']._serialized_end=334
   _globals['_NEWS']._serialized_start=337
-  _globals['_NEWS']._serialized_end=530
-  _globals['_POSITION']._serialized_start=532
-  _globals['_POSITION']._serialized_end=574
-  _globals['_RECORD']._serialized_start=576
-  _globals['_RECORD']._serialized_end=683
-  _globals['_PAGE']._serialized_start=686
-  _globals['_PAGE']._serialized_end=824
-  _globals['_HELD']._serialized_start=826
-  _globals['_HELD']._serialized_end=863
-  _globals['_PAGETAKEN']._serialized_start=865
-  _globals['_PAGETAKEN']._serialized_end=923
-  _globals['_READ']._serialized_start=925
-  _globals['_READ']._serialized_end=991
+  _globals['_NEWS']._serialized_end=612
+  _globals['_POSITION']._serialized_start=614
+  _globals['_POSITION']._serialized_end=656
+  _globals['_RECORD']._serialized_start=658
+  _globals['_RECORD']._serialized_end=765
+  _globals['_PAGE']._serialized_start=768
+  _globals['_PAGE']._serialized_end=906
+  _globals['_HELD']._serialized_start=908
+  _globals['_HELD']._serialized_end=945
+  _globals['_PAGETAKEN']._serialized_start=947
+  _globals['_PAGETAKEN']._serialized_end=1025
+  _globals['_READ']._serialized_start=1027
+  _globals['_READ']._serialized_end=1093
 # @@protoc_insertion_point(module_scope)

@@ -78,12 +78,22 @@ class News(_message.Message):
     TRANSFERRING_FIELD_NUMBER: _builtins.int
     SOURCES_FIELD_NUMBER: _builtins.int
     BUFFERED_FIELD_NUMBER: _builtins.int
+    SENT_NS_FIELD_NUMBER: _builtins.int
+    BATCH_FIELD_NUMBER: _builtins.int
+    ANSWERED_SENT_NS_FIELD_NUMBER: _builtins.int
+    ANSWERED_BATCH_FIELD_NUMBER: _builtins.int
     origin: _builtins.str
     """origin id of the sender's own writes"""
     gap: _builtins.bool
     """recent records do not follow `applied`: resend from there"""
     transferring: _builtins.bool
     """The sender is sending a snapshot or a large backlog: acknowledge `records` at once."""
+    sent_ns: _builtins.int
+    """With `transferring`: the sender's clock, and the number of this batch of a backlog, from 1."""
+    batch: _builtins.int
+    answered_sent_ns: _builtins.int
+    """In an acknowledgement: these two fields of the message that it answers."""
+    answered_batch: _builtins.int
     @_builtins.property
     def applied(self) -> _containers.RepeatedCompositeFieldContainer[Global___Position]:
         """by origin"""
@@ -110,10 +120,14 @@ class News(_message.Message):
         transferring: _builtins.bool = ...,
         sources: _abc.Iterable[_builtins.str] | None = ...,
         buffered: _abc.Iterable[Global___Position] | None = ...,
+        sent_ns: _builtins.int = ...,
+        batch: _builtins.int = ...,
+        answered_sent_ns: _builtins.int = ...,
+        answered_batch: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["applied", b"applied", "buffered", b"buffered", "gap", b"gap", "origin", b"origin", "records", b"records", "sources", b"sources", "transferring", b"transferring"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["answered_batch", b"answered_batch", "answered_sent_ns", b"answered_sent_ns", "applied", b"applied", "batch", b"batch", "buffered", b"buffered", "gap", b"gap", "origin", b"origin", "records", b"records", "sent_ns", b"sent_ns", "sources", b"sources", "transferring", b"transferring"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -253,21 +267,25 @@ class PageTaken(_message.Message):
     COPY_FIELD_NUMBER: _builtins.int
     PAGES_FIELD_NUMBER: _builtins.int
     OUTDATED_FIELD_NUMBER: _builtins.int
+    EARLY_PAGE_FIELD_NUMBER: _builtins.int
     copy: _builtins.int
     pages: _builtins.int
     """number of consecutive chunks received"""
     outdated: _builtins.bool
     """the receiver has purged tombstones that the snapshot lacks: start again"""
+    early_page: _builtins.int
+    """a later chunk that it keeps until it has all before it; 0: none"""
     def __init__(
         self,
         *,
         copy: _builtins.int = ...,
         pages: _builtins.int = ...,
         outdated: _builtins.bool = ...,
+        early_page: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["copy", b"copy", "outdated", b"outdated", "pages", b"pages"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["copy", b"copy", "early_page", b"early_page", "outdated", b"outdated", "pages", b"pages"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

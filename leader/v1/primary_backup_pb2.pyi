@@ -148,6 +148,7 @@ class Replicated(_message.Message):
     HINT_INDEX_FIELD_NUMBER: _builtins.int
     HINT_EPOCH_FIELD_NUMBER: _builtins.int
     RESYNC_FIELD_NUMBER: _builtins.int
+    EARLY_INDEX_FIELD_NUMBER: _builtins.int
     sent_ns: _builtins.int
     """as in the request"""
     success: _builtins.bool
@@ -160,6 +161,10 @@ class Replicated(_message.Message):
     hint_epoch: _builtins.int
     resync: _builtins.bool
     """on rejection: the logs diverge before the standby's checkpoint"""
+    early_index: _builtins.int
+    """On rejection: the last index of the request, if the standby keeps it until the gap before it
+    has closed. These records are not durable.
+    """
     def __init__(
         self,
         *,
@@ -170,10 +175,11 @@ class Replicated(_message.Message):
         hint_index: _builtins.int = ...,
         hint_epoch: _builtins.int = ...,
         resync: _builtins.bool = ...,
+        early_index: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["hint_epoch", b"hint_epoch", "hint_index", b"hint_index", "match_index", b"match_index", "prev_index", b"prev_index", "resync", b"resync", "sent_ns", b"sent_ns", "success", b"success"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["early_index", b"early_index", "hint_epoch", b"hint_epoch", "hint_index", b"hint_index", "match_index", b"match_index", "prev_index", b"prev_index", "resync", b"resync", "sent_ns", b"sent_ns", "success", b"success"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -238,18 +244,22 @@ class ResyncTaken(_message.Message):
 
     TRANSFER_FIELD_NUMBER: _builtins.int
     NUMBER_FIELD_NUMBER: _builtins.int
+    EARLY_NUMBER_FIELD_NUMBER: _builtins.int
     transfer: _builtins.int
     number: _builtins.int
     """the standby has all chunks up to and including this one"""
+    early_number: _builtins.int
+    """a later chunk that it keeps until it has all before it; 0: none"""
     def __init__(
         self,
         *,
         transfer: _builtins.int = ...,
         number: _builtins.int = ...,
+        early_number: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["number", b"number", "transfer", b"transfer"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["early_number", b"early_number", "number", b"number", "transfer", b"transfer"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -190,6 +190,7 @@ class AppendEntriesResult(_message.Message):
     HINT_INDEX_FIELD_NUMBER: _builtins.int
     HINT_TERM_FIELD_NUMBER: _builtins.int
     CLOCK_NS_FIELD_NUMBER: _builtins.int
+    EARLY_INDEX_FIELD_NUMBER: _builtins.int
     round: _builtins.int
     """as in the request"""
     success: _builtins.bool
@@ -204,6 +205,10 @@ class AppendEntriesResult(_message.Message):
     hint_term: _builtins.int
     clock_ns: _builtins.int
     """the follower's monotonic clock, to measure its drift (§6.4.1)"""
+    early_index: _builtins.int
+    """On rejection: the last index of the request, if the follower keeps it until the gap before it
+    has closed. These entries are not durable.
+    """
     def __init__(
         self,
         *,
@@ -214,10 +219,11 @@ class AppendEntriesResult(_message.Message):
         hint_index: _builtins.int = ...,
         hint_term: _builtins.int = ...,
         clock_ns: _builtins.int = ...,
+        early_index: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["clock_ns", b"clock_ns", "hint_index", b"hint_index", "hint_term", b"hint_term", "match_index", b"match_index", "prev_log_index", b"prev_log_index", "round", b"round", "success", b"success"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["clock_ns", b"clock_ns", "early_index", b"early_index", "hint_index", b"hint_index", "hint_term", b"hint_term", "match_index", b"match_index", "prev_log_index", b"prev_log_index", "round", b"round", "success", b"success"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

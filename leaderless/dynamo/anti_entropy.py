@@ -11,8 +11,8 @@ replies, and builds them in steps of bounded size. A node that lacks much data g
 once:
 
 - A large amount of data in subtrees that are empty at the peer is sent without further comparison.
-- A node that receives a full message of versions declines its other peers, until that source stops
-  sending or is suspected.
+- A node that receives a full message of versions declines its other peers, until that source has
+  finished, stops sending or is suspected.
 - A node does not compare with a peer to which it is replaying a large amount of hints.
 - A node that receives many hints or partitions declines all peers.
 """
@@ -177,6 +177,10 @@ class AntiEntropy:
         self._unreported_bytes += message.ByteSize()
         if message.acknowledged:
             self._queue.on_acknowledged(now_ns, sender, message.acknowledged)
+            return
+        if message.finished:
+            if self._source == sender:
+                self._source = None
             return
         if message.number:
             self._queue.acknowledge(sender, message.number)

@@ -8,7 +8,8 @@ store, until the last hint that needs them is delivered.
 A target that seems alive gets its hints one page at a time, after a random delay if the settings
 ask for one: most databases start the delivery from a timer. The next page is sent when the last is
 acknowledged, the rate allows it, and clients do not keep this node busy. A long replay does not
-wait for each page, but keeps as much in flight as the link needs.
+wait for each page, but keeps as much in flight as the link needs. It resends a hint that later
+ones have overtaken without waiting for its timeout.
 """
 
 from collections import Counter, defaultdict
@@ -22,7 +23,7 @@ from leaderless.dynamo.node import BACKGROUND_DIVISOR, Node
 from leaderless.dynamo.quorum import PendingHint, PendingWrite
 from leaderless.dynamo.settings import Hints
 from leaderless.v1 import dynamo_pb2
-from replication.node.flow_control import SendWindow
+from replication.node.flow_control import REORDER_NS_MIN, SendWindow
 from replication.protocol import SECOND_NS, Erase, Instant, NodeId, Put, Saved, Write
 from replication.v1 import event_pb2
 from replication.values.versions import Siblings
@@ -48,7 +49,8 @@ class HintsForNode:
 
     hints: dict[str, Hint] = field(default_factory=dict)  # by key, oldest first
     sent_hints: int = 0
-    in_flight: dict[str, int] = field(default_factory=dict)  # by key: its position in ``window``
+    # By key: its position in ``window``, and the number of its request.
+    in_flight: dict[str, tuple[int, int]] = field(default_factory=dict)
     window: SendWindow | None = None  # during a long replay
     replay_from_ns: int | None = None  # None until the target is seen alive with hints waiting
     next_page_ns: int = 0
@@ -280,6 +282,9 @@ class HintedHandoff:
         if not target.hints or not node.is_alive(name):
             target.replay_from_ns, target.unsent_bytes = None, 0
             return
+        if target.window is not None and target.in_flight:
+            self._abandon_lost_hints(target, target.window.drop_lost(now.monotonic_ns))
+            self.schedule_check(now.monotonic_ns + REORDER_NS_MIN)
         if not self._has_room(now.monotonic_ns, target):
             return
         if target.replay_from_ns is None:
@@ -303,6 +308,16 @@ class HintedHandoff:
             target.next_page_ns = now.monotonic_ns + size * SECOND_NS // bytes_per_s
         if self._has_room(now.monotonic_ns, target):
             self.schedule_check(max(now.monotonic_ns, target.next_page_ns))
+
+    def _abandon_lost_hints(self, target: HintsForNode, positions: list[int]) -> None:
+        """Stop waiting for the hints at ``positions``, so that the next page has them."""
+        if not positions:
+            return
+        lost = set(positions)
+        for key, (position, number) in list(target.in_flight.items()):
+            if position in lost:
+                del target.in_flight[key]
+                self._node.pending.remove(number)
 
     def _is_long_replay(self, target: HintsForNode) -> bool:
         node = self._node
@@ -337,7 +352,7 @@ class HintedHandoff:
             number = node.pending.add(sent, deadline_ns, self.on_hint_timeout)
             stores.append(dynamo_pb2.Store(number=number, key=key, siblings=siblings))
             size += len(siblings)
-            target.in_flight[key] = position
+            target.in_flight[key] = position, number
             if window is not None and not window.has_room:
                 break
             if size >= bytes_max or len(stores) >= node.settings.hints_per_page:
@@ -376,9 +391,9 @@ class HintedHandoff:
         if self._keys_to_redirect:
             self._redirect_key(now, hint.key)
         target = self._targets[sender]
-        position = target.in_flight.pop(hint.key)
+        position, _ = target.in_flight.pop(hint.key)
         if target.window is not None:
-            target.window.on_acknowledged(now.monotonic_ns, position)
+            target.window.on_answered(now.monotonic_ns, position)
         stored = target.hints.get(hint.key)
         if stored is not None and stored.last_missed_write == hint.last_missed_write:
             self._remove_hint(sender, hint.key)

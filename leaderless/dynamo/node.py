@@ -309,8 +309,12 @@ class Node:
 
     def create_window(self) -> SendWindow:
         """Return the flow control for one transfer of hints, repairs or partitions."""
-        message_bytes = self.settings.initial_message_bytes
-        return SendWindow(TRANSFER_TIMEOUT_NS, initial_message_bytes=message_bytes)
+        return SendWindow(
+            TRANSFER_TIMEOUT_NS,
+            initial_message_bytes=self.settings.initial_message_bytes,
+            # A write that times out behind a transfer leaves a hint, which is more to transfer.
+            round_trip_max_ns=self.settings.write_timeout_ns * 3 // 4,
+        )
 
     def note_bulk_data(self, now_ns: int) -> None:
         """Record that many hints or partitions are arriving. Anti-entropy waits for their end."""

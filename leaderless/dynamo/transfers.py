@@ -10,7 +10,7 @@ from leaderless.dynamo.merkle import key_digest
 from leaderless.dynamo.node import Node
 from leaderless.dynamo.paxos import Acceptors
 from leaderless.v1 import dynamo_pb2
-from replication.node.flow_control import BACKOFF_FACTOR_MAX, SendWindow
+from replication.node.flow_control import BACKOFF_FACTOR_MAX, QUEUE_NS, SendWindow
 from replication.protocol import SECOND_NS, Instant, NodeId
 from replication.values.tokens import hash_position
 from replication.values.versions import decode
@@ -76,12 +76,16 @@ class _Owner:
     def on_answer(self, now_ns: int, fetch: _FetchProgress, size: int) -> None:
         del self.in_flight[fetch.number]
         self.timeouts = 0
-        self.fill = (3 * self.fill + size / fetch.asked_bytes) / 4
+        fill = size / fetch.asked_bytes
+        self.fill = (3 * self.fill + fill) / 4
         if fetch.attempts == 1:
             self.window.correct_size(fetch.position, size)
             self.window.on_acknowledged(now_ns, fetch.position)
         round_trip_ns = now_ns - fetch.sent_ns
         self.round_trip_ns = min(round_trip_ns, self.round_trip_ns or round_trip_ns)
+        # The link has a queue, which too low an estimate would lengthen until writes time out.
+        if round_trip_ns - self.round_trip_ns > QUEUE_NS:
+            self.fill = max(self.fill, fill)
 
 
 class PartitionTransfers:

@@ -1,7 +1,8 @@
 """Fetches the commits that a replica has missed, from a peer whose heartbeat shows them.
 
 A few commits take one request. For a large backlog the peer answers only with their size, and the
-replica fetches them with a window of requests. It asks for lost ones again after that pass.
+replica fetches them with a window of requests. It asks again for those whose answer a later one
+has overtaken. So that the last request has a later one too, an empty one follows each heartbeat.
 """
 
 from collections import defaultdict, deque
@@ -41,6 +42,8 @@ class CatchUp:
         """Ask ``source`` for the instances that it has committed and this replica has not."""
         replica = self._replica
         if self._backlog and not self._windows[self._backlog.source].expire(replica.now_ns):
+            if source == self._backlog.source:
+                self._request_instances(self._backlog, [], 1)
             return
         self._backlog = None
         by_coordinator = self._missing(source, replica.settings.fetched_instances_max)
@@ -116,11 +119,14 @@ class CatchUp:
         self._request_backlog(self._backlog)
 
     def _continue_backlog(self, backlog: _Backlog, answer: epaxos_pb2.FetchedCommits) -> None:
-        self._windows[backlog.source].on_acknowledged(self._replica.now_ns, answer.number)
+        now_ns, window = self._replica.now_ns, self._windows[backlog.source]
+        window.on_answered(now_ns, answer.number)
         requested = backlog.requests.pop(answer.number)
         if answer.commits:
             backlog.commit_bytes = answer.ByteSize() // len(answer.commits)
             backlog.unrequested.extendleft(reversed(requested[len(answer.commits) :]))
+        for number in reversed(window.drop_lost(now_ns)):
+            backlog.unrequested.extendleft(reversed(backlog.requests.pop(number)))
         self._request_backlog(backlog)
 
     def _request_backlog(self, backlog: _Backlog) -> None:
@@ -130,17 +136,22 @@ class CatchUp:
             wanted = min(max(1, bytes_max // backlog.commit_bytes), len(backlog.unrequested))
             instances = [backlog.unrequested.popleft() for _ in range(wanted)]
             instances = [each for each in instances if each not in replica.log.committed]
-            if not instances:
-                continue
-            number = next(self._numbers)
-            backlog.requests[number] = instances
-            window.on_sent(replica.now_ns, number, len(instances) * backlog.commit_bytes)
-            fetch = epaxos_pb2.FetchCommits(instances=instances, number=number, bytes_max=bytes_max)
-            self._send_request(backlog.source, fetch)
+            if instances:
+                self._request_instances(backlog, instances, bytes_max)
         if not window.inflight_bytes:
             # The link may have changed by the next backlog.
             del self._windows[backlog.source]
             self._backlog = None
+
+    def _request_instances(
+        self, backlog: _Backlog, instances: list[InstanceId], bytes_max: int
+    ) -> None:
+        number = next(self._numbers)
+        backlog.requests[number] = instances
+        size = len(instances) * backlog.commit_bytes
+        self._windows[backlog.source].on_sent(self._replica.now_ns, number, size)
+        fetch = epaxos_pb2.FetchCommits(instances=instances, number=number, bytes_max=bytes_max)
+        self._send_request(backlog.source, fetch)
 
     def on_state_merged(self) -> None:
         self._outstanding = self._backlog = None

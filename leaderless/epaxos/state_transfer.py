@@ -97,6 +97,8 @@ class StateTransfer:
                 self._incoming = None
             else:
                 self._request_chunks(incoming, after_timeout=True)
+        elif incoming is not None:
+            self._request_lost_chunks(incoming)
         idle_ns = 8 * BACKOFF_FACTOR_MAX * replica.settings.retransmit_ns
         for receiver, outgoing in list(self._outgoing.items()):
             # Over a slow link, a receiver that is still heard may be waiting for a large chunk.
@@ -159,6 +161,8 @@ class StateTransfer:
             return None
         incoming.early_chunks[chunk.position] = chunk
         if chunk.position > incoming.position:
+            incoming.window.on_arrived_early(replica.now_ns, chunk.position)
+            self._request_chunks(incoming)
             return None
         while incoming.position in incoming.early_chunks:
             chunk = incoming.early_chunks.pop(incoming.position)
@@ -189,6 +193,7 @@ class StateTransfer:
 
     def _request_chunks(self, incoming: _Incoming, *, after_timeout: bool = False) -> None:
         replica, window = self._replica, incoming.window
+        self._request_lost_chunks(incoming)
         end = incoming.position + (REQUESTS_MAX if incoming.snapshot else 1)
         while window.has_room and incoming.next_request < end:
             position = incoming.next_request
@@ -198,12 +203,22 @@ class StateTransfer:
             size = min(replica.settings.chunk_bytes, window.message_bytes)
             expected_bytes = ceil(size / incoming.key_bytes) * incoming.key_bytes
             window.on_sent(replica.now_ns, position, expected_bytes)
-            self._unanswered_requests += 1
-            request = epaxos_pb2.FetchState(
-                snapshot=incoming.snapshot,
-                position=position,
-                bytes_max=size,
-                received=incoming.position,
-                after_timeout=after_timeout,
-            )
-            replica.send([incoming.source], EPaxosMessage(fetch_state=request))
+            self._send_request(incoming, position, size, after_timeout=after_timeout)
+
+    def _request_lost_chunks(self, incoming: _Incoming) -> None:
+        # These chunks are built already, because a later one is.
+        for position in incoming.window.take_lost(self._replica.now_ns):
+            self._send_request(incoming, position, 0, after_timeout=False)
+
+    def _send_request(
+        self, incoming: _Incoming, position: int, size: int, *, after_timeout: bool
+    ) -> None:
+        self._unanswered_requests += 1
+        request = epaxos_pb2.FetchState(
+            snapshot=incoming.snapshot,
+            position=position,
+            bytes_max=size,
+            received=incoming.position,
+            after_timeout=after_timeout,
+        )
+        self._replica.send([incoming.source], EPaxosMessage(fetch_state=request))

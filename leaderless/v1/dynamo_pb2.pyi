@@ -488,6 +488,7 @@ class AntiEntropy(_message.Message):
     DECLINED_FIELD_NUMBER: _builtins.int
     NUMBER_FIELD_NUMBER: _builtins.int
     ACKNOWLEDGED_FIELD_NUMBER: _builtins.int
+    FINISHED_FIELD_NUMBER: _builtins.int
     full: _builtins.bool
     """the message has reached its size limit, so more may follow"""
     declined: _builtins.bool
@@ -496,6 +497,8 @@ class AntiEntropy(_message.Message):
     """set for flow control in a large repair: acknowledge this message"""
     acknowledged: _builtins.int
     """the `number` of a message that has arrived"""
+    finished: _builtins.bool
+    """the sender's large repair has ended, so other peers may begin one"""
     @_builtins.property
     def roots(self) -> Global___MerkleRoots: ...
     @_builtins.property
@@ -521,10 +524,11 @@ class AntiEntropy(_message.Message):
         declined: _builtins.bool = ...,
         number: _builtins.int = ...,
         acknowledged: _builtins.int = ...,
+        finished: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["compared", b"compared", "roots", b"roots"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["acknowledged", b"acknowledged", "compared", b"compared", "declined", b"declined", "doubts", b"doubts", "full", b"full", "keys", b"keys", "number", b"number", "ranges", b"ranges", "roots", b"roots", "syncs", b"syncs"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["acknowledged", b"acknowledged", "compared", b"compared", "declined", b"declined", "doubts", b"doubts", "finished", b"finished", "full", b"full", "keys", b"keys", "number", b"number", "ranges", b"ranges", "roots", b"roots", "syncs", b"syncs"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

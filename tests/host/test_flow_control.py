@@ -5,7 +5,7 @@ from statistics import median
 
 import pytest
 
-from replication.node.flow_control import BACKOFF_FACTOR_MAX, SendWindow
+from replication.node.flow_control import BACKOFF_FACTOR_MAX, REORDER_NS_MIN, SendWindow
 
 MS, SECOND = 10**6, 10**9
 
@@ -96,3 +96,53 @@ def test_a_corrected_size_gives_the_estimates_of_the_true_size():
             window.on_acknowledged(10**8 + position * 10**7, position)
         assert corrected.window_bytes == exact.window_bytes
     assert corrected.inflight_bytes == 0
+
+
+def window_with_three_messages():
+    window = SendWindow(SECOND)
+    for position in (1, 2, 3):
+        window.on_sent(0, position, 30_000, round_number=1)
+    return window
+
+
+def test_an_overtaken_message_is_lost_only_if_it_does_not_follow_soon():
+    window, late_ns = window_with_three_messages(), 10 * MS + REORDER_NS_MIN
+    window.on_arrived_early(10 * MS, 3)
+    window.on_acknowledged(11 * MS, 1)
+    assert window.take_lost(late_ns - 1) == []
+    size = window.window_bytes
+    assert window.take_lost(late_ns) == [2]
+    assert (window.inflight_bytes, window.window_bytes) == (30_000, size)
+    assert window.take_lost(SECOND) == [], "nothing has overtaken the copy"
+    window.on_acknowledged(SECOND, 3)
+    assert (window.inflight_bytes, window.unacknowledged_bytes) == (0, 0)
+
+
+def test_the_answer_to_a_later_round_shows_the_loss_of_the_last_messages():
+    window = window_with_three_messages()
+    window.on_round_answered(MS, 1)
+    assert window.take_lost(100 * MS, 2) == []
+    window.on_round_answered(100 * MS, 2)
+    assert window.take_lost(200 * MS, 3) == [1, 2, 3]
+    window.on_round_answered(200 * MS, 3)
+    assert window.take_lost(300 * MS, 4) == []
+
+
+def test_the_sender_goes_back_if_the_peer_has_dropped_an_early_message():
+    window = window_with_three_messages()
+    window.on_arrived_early(MS, 2)
+    assert not window.expire(MS)
+    window.on_acknowledged(2 * MS, 1)
+    assert window.is_stalled
+    assert window.expire(2 * MS)
+    assert window.unacknowledged_bytes == 0
+
+
+def test_the_bytes_that_wait_at_the_peer_are_bounded():
+    window, position = SendWindow(SECOND, 100_000), 1
+    window.on_sent(0, position, 10_000)
+    while window.has_room:
+        position += 1
+        window.on_sent(position * MS, position, 10_000)
+        window.on_arrived_early((position + 1) * MS, position)
+    assert window.unacknowledged_bytes == 110_000

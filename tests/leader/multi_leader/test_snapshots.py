@@ -108,18 +108,30 @@ def test_delayed_and_duplicated_pages_change_nothing() -> None:
     assert leaders.read("n3", "k0") == [b"newer"]
 
 
-def test_a_lost_page_is_resent_less_and_less_often() -> None:
+def intervals_of_lost_page(is_lost: Rule) -> list[int]:
+    """Return the times between the copies of a page that never arrives."""
     leaders = cluster_with_lagging_n3()
     sent_ns = []
 
-    def drop_page(envelope: Envelope) -> bool:
+    def drop(envelope: Envelope) -> bool:
         is_dropped = pages_from(5)(envelope)
         if is_dropped and envelope.sender == "n1":
             sent_ns.append(leaders.now_ns)
-        return is_dropped
+        return is_dropped or is_lost(envelope)
 
-    leaders.run(SECOND, drop=drop_page)
-    first, second, third, *_ = (later - earlier for earlier, later in pairwise(sent_ns))
+    leaders.run(SECOND, drop=drop)
+    return [later - earlier for earlier, later in pairwise(sent_ns)]
+
+
+def test_a_page_is_resent_once_a_later_heartbeat_is_answered() -> None:
+    assert set(intervals_of_lost_page(lambda _: False)) == {50 * MS}
+
+
+def test_without_answers_to_heartbeats_a_lost_page_is_resent_less_and_less_often() -> None:
+    def is_answer(envelope: Envelope) -> bool:
+        return bool(envelope.message.news.answered_sent_ns)  # type: ignore[attr-defined]
+
+    first, second, third, *_ = intervals_of_lost_page(is_answer)
     assert first < second < third
 
 

@@ -156,9 +156,10 @@ def test_a_silent_standby_gets_no_chunk_twice_and_loses_its_log() -> None:
     primary = cluster.cores[cluster.sender].primary
     cluster.kill(cluster.away)
     cluster.run(400)
-    sent_ns = primary.standbys[cluster.away]._window.oldest_sent_ns
+    due_ns = primary.standbys[cluster.away]._window.due_ns  # a retransmission restarts the timer
     cluster.run(500)
-    assert primary.standbys[cluster.away]._window.oldest_sent_ns == sent_ns
+    assert due_ns is not None
+    assert primary.standbys[cluster.away]._window.due_ns == due_ns
     fill(cluster, cluster.sender, 21, 30)
     assert primary.replica.log.last_index - primary.replica.log.start_index <= 2
 

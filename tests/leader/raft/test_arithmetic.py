@@ -172,7 +172,7 @@ def test_progress_never_forgets_a_match_and_never_exceeds_its_window(
     best = 0
     for move, number in moves:
         if move == "send" and follower.may_send():
-            follower.record_sent(0, follower.next_index + number, 1, is_log_end=False)
+            follower.record_sent(0, 0, follower.next_index + number, 1, is_log_end=False)
         elif move == "accept":
             # A follower can only have stored what was sent, or what it had from before.
             match_index = min(number, follower.next_index - 1)
@@ -185,10 +185,11 @@ def test_progress_never_forgets_a_match_and_never_exceeds_its_window(
 
 
 def test_a_lost_append_leads_back_to_the_match_and_a_stale_refusal_does_not() -> None:
-    follower = Progress("n2", 6, RaftSettings(inflight_appends_max=4), now_ns=0)
+    follower = Progress("n2", 5, RaftSettings(inflight_appends_max=4), now_ns=0)
+    follower.record_sent(0, 0, 5, 1, is_log_end=True)
     assert follower.on_append_accepted(0, 5)
-    follower.record_sent(0, 7, 1, is_log_end=False)
-    follower.record_sent(0, 9, 1, is_log_end=False)
+    follower.record_sent(0, 0, 7, 1, is_log_end=False)
+    follower.record_sent(0, 0, 9, 1, is_log_end=False)
     assert (follower.state, follower.next_index) == (State.REPLICATE, 10)
     assert not follower.on_append_rejected(0, prev_index=5, next_index=1), (
         "it has matched there since"
@@ -196,7 +197,7 @@ def test_a_lost_append_leads_back_to_the_match_and_a_stale_refusal_does_not() ->
     assert follower.on_append_rejected(0, prev_index=7, next_index=6)
     assert (follower.state, follower.next_index) == (State.PROBE, 6)
     assert follower.may_send()
-    follower.record_sent(0, 7, 1, is_log_end=False)
+    follower.record_sent(0, 0, 7, 1, is_log_end=False)
     assert not follower.may_send(), "one probe at a time"
     assert not follower.on_append_rejected(0, prev_index=7, next_index=3), (
         "an answer to an older message"

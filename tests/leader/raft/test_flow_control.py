@@ -1,6 +1,7 @@
 """Transfers to a follower: what is resent, and how long the leader keeps its log for them."""
 
 from leader.raft import RaftSettings
+from leader.raft.early_appends import EarlyAppends
 from leader.raft.inflight import BACKLOG_LAG_NS, InflightAppends
 from replication.node.flow_control import INITIAL_MESSAGE_BYTES, SendWindow
 from tests.support.harness.raft_cluster import Cluster, addressed_to, put
@@ -88,10 +89,58 @@ def test_heartbeats_that_queue_behind_a_lost_chunk_cause_one_retransmission():
 
 def test_the_window_limits_only_a_follower_that_has_lagged_for_a_while():
     inflight = InflightAppends(16, 10**9, SendWindow(0))
-    inflight.on_sent(0, 1, 100, is_log_end=True)
+    inflight.on_sent(0, 0, 1, 1, 100, is_log_end=True)
     inflight.on_acknowledged(1, 1)
     inflight.on_rejected()
     assert inflight.begin_message(BACKLOG_LAG_NS - 1, 2, 5, 10**6) == 10**6
     assert inflight.begin_message(BACKLOG_LAG_NS, 2, 5, 10**6) == INITIAL_MESSAGE_BYTES
-    inflight.on_sent(BACKLOG_LAG_NS, 5, 100, is_log_end=True)
+    inflight.on_sent(BACKLOG_LAG_NS, 0, 2, 5, 100, is_log_end=True)
     assert inflight.begin_message(BACKLOG_LAG_NS, 6, 5, 10**6) == 10**6
+
+
+def begin_backlog(is_lost):
+    """Return a cluster whose n3 has returned, and has not got the messages that are ``is_lost``."""
+    cluster = Cluster(3, RaftSettings(initial_message_bytes=1000, append_entries_max=1))
+    cluster.elect("n1")
+    write(cluster, 12, AWAY)
+    wait(cluster, 2, is_lost)
+    cluster.delivered.clear()
+    return cluster
+
+
+def is_third_entry(envelope):
+    append = envelope.message.append_entries
+    return envelope.to == "n3" and append.prev_log_index == 2 and bool(append.entries)
+
+
+def test_only_the_lost_message_of_a_backlog_is_resent():
+    cluster = begin_backlog(is_third_entry)
+    assert cluster.cores["n1"].leader.followers["n3"].match_index == 2
+    wait(cluster, 2)
+    appends = [envelope.message.append_entries for envelope in filter(AWAY, cluster.delivered)]
+    assert [append.prev_log_index for append in appends if append.entries] == [2]
+    assert cluster.applied_state("n3") == cluster.applied_state("n1")
+
+
+def test_a_backlog_arrives_although_a_restart_has_dropped_its_early_messages():
+    cluster = begin_backlog(is_third_entry)
+    cluster.start("n3")
+    wait(cluster, 4)
+    assert cluster.applied_state("n3") == cluster.applied_state("n1")
+
+
+def test_early_appends_are_bounded_and_the_nearest_stay():
+    early = EarlyAppends[int](inflight_max=1)
+    kept = [early.keep(1, prev_index, prev_index + 1) for prev_index in (4, 3, 5, 2)]
+    assert kept == [True, True, False, True]
+    assert early.append_following(1, 2, 2, int) == 4
+    assert early.append_following(1, 2, 4, int) == 4, "a duplicate"
+
+
+def test_early_appends_of_another_term_are_dropped():
+    early = EarlyAppends[int](inflight_max=1)
+    early.keep(1, 2, 3)
+    early.keep(1, 5, 6)
+    assert early.append_following(1, 2, 2, int) == 3
+    assert early.append_following(2, 1, 3, int) == 1
+    assert early.append_following(2, 5, 5, int) == 5

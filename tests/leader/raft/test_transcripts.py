@@ -8,7 +8,7 @@ import pytest
 from leader.raft import RaftSettings
 from leader.raft.knobs import RaftKnobs
 from replication.v1 import control_pb2, storage_pb2
-from tests.support.harness.raft_cluster import MS, addressed_to, put
+from tests.support.harness.raft_cluster import MS, Envelope, addressed_to, put
 from tests.support.harness.raft_transcript import Transcript, compare_with_recording
 
 PLAIN = RaftSettings(pre_vote=False, check_quorum=False)
@@ -91,7 +91,17 @@ def test_figure_8(rerecord: bool) -> None:
     cluster = Transcript(5, settings, terms=terms, current_term=3)
     cluster.begin_section("n1 leads term 4 and brings its entry of term 2 to n3: a majority has it")
     cluster.campaign("n1")
-    cluster.deliver_all({"n4", "n5"})
+
+    def is_noop_for_n3(envelope: Envelope) -> bool:
+        append = envelope.message.append_entries
+        return envelope.to == "n3" and append.prev_log_index == 2 and bool(append.entries)
+
+    cluster.deliver_all({"n4", "n5"}, is_noop_for_n3)
+    cluster.pass_time(settings.heartbeat_ns)
+    cluster.wake("n1")
+    cluster.deliver_all({"n4", "n5"}, is_noop_for_n3)
+    assert cluster.log("n3") == cluster.log("n1")[:2]
+    assert cluster.cores["n1"].replica.commit_index == 0
     cluster.begin_section("with an entry of term 4 on the same majority both are committed")
     send_heartbeat(cluster, "n1", {"n4", "n5"})
     cluster.begin_section("n5 cannot win any more")

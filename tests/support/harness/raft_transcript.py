@@ -6,7 +6,7 @@ from leader.v1 import raft_pb2
 from replication.errors import OperationError
 from replication.protocol import Effect, NodeId, Observe, Persist, Put, Reply, Send
 from replication.v1 import control_pb2, event_pb2, storage_pb2
-from tests.support.harness.raft_cluster import MS, SECOND, Cluster, Envelope
+from tests.support.harness.raft_cluster import MS, SECOND, Cluster, Envelope, Rule
 
 FOLDER = Path(__file__).resolve().parents[2] / "leader/raft/transcripts"
 
@@ -29,12 +29,12 @@ class Transcript(Cluster):
         self._record_line(f"{sender} -> {node}  {describe_message(message)}")
         super().receive(node, sender, message, flush)
 
-    def deliver_all(self, lost: set[NodeId] | None = None) -> None:
-        """Deliver until nothing is in flight; what is for or from ``lost`` nodes is lost."""
+    def deliver_all(self, lost: set[NodeId] | None = None, is_lost: Rule = lambda _: False) -> None:
+        """Deliver until nothing is in flight, except for ``lost`` nodes and what ``is_lost``."""
         unreachable = lost or set()
 
         def drop(envelope: Envelope) -> bool:
-            if envelope.sender not in unreachable and envelope.to not in unreachable:
+            if unreachable.isdisjoint((envelope.sender, envelope.to)) and not is_lost(envelope):
                 return False
             self._record_line(
                 f"{envelope.sender} -x {envelope.to}  {describe_message(envelope.message)}"

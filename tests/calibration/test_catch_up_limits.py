@@ -8,6 +8,7 @@ from tests.support.harness.catch_up import (
     MECHANISMS,
     Case,
     draw_case,
+    draw_lossy_case,
     run_case_on_processes,
     simulate_case,
 )
@@ -23,6 +24,17 @@ def test_a_node_catches_up_within_the_limits_of_its_link(mechanism, seed):
     case = draw_case(mechanism, seed)
     outcome = simulate_case(case, invariants=True)
     assert outcome.is_within_limits, (case, outcome)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("mechanism", MECHANISMS)
+def test_a_node_catches_up_in_time_with_loss_jitter_and_large_values(mechanism, seed, request):
+    if (mechanism, seed) == ("epaxos-snapshot", 1):
+        reason = "after a lost request it asks a peer whose log of five instances is too short"
+        request.applymarker(pytest.mark.xfail(reason=reason, strict=True))
+    case = draw_lossy_case(mechanism, seed)
+    outcome = simulate_case(case, invariants=True)
+    assert outcome.is_within_lossy_limits, (case, outcome)
 
 
 @pytest.mark.parametrize(
@@ -65,7 +77,7 @@ def test_the_hints_of_lost_writes_do_not_slow_down_a_replay():
     case = Case("dynamo-hints", "crash", 1_000_000, 100, 3_000_000, 10_000, 0.25, loss=0.05)
     outcome = simulate_case(case, invariants=True)
     assert outcome.has_caught_up
-    assert max(outcome.time_ratio, outcome.bytes_ratio) < 1.3
+    assert max(outcome.time_ratio, outcome.bytes_ratio) < 1.2
 
 
 @pytest.mark.processes

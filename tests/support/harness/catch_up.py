@@ -6,11 +6,14 @@ has caught up when it has every key but those of the last round trip and ``LAG_S
 The limit of the time is the missing bytes divided by the spare capacity of one link, plus
 ``ROUND_TRIPS``, ``RECONNECT_S`` and the protocol's timers. The limit of the bytes is the size of
 the missing values. All messages to the node count, less one copy of each new value.
+
+With loss, a value is sent until both it and its acknowledgement arrive. The limits allow for these
+copies, and for the round trips that find the losses.
 """
 
 import asyncio
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import count
 from pathlib import Path
 from random import Random
@@ -30,8 +33,12 @@ from replication.v1 import storage_pb2
 
 TIME_RATIO_MAX = 2.0
 BYTES_RATIO_MAX = 1.3
+# The data may be only a few large values, and a timeout resends several of them.
+LOSSY_BYTES_RATIO_MAX = 2.5
 # To make contact, to find what is missing, to send it, and to commit it.
 ROUND_TRIPS = 4
+# Further ones with 10 % loss, and in proportion with less.
+LOSS_ROUND_TRIPS = 4
 RECONNECT_S = 0.1
 LAG_S = 0.2
 GIVE_UP_RATIO = 3  # of the time or the bytes
@@ -97,11 +104,20 @@ class Case:
     jitter_ms: int = 0
     loss: float = 0
     writes_everywhere: bool = False  # to the nodes in turn, instead of one
+    give_up_s: float | None = None  # instead of ``GIVE_UP_RATIO``
+
+    @property
+    def copies(self) -> float:
+        """How often a message is sent on average."""
+        return 1 / (1 - self.loss) ** 2
 
     def limit_s(self, missing_bytes: int) -> float:
-        transfer_s = missing_bytes / (self.bytes_per_s * (1 - self.load))
-        timers_s = RECONNECT_S + MECHANISMS[self.mechanism].timers_s
-        return transfer_s + ROUND_TRIPS * self.round_trip_ms / 1000 + timers_s
+        spare_bytes_per_s = self.bytes_per_s * (1 - self.load * self.copies)
+        transfer_s = missing_bytes * self.copies / spare_bytes_per_s
+        repeats = self.loss / 0.1
+        round_trips = ROUND_TRIPS + LOSS_ROUND_TRIPS * repeats
+        timers_s = RECONNECT_S + MECHANISMS[self.mechanism].timers_s * (1 + repeats)
+        return transfer_s + round_trips * self.round_trip_ms / 1000 + timers_s
 
 
 def draw_case(mechanism: str, seed: int) -> Case:
@@ -121,6 +137,19 @@ def draw_case(mechanism: str, seed: int) -> Case:
     )
 
 
+def draw_lossy_case(mechanism: str, seed: int) -> Case:
+    """Draw a case with up to 10 % loss and 20 ms of jitter, whose values are up to 100 KB.
+
+    A value takes the link at most 200 ms, because a longer silence is a failure to the protocols.
+    """
+    case = draw_case(mechanism, seed)
+    rng = Random(f"lossy {mechanism} {seed}")
+    jitter_ms, loss = rng.choice([(20, 0), (0, 0.02), (20, 0.1), (0, 0.1), (20, 0.02)])
+    largest_bytes = min(100_000, case.bytes_per_s // 5)
+    value_bytes = rng.choice([case.value_bytes, largest_bytes])
+    return replace(case, jitter_ms=jitter_ms, loss=loss, value_bytes=value_bytes)
+
+
 @dataclass(frozen=True)
 class Outcome:
     has_caught_up: bool  # if false, the figures are lower bounds
@@ -129,9 +158,16 @@ class Outcome:
     bytes_ratio: float
 
     @property
+    def is_fast(self) -> bool:
+        return self.has_caught_up and self.time_ratio <= TIME_RATIO_MAX
+
+    @property
     def is_within_limits(self) -> bool:
-        is_fast = self.has_caught_up and self.time_ratio <= TIME_RATIO_MAX
-        return is_fast and self.bytes_ratio <= BYTES_RATIO_MAX
+        return self.is_fast and self.bytes_ratio <= BYTES_RATIO_MAX
+
+    @property
+    def is_within_lossy_limits(self) -> bool:
+        return self.is_fast and self.bytes_ratio <= LOSSY_BYTES_RATIO_MAX
 
 
 def simulate_case(case: Case, *, invariants: bool = False) -> Outcome:
@@ -257,10 +293,10 @@ async def _measure_return(case: Case, system: System, writer: _Writer) -> Outcom
     lag_s = LAG_S + case.round_trip_ms / 1000
 
     async def read_counters() -> tuple[int, int]:
-        """Return the time, and the bytes sent to the node beyond one copy of each value."""
+        """Return the time, and the bytes sent to the node beyond those for each value."""
         links = await _link_bytes(system)
         sent = sum(size for (_, receiver), size in links.items() if receiver == node)
-        return system.clock.now_ns(), sent - writer.started * case.value_bytes
+        return system.clock.now_ns(), round(sent / case.copies) - writer.started * case.value_bytes
 
     start_ns, bytes_before = await read_counters()
     delay_ns = case.round_trip_ms * 500_000
@@ -275,7 +311,8 @@ async def _measure_return(case: Case, system: System, writer: _Writer) -> Outcom
     if case.absence == "replace":
         request = replace_member_request("n3", node)
         leader = (await system.statuses(["n1"]))["n1"].leader or "n1"
-        tasks.append(asyncio.create_task(system.command(leader, request, GIVE_UP_RATIO * limit_s)))
+        timeout_s = case.give_up_s or GIVE_UP_RATIO * limit_s
+        tasks.append(asyncio.create_task(system.command(leader, request, timeout_s)))
     try:
         while True:
             await asyncio.sleep(limit_s / 100)
@@ -283,7 +320,8 @@ async def _measure_return(case: Case, system: System, writer: _Writer) -> Outcom
             now_ns, bytes_now = await read_counters()
             seconds = (now_ns - start_ns) / SECOND_NS
             worst_ratio = max(seconds / limit_s, (bytes_now - bytes_before) / missing_bytes)
-            if has_caught_up or worst_ratio > GIVE_UP_RATIO:
+            gives_up = seconds > case.give_up_s if case.give_up_s else worst_ratio > GIVE_UP_RATIO
+            if has_caught_up or gives_up:
                 break
     finally:
         for task in tasks:

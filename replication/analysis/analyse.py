@@ -41,7 +41,11 @@ from replication.analysis.metrics.conflicts import build_conflict_report
 from replication.analysis.metrics.consensus import measure_consensus
 from replication.analysis.metrics.failover import failovers
 from replication.analysis.metrics.fault_impacts import fault_impacts
-from replication.analysis.metrics.impact import fault_group_impacts, run_impact
+from replication.analysis.metrics.impact import (
+    fault_group_impacts,
+    partition_side_impacts,
+    run_impact,
+)
 from replication.analysis.metrics.latency import (
     availability,
     driver_lag_fraction,
@@ -153,6 +157,7 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         phases=phases,
         impact=run_impact(view, phases),
         fault_groups=fault_group_impacts(view, phases),
+        partition_impacts=partition_side_impacts(view, phases),
         fault_impacts=fault_impacts(view, failover_reports),
         conflict_outcomes=conflict_outcomes(view, phases),
         slow_request_ns=history.slow_request_ns,

@@ -17,7 +17,12 @@ from replication.analysis.records.data import (
     ReplicationLag,
     Staleness,
 )
-from replication.analysis.records.impacts import ConflictCount, FaultImpact, Impact
+from replication.analysis.records.impacts import (
+    ConflictCount,
+    FaultImpact,
+    Impact,
+    PartitionSideImpact,
+)
 from replication.analysis.records.phases import RunPhase
 from replication.analysis.records.requests import RequestCharts
 from replication.analysis.records.service import (
@@ -108,6 +113,8 @@ class SideFindings:
     impact: Impact | None = field(default=None, kw_only=True)
     # The same for each group of faults that overlap or repeat; empty without phases.
     fault_groups: list[Impact] = field(default_factory=list, kw_only=True)
+    # The same for each side with clients, if the run's only fault is a partition into two.
+    partition_impacts: list[PartitionSideImpact] = field(default_factory=list, kw_only=True)
     # The outages, loss and recovery of each fault.
     fault_impacts: list[FaultImpact] = field(default_factory=list, kw_only=True)
     # What became of concurrent writes, by ``ConflictOutcome``; without what was not measured.

@@ -11,12 +11,14 @@ from copy import deepcopy
 import numpy as np
 
 from replication.analysis.metrics.episodes import measure_affected
+from replication.analysis.metrics.latency import partition_sides
 from replication.analysis.metrics.losses import classify_losses
 from replication.analysis.metrics.missed_updates import may_hide_stale_reads
+from replication.analysis.metrics.phases import count_phase_requests
 from replication.analysis.metrics.rollbacks import rolled_back_mask
 from replication.analysis.metrics.service import answered_mask, classify_requests
 from replication.analysis.metrics.staleness import stale_reads
-from replication.analysis.records.impacts import Impact, RequestImpact
+from replication.analysis.records.impacts import Impact, PartitionSideImpact, RequestImpact
 from replication.analysis.records.phases import PhaseGroup, PhaseRequests, RunPhase
 from replication.checker.view import Mask, View
 from replication.history import Operation, OperationKind
@@ -26,7 +28,8 @@ MEDIAN_REQUESTS_MIN = 10  # a smaller phase counts as the slowest only if all ar
 
 def run_impact(view: View, phases: Sequence[RunPhase]) -> Impact:
     """Return the impact on all requests after the warm-up."""
-    return _impact(view, [], view.columns.measured, [phase for phase in phases if phase.faults])
+    measured = view.columns.measured
+    return _impact(view, [], measured, measured, _parts(phase for phase in phases if phase.faults))
 
 
 def fault_group_impacts(view: View, phases: Sequence[RunPhase]) -> list[Impact]:
@@ -35,19 +38,57 @@ def fault_group_impacts(view: View, phases: Sequence[RunPhase]) -> list[Impact]:
     Faults that overlap are one group, because a request cannot be attributed to one of them.
     """
     first_of = {fault.number: fault.first for fault in view.history.schedule}
-    phase_ns = view.cached(classify_requests).phase_ns
     impacts = []
     for firsts in connected_groups(phase.faults for phase in phases):
         own = [phase for phase in phases if firsts.intersection(phase.faults)]
-        selected = np.zeros_like(view.columns.measured)
-        for phase in own:
-            for start_ns, end_ns in phase.intervals_ns:
-                selected |= view.columns.measured & (phase_ns >= start_ns) & (phase_ns < end_ns)
+        selected = np.logical_or.reduce([_requests_of(view, phase) for phase in own])
         repetitions = {number for number, first in first_of.items() if first in firsts}
-        impact = _impact(view, sorted(firsts | repetitions), selected, own)
+        numbers = sorted(firsts | repetitions)
+        impact = _impact(view, numbers, view.columns.measured, selected, _parts(own))
         _count_anomalies(view, selected, impact)
         impacts.append(impact)
     return impacts
+
+
+def partition_side_impacts(view: View, phases: Sequence[RunPhase]) -> list[PartitionSideImpact]:
+    """Return the impact on each side, if the only fault isolates some nodes from the others."""
+    if len(view.faults) != 1 or not phases:
+        return []
+    fault = view.faults[0].fault
+    if len(fault.sides) != 2 or not fault.nodes:
+        return []
+    impacts = []
+    sides = zip(partition_sides(view, fault).items(), fault.sides, strict=True)
+    for (name, clients), members in sides:
+        selected = view.columns.measured & view.columns.client_mask(clients)
+        if not selected.any():
+            continue
+        parts = []
+        for phase in phases:
+            if phase.faults:
+                requests = count_phase_requests(view, selected & _requests_of(view, phase))
+                parts.append(PhaseGroup(name, *requests))
+        impact = _impact(view, [fault.number], selected, selected, parts)
+        _count_anomalies(view, selected, impact)
+        lost = sum(write.client in clients for write in view.cached(classify_losses).lost)
+        impacts.append(PartitionSideImpact(name, fault.nodes[0] in members, impact, lost))
+    return impacts
+
+
+def _requests_of(view: View, phase: RunPhase) -> Mask:
+    phase_ns = view.cached(classify_requests).phase_ns
+    selected = np.zeros_like(view.columns.measured)
+    for start_ns, end_ns in phase.intervals_ns:
+        selected |= view.columns.measured & (phase_ns >= start_ns) & (phase_ns < end_ns)
+    return selected
+
+
+def _parts(phases: Iterable[RunPhase]) -> list[RunPhase | PhaseGroup]:
+    """Return the phases. As in their table, the sides of a partition are not averaged."""
+    parts: list[RunPhase | PhaseGroup] = []
+    for phase in phases:
+        parts += phase.groups or [phase]
+    return parts
 
 
 def connected_groups(members: Iterable[Iterable[int]]) -> list[set[int]]:
@@ -92,14 +133,17 @@ def _add_counts(total: object, part: object, *names: str) -> None:
             setattr(total, name, getattr(total, name) + getattr(part, name))
 
 
-def _impact(view: View, faults: list[int], selected: Mask, phases: Sequence[RunPhase]) -> Impact:
+def _impact(
+    view: View,
+    faults: list[int],
+    timeline: Mask,
+    selected: Mask,
+    parts: Sequence[RunPhase | PhaseGroup],
+) -> Impact:
+    """Return the impact on the ``selected`` requests. ``timeline`` has all of their clients'."""
     is_write = view.columns.write
-    # As in the table of phases, the sides of a partition are not averaged.
-    parts: list[RunPhase | PhaseGroup] = []
-    for phase in phases:
-        parts += phase.groups or [phase]
-    writes = _request_impact(view, is_write, selected, [part.writes for part in parts])
-    reads = _request_impact(view, ~is_write, selected, [part.reads for part in parts])
+    writes = _request_impact(view, timeline & is_write, selected, [p.writes for p in parts])
+    reads = _request_impact(view, timeline & ~is_write, selected, [p.reads for p in parts])
     if writes is not None:
         refused = view.cached(answered_mask) & ~view.columns.ok
         # A database may also refuse a plain write that conflicts with another.
@@ -117,9 +161,8 @@ def _is_conditional(operation: Operation) -> bool:
 
 
 def _request_impact(
-    view: View, of_kind: Mask, selected: Mask, phases: Sequence[PhaseRequests]
+    view: View, timeline: Mask, selected: Mask, phases: Sequence[PhaseRequests]
 ) -> RequestImpact | None:
-    timeline = view.columns.measured & of_kind
     if not timeline.any():
         return None
     answered = view.cached(answered_mask)

@@ -55,7 +55,9 @@ def run_phases(view: View) -> list[RunPhase]:
         spans_ns = [(interval.start_ns, interval.end_ns) for interval in intervals]
         selected = np.logical_or.reduce([_requests_in(view, each) for each in intervals])
         groups = _count_groups(view, intervals, has_faults=len(parts) > 1)
-        phases.append(RunPhase([*numbers], is_after, spans_ns, *_count(view, selected), groups))
+        phases.append(
+            RunPhase([*numbers], is_after, spans_ns, *count_phase_requests(view, selected), groups)
+        )
     return phases
 
 
@@ -117,7 +119,7 @@ def _requests_in(view: View, interval: _Interval) -> Mask:
     return view.columns.measured & (at_ns >= interval.start_ns) & (at_ns < interval.end_ns)
 
 
-def _count(view: View, selected: Mask) -> tuple[PhaseRequests, PhaseRequests]:
+def count_phase_requests(view: View, selected: Mask) -> tuple[PhaseRequests, PhaseRequests]:
     """Return the figures of the selected writes, and of the selected reads."""
     classes = view.cached(classify_requests)
 
@@ -145,7 +147,7 @@ def _count_groups(
             masks[name] = inside & view.columns.client_mask(clients) | masks.get(name, False)
     if len(masks) < 2:
         return []
-    return [PhaseGroup(name, *_count(view, mask)) for name, mask in masks.items()]
+    return [PhaseGroup(name, *count_phase_requests(view, mask)) for name, mask in masks.items()]
 
 
 def _region_groups(view: View) -> Groups:

@@ -37,10 +37,20 @@ class Impact:
     faults: list[int]  # numbers of the faults, which overlap or repeat; empty: the whole run
     writes: RequestImpact | None  # None: the workload has no writes
     reads: RequestImpact | None
-    # These are counted only for a group of faults, and only if the workload can show them.
+    # These are counted only for a part of a run, and only if the workload can show them.
     stale_reads: int | None = None
     lost_updates: int | None = None
     lower_bounds: list[str] = field(default_factory=list)  # counts that are lower bounds only
+
+
+@dataclass(slots=True)
+class PartitionSideImpact:
+    """What the clients on one side of a run's only fault, a network partition, saw in that run."""
+
+    name: str  # as in the names of ``SideFindings.availability``: "the minority", "side 1"
+    is_isolated: bool  # whether this side has the nodes that the fault targeted
+    impact: Impact
+    lost_writes: int  # those of the run's lost writes that these clients sent
 
 
 def unproven_outages(record: object, **gaps_ns: int | None) -> dict[str, int]:

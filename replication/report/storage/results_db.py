@@ -61,6 +61,7 @@ _CHART_FIELDS = {
     "lease_setting",
     "impact",
     "fault_groups",
+    "partition_impacts",
     "fault_impacts",
     "conflict_outcomes",
 }

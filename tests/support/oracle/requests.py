@@ -55,6 +55,8 @@ def request_truths(run: Run) -> Truths:
         truths[f"{kind}s-acknowledged"] = fraction(sum(map(is_ok, requests)), len(requests))
         failed = sum(not is_served(op) for op in requests)
         truths[f"unserved-{kind}s"] = Truth(failed, failed, may_be_absent=not requests)
+        slow = sum(is_served(op) and is_slow(run, op) for op in requests)
+        truths[f"slow-{kind}s"] = Truth(slow, slow, may_be_absent=not requests)
         for name, share in ("p50", 0.5), ("p99", 0.99), ("max", 1.0):
             truths[f"{kind}-{name}"] = _latency(requests, share)
     truths |= _regional_latencies(run)

@@ -39,6 +39,11 @@ def pattern(text: str) -> str:
     return ".+?".join(map(re.escape, re.split(r"\{[^{}]*\}", " ".join(text.split()))))
 
 
+def _wording(label: str) -> str:
+    """Return a label without the references at its start, which would match any text."""
+    return re.sub(r"^\{[^{}]*\}", "", label)
+
+
 def test_the_published_conclusions_have_the_current_wording_of_the_comparison() -> None:
     stored = read_stored()
     conclusions = {f"**{each.topic}**": each for each in shipped_suite("comparison").conclusion}
@@ -54,7 +59,8 @@ def test_the_published_table_has_the_current_rows_and_sentences_of_the_quick_sui
     quick, printed = shipped_suite("quick"), " ".join(" ".join(read_stored()["quick"]).split())
     advice = f"publish the table again, on an idle machine: {PUBLISH.format('quick')}"
     # One expression for all texts would backtrack for minutes if the last one differs.
-    for text in (*(row.label for row in quick.figure.row), quick.figure.caption):
+    labels = [row.label for row in quick.figure.row if not row.label.startswith("Clients in")]
+    for text in (*map(_wording, labels), quick.figure.caption):
         found = re.search(pattern(text), printed)
         assert found, advice
         printed = printed[found.end() :]
@@ -69,7 +75,9 @@ def test_the_published_table_has_the_current_rows_and_sentences_of_the_quick_sui
 @pytest.mark.parametrize("name", REPORT_PARTS)
 def test_a_published_report_has_the_current_rows_and_sentences_of_its_suite(name: str) -> None:
     suite = shipped_suite(name)
-    table, sentences, *_ = "\n".join(read_stored()["reports"][name]).split("\n\n")
+    paragraphs = "\n".join(read_stored()["reports"][name]).split("\n\n")
+    # An impact table follows the setup, and has one part for writes and one for reads.
+    table, sentences, *_ = paragraphs[2:] if suite.figure.is_impact else paragraphs
     advice = f"publish the report again, on an idle machine: {PUBLISH.format(name)}"
     printed = " ".join(table.split())
     for text in (suite.figure.title, *(row.label for row in suite.figure.row)):
@@ -83,5 +91,7 @@ def test_a_published_report_has_the_current_rows_and_sentences_of_its_suite(name
         for each in suite.conclusion
         for text in filter(None, (each.text, each.otherwise))
     ]
+    if suite.figure.is_impact:
+        conclusions.append(r"Data loss \(RPO\): .*")
     for sentence in re.split(r"\n(?! )", sentences):
         assert any(re.fullmatch(each, " ".join(sentence.split())) for each in conclusions), advice

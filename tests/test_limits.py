@@ -57,7 +57,7 @@ LIMITS = {
     "preloaded keys": constant("plan.preload:PRELOAD_KEYS_MAX"),
     "preloaded values": constant("plan.preload:PRELOAD_BYTES_MAX"),
     "runs of one": constant("cli.compare:RUNS_MAX"),
-    "runs of a suite": constant("suite.cases:RUNS_MAX"),
+    "runs of a suite": constant("suite.seeds:RUNS_MAX"),
     "variants of": constant("suite.load:VARIANTS_MAX"),
     "seeds of a suite": constant("suite.schema:SEEDS_MAX"),
     "round-trip time": constant("addons.decide.needs:ROUND_TRIP_MS_MAX") * UNITS["ms"],

@@ -8,9 +8,10 @@ from replication import api
 from replication.errors import ConfigError
 from replication.plan.files import read_toml
 from replication.plan.load import RESTRUCTURED_RELEASE, find_scenario, find_suite, load_scenario
-from replication.suite.cases import Request, plan_cases
 from replication.suite.load import load_suite
 from replication.suite.notes import planned_notes
+from replication.suite.planning import plan_cases
+from replication.suite.request import Request
 from replication.suite.sections import select_sections
 from tests.support.paths import ROOT
 from tests.support.released_scenarios import interface

@@ -82,7 +82,7 @@ run_options = combine_options(  # of ``compare``, ``run`` and ``simulate``
         "sections",
         multiple=True,
         metavar="TITLE",
-        help="Run only this section of a suite; repeat the option for several.",
+        help='Run only this section of a suite, or with "main" its main table; may be repeated.',
     ),
     click.option(
         "--resume",

@@ -334,16 +334,20 @@ def _check_real_systems(plans: Sequence[Plan]) -> None:
 
 
 def _validate_suite(name: str, path: Path, overrides: tuple[str, ...]) -> None:
-    from replication.suite.cases import Request, plan_cases
+    from replication.suite.cases import NEEDLESS
+    from replication.suite.fit import fit_suite
     from replication.suite.load import load_suite
     from replication.suite.notes import planned_notes
+    from replication.suite.planning import plan_cases
+    from replication.suite.request import Request
 
     suite = load_suite(path)
     request = Request("", False, {}, overrides)
+    suite = fit_suite(suite, request)
     cases = plan_cases(suite, request, f"{path.name}: ")
     click.echo(f"{name}: valid suite: {suite.title}")
     for case in cases:
-        if case.scenario is None:
+        if case.scenario is None and case.unavailable not in NEEDLESS:
             click.echo(f"{name}: warning: {case.id} is skipped: {case.unavailable}")
     _print_notes(name, planned_notes(request, cases))
 

@@ -10,11 +10,11 @@ from rich.console import Console
 from replication.cli.progress import StatusArea, cluster_lines
 from replication.report.documents.model import Line, Span
 from replication.suite.execute import SuiteProgress
-from replication.suite.results import Results
+from replication.suite.results import Results, control_id
 from replication.suite.terminal import AnswerPrinter
 
 _LOG_LINES = 3
-_STATUS_LINES = 6  # below a table: the status, four clusters and the cursor
+_STATUS_LINES = 5  # below a table: the status, three clusters and the cursor
 
 
 class SuiteDisplay:
@@ -45,13 +45,14 @@ class SuiteDisplay:
 
     def _update(self, progress: SuiteProgress) -> None:
         pending = {case_id for case_id in self._shown_cases if case_id in progress.pending}
-        state = pending, {case_id for case_id in pending if self._results.series[case_id].measured}
+        measured = {case_id for case_id in pending if self._results.series[case_id].measured}
+        pending |= progress.pending & {*map(control_id, self._shown_cases)}
+        state = pending, measured
         has_news = state != self._state
         if has_news:
             self._state = state
             self._update_tables(pending)
-        left_s = 5 * round(progress.seconds_left() / 5) or 5
-        status = f"{progress.done} of {progress.total} runs, about {left_s} s left"
+        status = f"{progress.done} of {progress.total} runs, about {progress.time_left} left"
         status += f": {progress.activity}"
         if not self._area.is_visible:
             self._log(status, progress)
@@ -71,8 +72,7 @@ class SuiteDisplay:
                 self.printer.print_final_lines(position, grid)
                 self._is_within_table = 0 < grid.final_count < len(grid.lines)
             if is_current:
-                has_room = grid.caption_start + _STATUS_LINES <= self._area.console.height
-                self._table = [*(grid.lines[: grid.caption_start] if has_room else grid.compact)]
+                self._table = grid.excerpt(self._area.console.height - _STATUS_LINES)
                 break
 
     def _log(self, status: str, progress: SuiteProgress) -> None:

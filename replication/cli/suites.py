@@ -26,11 +26,13 @@ from replication.report.documents.formats import sanitize_prose
 from replication.report.documents.model import plain_text
 from replication.report.pages.spreadsheet import rows_as_csv
 from replication.report.storage import run_directory
-from replication.suite.cases import NODES, Case, Request, plan_cases
+from replication.suite.cases import NEEDLESS, Case
 from replication.suite.compose import compose, compose_markdown
 from replication.suite.inputs import changed_inputs, digest_inputs
 from replication.suite.notes import suite_notes
 from replication.suite.pipeline import execute_suite, make_request, metric_rows, start_suite
+from replication.suite.planning import plan_cases
+from replication.suite.request import NODES, Request
 from replication.suite.results import Results, read_results, start_results
 from replication.suite.schema import SEEDS_MAX, SIDES, Suite
 from replication.suite.setup_text import setup_paragraphs
@@ -76,7 +78,8 @@ def _start(request: Request, options: CommandOptions) -> tuple[Path, Results, li
     if request.changes_settings:
         skipped: dict[str, list[str]] = {}
         for case in cases:
-            if case.scenario is None and case.family in request.sides:
+            is_missed = case.family in request.sides and case.unavailable not in NEEDLESS
+            if case.scenario is None and is_missed:
                 skipped.setdefault(case.unavailable, []).append(case.id)
         for reason, ids in skipped.items():
             verb = "is" if len(ids) == 1 else "are"
@@ -121,6 +124,8 @@ def _require_resizable(suite: Suite, request: Request, cases: Sequence[Case]) ->
     fixed = [experiment.name for experiment in suite.experiment if experiment.fixed_settings]
     for case in (case for case in cases if case.id in written and case.experiment not in fixed):
         experiment, size = case.id.partition(".")[0], written[case.id]
+        if case.unavailable in NEEDLESS:
+            continue
         if case.id not in resized:
             problem = f"needs another size: {case.unavailable}"
         elif resized[case.id] != wanted or first_sizes.setdefault(experiment, size) != size:

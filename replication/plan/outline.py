@@ -57,6 +57,12 @@ def outline_setup(plan: Plan) -> str:
     regions = len({*plan.regions[: len(plan.nodes)]})
     if regions > 1:
         parts[0] += f" in {regions} regions"
+    return ", ".join(filter(None, [*parts, outline_load(plan)]))
+
+
+def outline_load(plan: Plan) -> str:
+    """Return the part of ``outline_setup`` that follows the cluster."""
+    parts = []
     workload = plan.workload
     if isinstance(workload, GeneratedWorkload):
         if isinstance(workload.arrival, OpenArrival):
@@ -88,15 +94,16 @@ def fault_schedule(plan: Plan) -> list[ScheduledFault]:
             end_ns = fault.at_ns
         effects.append(replace(fault, number=0, at_ns=0, until_ns=end_ns - fault.at_ns))
         first = faults[effects.index(effects[-1])].number
-        is_triggered = fault.trigger is not None
+        label, is_triggered = label_fault(fault), fault.trigger is not None
         schedule.append(
-            ScheduledFault(fault.number, _label(fault), fault.at_ns, end_ns, first, is_triggered)
+            ScheduledFault(fault.number, label, fault.at_ns, end_ns, first, is_triggered)
         )
     return schedule
 
 
-def _label(fault: PlannedFault) -> str:
-    target = _name_target(fault)
+def label_fault(fault: PlannedFault, target: str = "") -> str:
+    """Return a fault's name in all reports: "leader killed". ``target`` replaces its own."""
+    target = target or name_target(fault)
     if fault.clock is not None:
         return f"clock of {target} {_describe_skew(fault.clock)}"
     if fault.disk is not None:
@@ -110,7 +117,7 @@ def _label(fault: PlannedFault) -> str:
     return (spec.label_template or spec.action_template).format_map(action_values(fault, target))
 
 
-def _name_target(fault: PlannedFault) -> str:
+def name_target(fault: PlannedFault) -> str:
     """Return the target; "leader / n2" if the scenario gives each side its own."""
     names = []
     for family, text in fault.targets.items():

@@ -1,22 +1,29 @@
 """Suites: several scenarios, run on both sides and assembled into one report.
 
-    suite file ──schema──▶ Suite ──cases──▶ Case ──execute──▶ Results ──compose──▶ Document
+    suite file ──schema──▶ Suite ──planning──▶ Case ──execute──▶ Results ──compose──▶ Document
 
     schema      the tables of a suite file
     references  the syntax of a reference to a result, and of a condition on results
     load        finds, reads and validates suite files; builds a suite from a list of scenarios
     include     combines a suite with the suite that it includes
-    cases       what to run for each variant of each experiment, or why it cannot run
+    request     the user's choices
     setup_file  reads a user's scenario as the setup of a suite
     setup_overrides  applies that setup to one variant
-    setup_text  states that setup, and what the experiments replaced
-    adapt       fits an experiment's times and limits to the user's settings
+    setup_text  states that setup, and what the experiments added or replaced
+    base_plan   resolves the setup of an experiment
+    topology    whether it matters which node or region fails
+    fit         gives a suite the variants and the figure that follow from the setup
+    adapt       fits an experiment's times and limits to the setup
+    cases       one variant with the user's choices, and the reasons to skip one
+    variant_plan  plans one case; ``planning`` plans all
+    provenance  whether a case is simulated or measured; ``seeds`` says how often
     sections    reduces a suite to one section
     execute     runs the cases, in the simulator and on real processes
     results     the runs of a suite, and their file
     setup       the facts about a variant's plan that texts may quote
     conditions  whether the runs meet a condition: true, false, inconclusive or untested
     claims      the verdict on a claim, from its own setup and its counter-experiments
+    impact_rows, impact_tables, impact_conclusions  the figures of a single run, for each variant
     compose     the report: conclusion, overview table and one section for each topic
     folder      writes the report, and decides which files of the runs are kept
     pipeline    all these steps in order, for the command line and for Python

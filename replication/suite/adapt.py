@@ -9,11 +9,12 @@ from dataclasses import replace
 from math import ceil, sqrt
 
 from replication.backends.registry import load_backend
+from replication.compat import engine_interface
 from replication.plan.load import overrides_any
 from replication.plan.model_settings import subtable
 from replication.plan.plan import Plan
 from replication.plan.preload import preloaded_keys_max
-from replication.plan.regions import longest_round_trip_ns
+from replication.plan.regions import ROUND_TRIPS_PER_OPERATION_MAX, longest_round_trip_ns
 from replication.plan.units import duration_text, parse_bandwidth, parse_duration_ns
 from replication.plan.workload import GeneratedWorkload, OpenArrival, Spacing
 from replication.promises import Election
@@ -23,9 +24,14 @@ from replication.suite.setup import write_fraction
 
 _SECOND_NS = 1000 * MILLISECOND_NS
 _TIME_STEP_NS = 500 * MILLISECOND_NS
-_WAIT_NS_MAX = 120 * _SECOND_NS  # for a fault to end, or for a timer
+_WAIT_NS_MAX = 120 * _SECOND_NS  # for enough writes, or for a timer
 _TIMES = ("run.duration", "fault.at", "fault.for", "fault.until")
-_FAILOVERS_PER_FAULT = 3
+FAULT_DURATION = "fault[1].for"
+_FAULT_NS_MAX = 600 * _SECOND_NS
+_SPARE_NS_MAX = 5 * _SECOND_NS  # after a failover: for a second election, and to see the recovery
+_WRITES_PER_FAULT = 50
+_WRITES_WITHOUT_FAULT = 30  # for a median
+_CLOSED_LOOP_LATENCY_NS = 5 * MILLISECOND_NS  # within one region
 # The pre-vote, the vote, the first commit, a client's redirection, and its write.
 _ROUND_TRIPS_PER_FAILOVER = 6
 _ROUND_TRIPS_PER_CATCH_UP = 40  # to reconnect, compare Merkle trees or change the members
@@ -52,8 +58,12 @@ def adapt_experiment(
     """
     settings: _Settings = {}
     last: _Settings = {}
-    if "for" in _fault_table(base, 0):
-        may_extend = base.stretch == 1 and not overrides_any(overrides, _TIMES)
+    may_extend = base.stretch == 1 and not overrides_any(overrides, _TIMES)
+    if "failover" in rules and may_extend and not base.scenario.get("fault"):
+        measured_ns = base.timing.duration_ns - base.timing.warmup_ns
+        if missing_ns := _round_up(_time_for_writes_ns(base, _WRITES_WITHOUT_FAULT) - measured_ns):
+            last["run.duration"] = duration_text(plan.timing.duration_ns + missing_ns)
+    elif "for" in _fault_table(base, 0):
         fault_ns = after_ns = 0
         if "failover" in rules:
             fault_ns = _failover_fault_ns(base)
@@ -76,15 +86,44 @@ def _as_overrides(settings: _Settings) -> list[str]:
 
 
 def _failover_fault_ns(plan: Plan) -> int:
-    """Return how long a fault has to last to show a whole failover, even after a split vote."""
-    choice = plan.backends[Family.LEADER]
+    """Return how long a fault has to last to show its whole cost on both sides.
+
+    It outlasts the slower failover, even after a split vote, and the timeout of its first requests.
+    """
+    failover_ns = max(_failover_ns(plan, family) for family in Family)
+    failover_ns += min(failover_ns, _SPARE_NS_MAX) + _ROUND_TRIPS_PER_FAILOVER * _round_trip_ns(
+        plan
+    )
+    timeout_ns = min(plan.timing.operation_timeout_ns, _WAIT_NS_MAX) + _SECOND_NS
+    return max(failover_ns, timeout_ns, _time_for_writes_ns(plan, _WRITES_PER_FAULT))
+
+
+def _failover_ns(plan: Plan, family: Family) -> int:
+    """Return how long a protocol, a model or a database may need to do without a failed node."""
+    choice = plan.backends[family]
     backend = load_backend(choice.path)
     election = backend.promises(choice.settings, len(plan.nodes)).election
-    # The times for models and databases follow from ``run.stretch``.
-    if election is None or backend.model or backend.engine:
+    times_ns = [election.failover_ns if election else 0]
+    if backend.engine is not None:
+        times_ns.append(engine_interface(backend.engine).failover_time_ns(choice.settings))
+    for name in ("suspect_after_ns", "recovery_timeout_ns"):  # of Dynamo and of EPaxos
+        times_ns.append(getattr(choice.settings, name, 0))
+    return max(times_ns)
+
+
+def _time_for_writes_ns(plan: Plan, count: int) -> int:
+    """Return the time in which clients send so many writes, or reads if they don't write."""
+    workload = plan.workload
+    if not isinstance(workload, GeneratedWorkload):
         return 0
-    messages_ns = _ROUND_TRIPS_PER_FAILOVER * _round_trip_ns(plan)
-    return max(_FAILOVERS_PER_FAULT * election.failover_ns, election.failover_ns + messages_ns)
+    if isinstance(workload.arrival, OpenArrival):
+        rate = workload.arrival.rate_per_s
+    elif plan.closed_loop:
+        latency_ns = _CLOSED_LOOP_LATENCY_NS + ROUND_TRIPS_PER_OPERATION_MAX * _round_trip_ns(plan)
+        rate = len(plan.clients) * _SECOND_NS / (plan.clients[0].think_ns + latency_ns)
+    else:
+        return 0
+    return round(min(count * _SECOND_NS / (rate * (write_fraction(workload) or 1)), _WAIT_NS_MAX))
 
 
 def _with_enough_keys(plan: Plan) -> tuple[Plan, _Settings]:
@@ -151,19 +190,19 @@ def _log_retention(plan: Plan, may_extend: bool) -> tuple[_Settings, int]:
     missed = ceil(2 * rate * max(return_ns, at_ns + for_ns) / _SECOND_NS)
     if missed > getattr(plan.backends[Family.LEADER].settings, "snapshot_trailing_entries", 0):
         settings["leader.raft.snapshot_trailing_entries"] = missed
-    return settings, return_ns - at_ns
+    return settings, min(return_ns - at_ns, _WAIT_NS_MAX)
 
 
 def _longer_times(base: Plan, plan: Plan, fault_ns: int, after_ns: int) -> _Settings:
     """Lengthen ``plan`` by what ``base`` lacks of a fault's duration and of the time after it."""
     at_ns, for_ns = _fault_times_ns(base)
-    during_ns = _round_up(min(fault_ns, _WAIT_NS_MAX) - for_ns)
+    during_ns = _round_up(min(fault_ns, _FAULT_NS_MAX) - for_ns)
     total_ns = during_ns + _round_up(at_ns + for_ns + after_ns - base.timing.duration_ns)
     times: _Settings = {}
     if total_ns:
         times["run.duration"] = duration_text(plan.timing.duration_ns + total_ns)
     if during_ns and "for" in _fault_table(plan, 0):
-        times["fault[1].for"] = duration_text(_fault_times_ns(plan)[1] + during_ns)
+        times[FAULT_DURATION] = duration_text(_fault_times_ns(plan)[1] + during_ns)
     return times
 
 

@@ -14,13 +14,21 @@ from replication.report.documents.tables import metric_label
 from replication.report.pages.capacity import CAPACITY, capacity_chart
 from replication.report.pages.failover_report import phases_chart
 from replication.report.pages.throughput import node_shares_chart, throughput_chart
+from replication.suite.impact_tables import impact_charts, impact_metrics
 from replication.suite.results import Results
-from replication.suite.schema import OWN_SETUP, ChartTable, RowTable
+from replication.suite.schema import OWN_SETUP, SIDES, ChartTable, RowTable
 from replication.suite.text import fill_text
 
 _SETUP_REFERENCE = re.compile(r"\{[^{}]*\.setup\.[^{}]*\}")
 _OWN_SETTINGS_GROUP = "With the system's own settings"
 _NOT_RUN_GROUP = "Not run"
+
+
+def draw_charts(chart: ChartTable, results: Results) -> list[Chart]:
+    """Return what a chart of any kind draws: two tables for "impact", and else at most one."""
+    if chart.is_impact:
+        return impact_charts(chart, results, grid_caption(chart, results))
+    return [*filter(None, [draw_chart(chart, results)])]
 
 
 def draw_chart(chart: ChartTable, results: Results) -> Chart | None:
@@ -93,6 +101,7 @@ def grid_caption(chart: ChartTable, results: Results) -> str:
     A variant that places its leader is left out, because its row has a note if that failed.
     """
     shown = results.suite.case_ids(chart.selectors) if chart is results.suite.figure else []
+    shown = [case_id for case_id in shown if case_id not in results.left_out_of_answer]
     regions: dict[str, set[str]] = {}
     for experiment in results.suite.experiment:
         for variant in experiment.variants:
@@ -114,7 +123,10 @@ def grid_columns(chart: ChartTable, results: Results) -> list[Column]:
     for column in chart.column:
         title, note = _column_title(column.title, results), plain_label(column.note, results)
         metric = column.metric or chart.metric
-        columns.append(Column(title, metric, column.draw, column.group, note))
+        group = column.group
+        for side in SIDES:
+            group = group.replace(f"{{{side}}}", results.system(side))
+        columns.append(Column(title, metric, column.draw, group, note))
     return columns
 
 
@@ -127,12 +139,16 @@ def _column_title(title: str, results: Results) -> str:
 def planned_rows(chart: ChartTable, results: Results) -> list[RowTable]:
     """Return the rows of a grid, whose ``{setup.NAME}`` refers to their first variant with a plan.
 
-    A row is left out if that plan lacks what its label quotes, such as a third region.
+    A row is left out if that plan lacks what its label quotes, such as a third region. So is a
+    row of a main table that ignores the user's setup file.
     """
+    left_out = results.left_out_of_answer if chart in results.suite.main_charts else set()
     rows = []
     for row in chart.rows(results.suite):
         case_ids = [case_id for case_id in row.of if case_id]
         planned = [case_id for case_id in case_ids if results.cases[case_id].setup]
+        if case_ids and left_out.issuperset(case_ids):
+            continue
         if planned and not results.cases[planned[0]].setup.keys() >= {*row.own_facts}:
             continue
         rows.append(row.with_setup_of((planned or case_ids)[0]) if case_ids else row)
@@ -180,7 +196,8 @@ def _row(row: RowTable, chart: ChartTable, results: Results) -> Row:
     elif "{leader" in row.label and (is_generic or len(settings) > 1):
         label, note = present[0].system, " or ".join(sorted(settings))
     note = "; ".join(filter(None, [note, *_leader_notes(row, results)]))
-    group = _row_group(row, chart, results, is_generic=is_generic)
+    is_regrouped = is_generic and not (row.draw or row.metric)
+    group = _row_group(row, chart, results, is_generic=is_regrouped)
     return Row(
         label, all_series, note, group, row.metric, row.draw, row.random_node, row.other_setup
     )
@@ -249,6 +266,8 @@ def metrics_shown(chart: ChartTable, results: Results) -> Iterator[tuple[Series,
                         metric = row.metric or column.metric or chart.metric
                         prefix = RANDOM_NODE if row.random_node else ""
                         yield results.series[case_id], prefix + metric
+        case "impact" | "remedies":
+            yield from impact_metrics(chart, results)
         case "capacity":
             yield from ((series, CAPACITY) for series in all_series)
         case "availability":

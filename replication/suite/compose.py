@@ -36,19 +36,25 @@ from replication.report.documents.tables import (
 from replication.report.pages.catch_up import CATCH_UP_COLUMNS, catch_up_table
 from replication.report.pages.caveats import queueing_warning
 from replication.report.pages.conflict_report import conflict_blocks, key_history_blocks
-from replication.report.pages.failover_report import LOSS_METRIC, MAIN_METRIC, failover_blocks
+from replication.report.pages.failover_report import MAIN_METRICS, failover_blocks
 from replication.report.pages.hosts import host_blocks
 from replication.report.pages.notes import collapsed_notes, note_paragraphs
 from replication.report.pages.sharing import describe_sharing
-from replication.suite.cases import NODES
-from replication.suite.charts import draw_chart, metrics_shown
+from replication.suite.charts import draw_charts, metrics_shown
 from replication.suite.claims import claims_about_the_systems
+from replication.suite.impact_conclusions import impact_conclusions
 from replication.suite.load import DEFAULT_SUITE
 from replication.suite.notes import suite_notes
+from replication.suite.request import NODES
 from replication.suite.results import Results
 from replication.suite.schema import ResultTable, SectionTable, StatementTable
 from replication.suite.sections import cases_named_by
-from replication.suite.setup_text import setup_details, setup_paragraphs
+from replication.suite.setup_text import (
+    own_setup_introduction,
+    replaced_in_section,
+    setup_details,
+    setup_paragraphs,
+)
 from replication.suite.text import conclusion_lines, true_statement
 from replication.suite.verdicts import (
     claims_table,
@@ -62,7 +68,7 @@ from replication.wording.notes import Note, Priority
 RUNS_ANCHOR = "runs"  # of the list of all runs
 REPRODUCE, SEE_ALSO = "Reproduce", "See also"
 _REPORT_METRICS = {
-    "failover": (MAIN_METRIC, "write-outage", LOSS_METRIC, "lost-updates"),
+    "failover": MAIN_METRICS,
     "recovery": tuple(CATCH_UP_COLUMNS.values()),
     "conflicts": ("lost-elements", "lost-increments", "updates-completed", "update-p99"),
 }
@@ -81,16 +87,16 @@ def compose(results: Results) -> Document:
     notes = suite_notes(results)
     blocks: list[Block] = [*setup_paragraphs(results), *warning_blocks(results, notes)]
     blocks += _setup(results)
-    blocks += (Paragraph(line, "conclusion") for line in conclusion_lines(results))
-    blocks += filter(None, [main_figure(results)])
+    blocks += conclusion_paragraphs(results)
+    blocks += draw_charts(suite.figure, results) if suite.figure else []
     blocks += _paragraphs([StatementTable(text=suite.introduction)], results)
     if suite.figure:
         ranges = _ranges(metrics_shown(suite.figure, results), results)
         blocks.append(Details("Method and ranges", [*_paragraphs(suite.note, results), ranges]))
     else:
         blocks += _paragraphs(suite.note, results)
-    if suite.summary and (summary := draw_chart(suite.summary, results)):
-        blocks.append(Details("Summary table", [summary]))
+    if suite.summary:
+        blocks.append(Details("Summary table", draw_charts(suite.summary, results)))
     blocks += setup_details(results)
     blocks += host_blocks(results.measured_sides())
     if sharing := describe_sharing(results.measured_sides()):
@@ -99,9 +105,14 @@ def compose(results: Results) -> Document:
         blocks += [Heading(count_verdicts(judged), anchor="claims"), claims_table(judged, results)]
     blocks += repeat_blocks(results)
     skipped = skipped_sections(results)
+    ignoring = [section for section in sections_with_own_setup(results) if section not in skipped]
     for section in suite.section:
-        if section not in skipped:
+        if section not in skipped and section not in ignoring:
             blocks += section_blocks(section, results)
+    if ignoring:
+        blocks += own_setup_introduction(results)
+    for section in ignoring:
+        blocks += section_blocks(section, results)
     for section in skipped:
         reasons = source_note(replace(s, label="") for s in _series_of(section, results))
         blocks.append(Paragraph(f"{section.title}. {reasons}", "small", section.anchor))
@@ -173,8 +184,22 @@ def _queueing_blocks(shown: Iterable[Series]) -> Iterator[Block]:
         yield Paragraph([Span(warning)], "warning")
 
 
-def main_figure(results: Results) -> Chart | None:
-    return draw_chart(results.suite.figure, results) if results.suite.figure else None
+def conclusion_paragraphs(results: Results) -> list[Paragraph]:
+    """Return the suite's own conclusions, and then those that sum up an impact table."""
+    lines, figure = [*conclusion_lines(results)], results.suite.figure
+    if figure and figure.is_impact:
+        lines += impact_conclusions(figure, results)
+    return [Paragraph(line, "conclusion") for line in lines]
+
+
+def sections_with_own_setup(results: Results) -> list[SectionTable]:
+    """Return the sections that have only experiments which ignore the user's setup file."""
+    sections = []
+    for section in results.suite.section:
+        named = cases_named_by(section, results.suite)
+        if named and named <= results.left_out_of_answer:
+            sections.append(section)
+    return sections
 
 
 def _setup(results: Results) -> Iterator[Block]:
@@ -213,6 +238,7 @@ def section_blocks(section: SectionTable, results: Results) -> Iterator[Block]:
     finding = next(findings, None)
     yield Heading(finding or section.title, 2, section.anchor, section.title if finding else "")
     yield from _paragraphs(section.text, results)
+    yield from replaced_in_section(section, results)
     if section.report == "recovery":
         yield catch_up_table(results.select(section.of))
     claims = claims_about_the_systems(section.claim, results)
@@ -220,6 +246,8 @@ def section_blocks(section: SectionTable, results: Results) -> Iterator[Block]:
     yield Bullets([[Span(claim.text), source] for claim in claims if not claim.holds])
     content = [*_content(section, results)]
     first = next((i for i, b in enumerate(content) if isinstance(b, Chart | Table)), len(content))
+    if section.chart and section.chart[0].is_impact and section.report not in ("table", "recovery"):
+        first += len(draw_charts(section.chart[0], results)) - 1
     yield from content[: first + 1]
     yield from _queueing_blocks(_series_of(section, results))
     judged = judge_claims([section], results)
@@ -248,7 +276,7 @@ def _content(section: SectionTable, results: Results) -> Iterator[Block]:
     elif section.report == "recovery":
         yield from filter(None, [missing_copies_chart(all_series)])
     for chart in section.chart:
-        yield from filter(None, [draw_chart(chart, results)])
+        yield from draw_charts(chart, results)
         if chart.kind == "products":
             yield products_table(chart.title, results.select(chart.of))
     if section.report == "failover":

@@ -1,7 +1,7 @@
 """Runs the cases of a suite: first on real processes, then the simulations on all cores.
 
 Every run has one side. The faults of an experiment's leaderless runs target the same nodes as in
-its first leader-based run of that seed.
+its first leader-based run of that seed, or in the run of their ``same_node_as``.
 
 The variants of an experiment are measured at the same time, as far as they fit (``batch.rounds``).
 Of those with CPU shares or slices, only the two runs of a ratio are. A measured case is simulated
@@ -30,11 +30,11 @@ from replication.batch.saving import Outcome, is_evidence
 from replication.batch.sides import is_leaderless_first
 from replication.batch.workers import WorkerSpec
 from replication.checker.findings import Verdict
-from replication.portability import interrupts_postponed
-from replication.protocol import Family
+from replication.portability import interrupts_postponed, usable_cores
+from replication.protocol import SECOND_NS, Family
 from replication.report.storage import run_directory
 from replication.runner.execute import Progress, Stage
-from replication.suite.cases import Case, choose_seeds
+from replication.suite.cases import Case
 from replication.suite.folder import (
     CLUSTERS,
     compress_run,
@@ -43,8 +43,9 @@ from replication.suite.folder import (
     save_findings,
 )
 from replication.suite.references import parse_condition
-from replication.suite.results import RUNS, Results, Role, write_results
+from replication.suite.results import RUNS, Results, Role, control_id, write_results
 from replication.suite.schema import ExperimentTable
+from replication.suite.seeds import choose_seeds
 from replication.wording.notes import Note
 
 BUSY_WARNING = Note(
@@ -53,8 +54,11 @@ BUSY_WARNING = Note(
 )
 SIMULATIONS_WITH_FILES_MAX = 20  # in a larger suite, simulated runs keep only their findings
 _CONTROL_PRIORITY = 3  # after that of every case
-_SIMULATION_S = 0.5  # a first estimate of one simulated run's share of the elapsed time
-_SIMULATIONS_FOR_ESTIMATE = 8
+_WORK_S = 0.0008  # a first estimate of the CPU time for each unit of ``_simulation_work``
+_WORK_PER_RUN = 300  # starting the nodes, the final reads and the analysis
+_WORK_PER_NODE_SECOND = 5  # heartbeats
+_SIMULATIONS_FOR_ESTIMATE = 4
+_SECONDS_SHOWN_MAX = 180
 
 
 class _Key(NamedTuple):
@@ -78,15 +82,22 @@ class SuiteProgress:
     activity: str  # what runs next
     done: int  # number of finished runs, since the suite was started or resumed
     total: int
-    simulations_left: int
+    simulated_seconds_left: float
     real_seconds_left: float
-    pending: Set[str] = frozenset()  # ids of the cases with a run to come, other than a control run
+    pending: Set[str] = frozenset()  # the id or the ``control_id`` of each case with a run to come
     running: Sequence[tuple[str, Progress]] = ()  # the case id and the progress of each cluster
-    simulation_s: float = _SIMULATION_S  # one simulated run's share of the elapsed time
 
     def seconds_left(self) -> float:
         """Estimate the remaining time."""
-        return self.simulations_left * self.simulation_s + self.real_seconds_left
+        return self.simulated_seconds_left + self.real_seconds_left
+
+    @property
+    def time_left(self) -> str:
+        """The estimate as text: "45 s" or "12 min"."""
+        seconds = self.seconds_left()
+        if seconds < _SECONDS_SHOWN_MAX:
+            return f"{5 * round(seconds / 5) or 5} s"
+        return f"{seconds / 60:,.0f} min"
 
 
 class Execution:
@@ -109,7 +120,7 @@ class Execution:
         self._fallbacks = set(filter(self._is_fallback, self._simulations))
         self._waiting = dict.fromkeys([*self._measurements, *self._simulations])
         self._running: dict[PlannedRun, Progress] = {}
-        self._simulation_s = _SIMULATION_S
+        self._work_s = _WORK_S / usable_cores()
         sources = target_sources(self._measurements)
         capacity = Resources() if results.request.serial else machine_capacity()
         rounds = plan_rounds(self._measurements, sources, capacity)
@@ -134,8 +145,10 @@ class Execution:
             batch.writes_all_pages = False
 
         batch.serial, batch.clusters = self._results.request.serial, self._folder / CLUSTERS
+        if isinstance(workers, int) and workers:
+            self._work_s = _WORK_S / min(workers, usable_cores())
         batch.is_wanted = self._waiting.__contains__
-        latest = self._progress()
+        latest = self.progress()
 
         def on_run_progress(run: PlannedRun, progress: Progress) -> None:
             if progress.stage is Stage.STARTING:  # a round that is repeated has not been recorded
@@ -148,15 +161,16 @@ class Execution:
         def execute(runs: Sequence[PlannedRun]) -> None:
             nonlocal latest
             wanted = [run for run in runs if run in self._waiting or run.key in self._finished]
-            began_s = time.monotonic()
+            began_s, work = time.monotonic(), 0.0
             with closing(batch.attempt(wanted)) as outcomes:
                 for count, (run, outcome) in enumerate(outcomes, 1):
+                    work += _simulation_work(run)
                     if not run.real and count > _SIMULATIONS_FOR_ESTIMATE:
-                        self._simulation_s = (time.monotonic() - began_s) / count
+                        self._work_s = (time.monotonic() - began_s) / work
                     self._running.pop(run, None)
                     with interrupts_postponed():
                         self._record(run, outcome)
-                    on_progress(latest := self._progress())
+                    on_progress(latest := self.progress())
 
         batch.on_run_progress = on_run_progress
         on_progress(latest)
@@ -170,7 +184,7 @@ class Execution:
         self._skip(self._needless_fallbacks())
         self._fallbacks = set()
         self._store()
-        on_progress(self._progress())
+        on_progress(self.progress())
         execute(self._simulations)
 
     def _needless_fallbacks(self) -> list[PlannedRun]:
@@ -205,9 +219,9 @@ class Execution:
 
         def priority(run: PlannedRun) -> tuple[int, int]:
             key, level = self._keys[run], self._case(run).priority
-            if key.control:
+            if key.control and not any(case.shows_control for case in self._served_cases(run)):
                 level = _CONTROL_PRIORITY
-            elif _runs_only_in_pairs(self._case(run)):
+            elif not key.control and _runs_only_in_pairs(self._case(run)):
                 level = min(self._case(other).priority for other in runs if other.turn == run.turn)
             return level if key.seed == first_seed else max(level, 1), key.seed
 
@@ -221,6 +235,7 @@ class Execution:
         suite, request = self._results.suite, self._results.request
         references = (r for text in suite.conditions for r in parse_condition(text).references)
         tested_controls = {reference.case_id for reference in references if reference.control}
+        tested_controls |= {case.id for case in self._cases.values() if case.shows_control}
         controlled: set[tuple[str, int]] = set()
         for experiment in suite.experiment:
             cases = [self._cases[case_id] for case_id in suite.case_ids([experiment.name])]
@@ -263,7 +278,7 @@ class Execution:
         assert scenario is not None, "only cases with a scenario run"
         verb = "run" if key.real else "simulate"
         command = format_reproduce_command(verb, scenario, sides, str(key.seed))
-        group = experiment.name, key._replace(case_id="")
+        group = experiment.name, case.target_source, key._replace(case_id="")
         run = PlannedRun(
             scenario, key.seed, sides, command, key.real, key=key, group=group, turn=turn
         )
@@ -328,27 +343,39 @@ class Execution:
         self._results.missing = len(self._runs_left()) + len(self.errors)
         write_results(self._folder, self._results)
 
-    def _progress(self) -> SuiteProgress:
+    def progress(self) -> SuiteProgress:
+        """Return the current state, with an estimate of the remaining time."""
         left = self._runs_left()
         activity = "writing the report"
         for run in left[:1]:
             case = self._case(run)
             name = case.id.partition(".")[0]
             activity = f"measuring {name} on {case.system}" if run.real else f"simulating {name}"
+        work = sum(_simulation_work(run) for run in left if not run.real)
+        pending = set()
+        for run in left:
+            for case in self._served_cases(run):
+                pending.add(control_id(case.id) if self._keys[run].control else case.id)
         return SuiteProgress(
             activity,
             self._done,
             total=self._done + len(left),
-            simulations_left=sum(not run.real for run in left),
+            simulated_seconds_left=self._work_s * work,
             real_seconds_left=seconds_left(self._expected_rounds, self._waiting),
-            pending={self._case(run).id for run in left if not self._keys[run].control},
+            pending=pending,
             running=self._running_cases(),
-            simulation_s=self._simulation_s,
         )
 
     def _running_cases(self) -> list[tuple[str, Progress]]:
         runs = (run for run in self._measurements if run in self._running)
         return [(self._case(run).id, self._running[run]) for run in runs]
+
+
+def _simulation_work(run: PlannedRun) -> float:
+    """Return a number that is about proportional to the CPU time for simulating a run."""
+    plan = run.scenario.plan
+    node_seconds = len(plan.nodes) * plan.timing.duration_ns / SECOND_NS
+    return _WORK_PER_RUN + plan.estimated_operations + _WORK_PER_NODE_SECOND * node_seconds
 
 
 def _runs_only_in_pairs(case: Case) -> bool:

@@ -11,8 +11,9 @@ from replication.batch.source_files import PROJECT_PACKAGES
 from replication.errors import ConfigError
 from replication.plan.files import read_toml
 from replication.plan.load import find_suite, scenario_tables, split_variant
-from replication.suite.cases import Case, Request
+from replication.suite.cases import Case
 from replication.suite.load import find_included
+from replication.suite.request import Request
 from replication.version import VERSION, installed_commit
 
 VERSION_INPUT = "the version of replication"

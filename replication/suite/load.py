@@ -77,13 +77,14 @@ def _load_included(name: str, including: Path, problems: Problems) -> Suite:
     problems.raise_if_any()
     assert path is not None
     included = load_suite(path)
-    if not is_shipped(path):
-        return included
-    # A built-in suite skips some experiments to save time, but the including one may need them.
-    experiments = [
-        each.model_copy(update={"repetitions": None}) if each.repetitions == 0 else each
-        for each in included.experiment
-    ]
+    experiments = []
+    for experiment in included.experiment:
+        # The including suite decides what its report shows first.
+        changed: dict[str, object] = {"own_setup": False}
+        # A built-in suite skips some experiments to save time, but the including one may need them.
+        if is_shipped(path) and experiment.repetitions == 0:
+            changed["repetitions"] = None
+        experiments.append(experiment.model_copy(update=changed))
     return included.model_copy(update={"experiment": experiments})
 
 
@@ -170,10 +171,11 @@ def _check_experiments(own: Suite, suite: Suite, problems: Problems) -> None:
             if variant.needs.metric and (unknown := measure_problem(variant.needs.metric)):
                 here.at("variant", position, "needs").add("metric", unknown)
             others = [other.name for other in experiment.variant if other.name != variant.name]
-            if variant.relative_to and variant.relative_to not in others:
-                hint = did_you_mean(variant.relative_to, others)
-                problem = f'the experiment has no other variant "{variant.relative_to}"{hint}'
-                here.at("variant", position).add("relative_to", problem)
+            for key in ("relative_to", "same_node_as"):
+                if (name := getattr(variant, key)) and name not in others:
+                    hint = did_you_mean(name, others)
+                    problem = f'the experiment has no other variant "{name}"{hint}'
+                    here.at("variant", position).add(key, problem)
         for source in {variant.scenario or experiment.scenario for variant in experiment.variants}:
             if not source:
                 here.add_missing("scenario", "the name or file of a scenario")

@@ -10,9 +10,10 @@ from replication.report.pages.capacity import capacity_notes
 from replication.report.pages.caveats import queueing_warning, self_reported_power_loss_warning
 from replication.report.pages.notes import figure_notes, system_notes, variant_notes
 from replication.report.pages.throughput import slice_notes
-from replication.suite.cases import Case, Request
+from replication.suite.cases import Case
 from replication.suite.charts import metrics_shown
 from replication.suite.overrides import unused_override_notes
+from replication.suite.request import Request
 from replication.suite.results import Results
 from replication.wording.notes import Note, distinct_notes, merge_notes
 

@@ -9,7 +9,8 @@ from replication.plan.model_settings import setting_tables
 from replication.plan.scenario import Scenario, unused_setting_notes
 from replication.plan.validation.unused_settings import UNUSED_SETTING, SettingPath
 from replication.protocol import Family
-from replication.suite.cases import Case, Request
+from replication.suite.cases import Case
+from replication.suite.request import Request
 from replication.wording.notes import Note
 
 _OBJECTIVE_KEYS = ("workload.arrival.bound", "workload.arrival.percentile")

@@ -1,6 +1,7 @@
 """The steps from a suite's name to its report, for the command line and for Python."""
 
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
@@ -15,17 +16,21 @@ from replication.plan.stretch import stretch_notice
 from replication.portability import is_linux, shell_join, sigterm_interrupts
 from replication.protocol import Family
 from replication.report.storage import run_directory
-from replication.suite.cases import NODES, Case, Request, plan_cases
+from replication.suite.cases import NEEDLESS, Case
 from replication.suite.execute import Execution, SuiteProgress
+from replication.suite.fit import fit_suite
 from replication.suite.folder import locked, prepare_to_resume, space_for_report, write_reports
 from replication.suite.load import DEFAULT_SUITE, load_suite, suite_of_scenarios
+from replication.suite.planning import plan_cases
+from replication.suite.request import NODES, Request
 from replication.suite.results import Results, start_results
 from replication.suite.schema import Suite
-from replication.suite.sections import select_sections
+from replication.suite.sections import MAIN, select_sections
 from replication.suite.setup_file import read_setup_file, split_sources
 from replication.wording.notes import Note
 
 HAS_REAL_PROCESSES = is_linux()
+_LONG_MEASUREMENT_S = 120
 NOT_LINUX_WARNING = "Real processes need Linux, so all results come from the simulator."
 
 
@@ -84,6 +89,7 @@ def start_suite(
         raise ConfigError(["a suite needs a folder for its runs, but runs is None"])
     path = find_suite(names[0]) if len(names) == 1 else None
     suite = load_suite(path) if path else suite_of_scenarios(names, options.control)
+    suite = fit_suite(suite, request)
     cases = plan_cases(suite, request, f"{path.name}: " if path else "")
     if options.sections:
         suite, cases = select_sections(suite, cases, options.sections)
@@ -103,7 +109,9 @@ def require_chosen_systems(suite: Suite, request: Request, cases: Sequence[Case]
     for side in request.systems:
         own = [case for case in cases if case.family == side and not case.fixed_system]
         if own and not any(case.simulate or case.measure for case in own):
-            raise ConfigError([*dict.fromkeys(case.unavailable for case in own)])
+            reasons = [case.unavailable for case in own]
+            reasons = [reason for reason in reasons if reason not in NEEDLESS] or reasons
+            raise ConfigError([*dict.fromkeys(reasons)])
 
 
 def execute_suite(
@@ -128,6 +136,8 @@ def execute_suite(
         if options.resume:
             prepare_to_resume(folder, results)
         execution = Execution(results, cases, folder)
+        if notice := _duration_notice(results, cases, execution.progress()):
+            notify(notice)
         try:
             with space_for_report(folder), progress as on_progress:
                 execution.run(options.workers, on_progress)
@@ -151,6 +161,23 @@ def execute_suite(
             interrupted = True
             write_reports(folder, results)
     return execution.errors, interrupted
+
+
+def _duration_notice(results: Results, cases: Sequence[Case], progress: SuiteProgress) -> str:
+    """Return a sentence if longer faults make the measurements take minutes; else ""."""
+    lengthened = [results.cases[case.id] for case in cases if case.is_lengthened and case.measure]
+    if not lengthened or progress.real_seconds_left < _LONG_MEASUREMENT_S:
+        return ""
+    [(duration, _)] = Counter(case.setup["fault-duration"] for case in lengthened).most_common(1)
+    text = (
+        f"A fault lasts {duration}, to cover a failover, a timeout and enough writes. "
+        f"On real processes this takes about {progress.time_left}."
+    )
+    if results.suite.figure and results.suite.section:
+        text += f" --section {MAIN} runs only the main table."
+    if all(case.simulate for case in cases if case.measure):
+        text += " `replication simulate` does not wait in real time."
+    return text
 
 
 def metric_rows(results: Results) -> Iterator[dict[str, Any]]:

@@ -94,9 +94,15 @@ def check_report(suite: Suite, problems: Problems) -> None:
         for position, statement in enumerate(statements):
             check_statement(here.at(key, position), statement)
 
+    def check_impact_row(here: Problems, row: RowTable) -> None:
+        if len(row.of) != 1 or not row.of[0]:
+            here.add("of", "expected one variant")
+        elif row.control and row.of[0] in case_ids:
+            check(here, "control", [f"{{{row.of[0]}.control.lost-writes}}"], references_in)
+
     def check_chart(here: Problems, chart: ChartTable) -> None:
         check(here, "caption", [chart.caption], references_in)
-        check(here, "title", chart.labels if chart.kind == "grid" else [], references_in)
+        check(here, "title", chart.labels if chart.is_table else [], references_in)
         for fact in OWN_SETUP.findall(chart.title) if chart.kind == "grid" else []:
             if problem := setup_problem(fact):
                 here.add("title", problem)
@@ -104,7 +110,7 @@ def check_report(suite: Suite, problems: Problems) -> None:
             check_selectors(here, chart.of)
         if chart.metric or chart.kind in ("bars", "nodes"):
             check_metric(here, "metric", chart.metric)
-        if (chart.kind == "grid") != bool(chart.column) or (chart.row and not chart.column):
+        if (chart.kind == "grid") != bool(chart.column) or (chart.row and not chart.is_table):
             here.add("column", 'a chart has columns and rows if and only if its kind is "grid"')
         for position, column in enumerate(chart.column):
             there, name = here.at("column", position), column.metric or chart.metric
@@ -120,7 +126,11 @@ def check_report(suite: Suite, problems: Problems) -> None:
                 check_metric(there, "metric", row.metric)
             if (row.metric or row.draw) and any(c.draw == "guarantee" for c in chart.column):
                 there.add("metric", "a row has no metric or drawing next to a column of guarantees")
-            if row.covers_column:
+            if chart.is_impact:
+                check_impact_row(there, row)
+            elif row.control:
+                there.add("control", 'only a chart of the kind "impact" or "remedies" shows them')
+            elif row.covers_column:
                 _check_covering_row(there, row)
             elif len(row.of) not in (1, len(chart.column)) or not any(row.of):
                 there.add(
@@ -140,6 +150,8 @@ def check_report(suite: Suite, problems: Problems) -> None:
         check_chart(problems.at("summary"), suite.summary)
     if suite.figure:
         check_chart(problems.at("figure"), suite.figure)
+    if suite.setup_figure:
+        check_chart(problems.at("setup_figure"), suite.setup_figure)
     for index, conclusion in enumerate(suite.conclusion):
         here = problems.at("conclusion", index)
         check_statement(here, conclusion)

@@ -11,24 +11,32 @@ from msgspec import to_builtins
 
 from replication.analysis.findings import RunFindings, SideFindings, Verdict, indented_json
 from replication.errors import ConfigError, check_format
+from replication.plan.model import PartitionShape
+from replication.plan.regions import assign_regions
 from replication.plan.stretch import stretch_notice
 from replication.report.documents.series import Figure, Run, Series, needs_simulated_runs
 from replication.report.pages.hosts import is_driver_saturated
 from replication.report.storage import run_directory
-from replication.suite.cases import Case, Request
+from replication.suite.cases import NEEDLESS, Case
 from replication.suite.inputs import VERSION_INPUT, digest_inputs
 from replication.suite.overrides import unused_override_notes
 from replication.suite.references import Reference
+from replication.suite.request import Request
 from replication.suite.schema import Suite
 from replication.suite.setup import describe_setup
 from replication.suite.setup_file import SetupFile
-from replication.suite.setup_overrides import replaced_settings
+from replication.suite.setup_overrides import added_settings, replaced_settings
 from replication.wording.notes import Note
 from replication.wording.phrases import pluralize
 
-FORMAT = 5
+FORMAT = 6
 RUNS = "runs"  # the subfolder that holds the individual runs
 Role = Literal["measured", "simulated", "controls"]  # the list of a ``Series`` that a run is in
+
+
+def control_id(case_id: str) -> str:
+    """Return the name of a case's control runs among the ids of cases."""
+    return f"{case_id}.control"
 
 
 @dataclass(slots=True)
@@ -46,6 +54,9 @@ class StoredCase:
     fixed_system: bool = False  # the variant names its own system, whichever the user chose
     setup: dict[str, str] = field(default_factory=dict)  # see ``describe_setup``
     replaced: dict[str, str] = field(default_factory=dict)  # see ``replaced_settings``
+    added: dict[str, str] = field(default_factory=dict)  # see ``added_settings``
+    placement: dict[str, str] = field(default_factory=dict)  # the region of each node
+    isolates: bool = False  # its only fault isolates some nodes with their clients
 
 
 @dataclass(slots=True)
@@ -120,13 +131,22 @@ class Results:
         }
         self.pages = {href: path for href, path in paths.items() if (folder / path).is_file()}
 
+    @property
+    def left_out_of_answer(self) -> set[str]:
+        """The ids of the cases that the top of the report omits: they ignore the setup file."""
+        return self.suite.own_setup_cases if self.request.setup else set()
+
     def set_unavailable(self, case_id: str, reason: str) -> None:
         """Record why a case has no result, in case none of its runs finishes."""
         self.cases[case_id].unavailable = self.series[case_id].unavailable = reason
 
     def select(self, selectors: list[str]) -> list[Series]:
-        """Return the series that experiment names or case ids select."""
-        return [self.series[case_id] for case_id in self.suite.case_ids(selectors)]
+        """Return the series that case ids select, and the useful ones of experiment names."""
+        selected = []
+        for case_id in self.suite.case_ids(selectors):
+            if case_id in selectors or self.cases[case_id].unavailable not in NEEDLESS:
+                selected.append(self.series[case_id])
+        return selected
 
     def main_case(self, side: str) -> StoredCase:
         """Return a case of the system that the user chose for one side, with its usual redundancy.
@@ -215,10 +235,14 @@ def start_results(suite: Suite, request: Request, cases: Sequence[Case]) -> Resu
         for case in cases
     }
     for case in cases:
-        if request.setup and case.scenario:
-            stored[case.id].replaced = replaced_settings(
-                request.setup, request.overrides, case.scenario.plan, case.family
-            )
+        if case.scenario is None:
+            continue
+        plan, own = case.scenario.plan, stored[case.id]
+        own.placement = assign_regions(plan.regions, plan.nodes, {})
+        own.isolates = [fault.shape for fault in plan.faults] == [PartitionShape.ISOLATE]
+        if request.setup:
+            own.replaced = replaced_settings(request.setup, request.overrides, plan, case.family)
+            own.added = added_settings(request.setup, request.overrides, plan, case.family)
     notes = unused_override_notes(request, cases)
     if notice := stretch_notice(case.scenario.plan.stretch for case in cases if case.scenario):
         notes.append(Note("stretched", notice))

@@ -8,7 +8,7 @@ from pydantic import BeforeValidator, Field
 
 from replication.analysis.intervals import SAMPLES_MIN
 from replication.plan.schema.tables import CpuShare, Section
-from replication.plan.units import format_for_message
+from replication.plan.units import format_for_message, toml_value
 
 Name = Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]+$")]
 Side = Literal["leader", "leaderless"]
@@ -20,6 +20,7 @@ OWN_SETUP = re.compile(r"\{setup\.([^{}]*)\}")
 Design = Literal["single-leader", "consensus", "quorum"]
 Adaptation = Literal["failover", "recovery", "election-timeout"]  # see ``adapt``
 EACH_NODE = "{node}"  # a choice that contains it stands for one choice for each node
+EACH_REGION = "{region}"  # likewise, a variant with it in ``set``
 
 
 def _parse_quorum_size(value: object) -> object:
@@ -45,6 +46,7 @@ class NeedsTable(Section):
     leader: str = ""  # its node or region; a system that cannot place its leader runs anyway
     design: Design | None = None
     metric: str = ""  # the variant exists only to measure it
+    updates: bool = False  # it is meaningless if the writes of the workload are blind
 
 
 class VariantTable(Section):
@@ -61,6 +63,23 @@ class VariantTable(Section):
     real: bool | None = None  # replaces the experiment's ``real``
     repetitions: int | None = Field(default=None, ge=0, le=SEEDS_MAX)  # likewise
     relative_to: str = ""  # the variant by whose values the metrics ``ratio.METRIC`` are divided
+    same_node_as: str = (
+        ""  # the leader-based variant whose nodes the faults hit; default: the first
+    )
+    region: str = ""  # it replaces ``{region}`` in ``set``; default: each of the setup's in turn
+
+    @property
+    def has_region(self) -> bool:
+        return any(EACH_REGION in entry for entry in self.set)
+
+    @property
+    def is_for_each_region(self) -> bool:
+        return self.has_region and not self.region
+
+    @property
+    def settings(self) -> list[str]:
+        """``set``, with the variant's region."""
+        return [entry.replace(EACH_REGION, toml_value(self.region)) for entry in self.set]
 
 
 class ExperimentTable(Section):
@@ -84,6 +103,9 @@ class ExperimentTable(Section):
     # The runs of each variant, measured or simulated; it replaces ``seeds``. 0: only with --seeds.
     repetitions: int | None = Field(default=None, ge=0, le=SEEDS_MAX)
     fixed_settings: bool = False  # it is calibrated for them, so --set and --nodes don't apply
+    # It keeps so much that it does not describe a setup file. With one, the report puts it last.
+    own_setup: bool = False
+    needs_setup: bool = False  # it runs only with a setup file
     control: bool = False  # it also runs once without its faults
     # Each seed, by default only one, runs with each of these overrides, such as each pair of nodes.
     choices: list[str] = Field(default_factory=list, max_length=SEEDS_MAX)
@@ -182,6 +204,7 @@ class RowTable(Section):
     draw: Literal["bar", "requests", "number", "guarantee", "total", "check"] | None = None
     random_node: bool = False  # it shows the metrics ``random-node.METRIC``
     other_setup: bool = False  # its runs differ from their columns, so no row covers them
+    control: bool = False  # in an impact table, it shows the control runs of its variant
 
     @property
     def covers_column(self) -> bool:
@@ -223,7 +246,7 @@ class ChartTable(Section):
     kind: Literal[
         "bars", "grid", "nodes", "capacity", "throughput", "node-shares",
         "read-latency", "write-latency", "writes", "conflicts",
-        "availability", "phases", "products",
+        "availability", "phases", "products", "impact", "remedies",
     ] = "bars"  # fmt: skip
     title: str = ""
     caption: str = ""
@@ -231,6 +254,15 @@ class ChartTable(Section):
     metric: str = ""
     column: list[ColumnTable] = Field(default_factory=list)
     row: list[RowTable] = Field(default_factory=list)
+
+    @property
+    def is_impact(self) -> bool:
+        """Whether it has a row for each variant, and the columns of the impact table."""
+        return self.kind in ("impact", "remedies")
+
+    @property
+    def is_table(self) -> bool:
+        return self.kind == "grid" or self.is_impact
 
     def rows(self, suite: "Suite") -> list[RowTable]:
         """Return the rows of a grid: those that it lists, and one for each variant in ``of``."""
@@ -299,6 +331,7 @@ class Suite(Section):
     diagram: bool = False  # the report shows the two designs next to its conclusions
     summary: ChartTable | None = None  # it is measured first; by default the included figure
     figure: ChartTable | None = None
+    setup_figure: ChartTable | None = None  # it takes the figure's place if there is a setup file
     see_also: list[str] = Field(default_factory=list)  # suites or scenarios to run next
     seeds: int = Field(default=SAMPLES_MIN, ge=1, le=SEEDS_MAX)
     stretch: bool = False  # the times in ``set`` do not turn a scenario's ``run.stretch`` off
@@ -327,6 +360,17 @@ class Suite(Section):
         """The conditions of all claims and statements."""
         of_claims = [text for claim in self.claims for text in claim.conditions]
         return [*of_claims, *(text for statement in self.statements for text in statement.when)]
+
+    @property
+    def own_setup_cases(self) -> set[str]:
+        """The ids of the variants that don't describe a setup file."""
+        return {*self.case_ids([each.name for each in self.experiment if each.own_setup])}
+
+    def variant(self, case_id: str) -> VariantTable:
+        """Return the variant with the id "experiment.variant"."""
+        name, _, variant_name = case_id.partition(".")
+        [experiment] = (each for each in self.experiment if each.name == name)
+        return next(variant for variant in experiment.variants if variant.name == variant_name)
 
     def seed_count(self, experiment: ExperimentTable) -> int:
         """Return with how many seeds an experiment is simulated, unless the user chooses seeds."""

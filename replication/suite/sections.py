@@ -1,14 +1,16 @@
 """Reduces a suite to some of its sections, and to the cases that these need."""
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Sequence, Set
 
 from replication.errors import ConfigError
 from replication.plan.validation.problems import did_you_mean
 from replication.protocol import Family
 from replication.suite.cases import Case
 from replication.suite.references import parse_condition, references_in
-from replication.suite.schema import SectionTable, Suite
+from replication.suite.schema import ConclusionTable, SectionTable, StatementTable, Suite
+
+MAIN = "main"  # for ``--section``: the figure with its conclusions
 
 
 def cases_named_by(section: SectionTable, suite: Suite) -> set[str]:
@@ -33,18 +35,38 @@ def _referenced_cases(texts: Iterable[str], conditions: Iterable[str] = ()) -> s
     return {reference.case_id for reference in references}
 
 
+def cases_of_statement(statement: StatementTable, suite: Suite) -> set[str]:
+    """Return the ids of the cases that a statement quotes or rests on."""
+    claims = [claim for claim in suite.claims if claim.name in statement.claims]
+    conditions = [*statement.when, *(text for claim in claims for text in claim.holds)]
+    return {*suite.case_ids(statement.of), *_referenced_cases([statement.text], conditions)}
+
+
+def conclusions_about(suite: Suite, case_ids: Set[str]) -> list[ConclusionTable]:
+    """Return the conclusions, and their clauses, that need only these cases."""
+    conclusions = []
+    for conclusion in suite.conclusion:
+        needed = cases_of_statement(conclusion, suite) | _referenced_cases([conclusion.otherwise])
+        if needed <= case_ids:
+            clauses = [c for c in conclusion.clause if cases_of_statement(c, suite) <= case_ids]
+            conclusions.append(conclusion.model_copy(update={"clause": clauses}))
+    return conclusions
+
+
 def select_sections(
     suite: Suite, cases: Sequence[Case], titles: Sequence[str]
 ) -> tuple[Suite, list[Case]]:
     """Return the suite with only these sections, and their cases; their figures stay the same.
 
-    Each of ``titles`` may be the beginning of a title, in any case. Raises ConfigError unless it
-    selects one section.
+    Each of ``titles`` may be the beginning of a title, in any case, or ``MAIN`` for the figure.
+    Raises ConfigError unless it selects one section.
     """
-    chosen = [_find_section(suite, title) for title in titles]
+    main = SectionTable(title=MAIN, chart=[suite.figure] if suite.figure else [])
+    chosen = [main if _is_main(suite, title) else _find_section(suite, title) for title in titles]
     sections = [section for section in suite.section if section in chosen]
-    needed = {case_id for section in sections for case_id in cases_named_by(section, suite)}
+    needed = {case_id for section in chosen for case_id in cases_named_by(section, suite)}
     needed |= {case.relative_to for case in cases if case.id in needed}
+    needed |= {case.target_source for case in cases if case.id in needed}
     experiments = []
     for experiment in suite.experiment:
         ids = suite.case_ids([experiment.name])
@@ -59,16 +81,27 @@ def select_sections(
         ]
         if variants:
             experiments.append(experiment.model_copy(update={"variant": variants}))
-    whole_report = {
+    whole_report: dict[str, object] = {
         "introduction": "",
         "note": [],
         "diagram": False,
         "summary": None,
         "figure": None,
+        "setup_figure": None,
         "conclusion": [],
     }
     reduced = {**whole_report, "experiment": experiments, "section": sections}
+    if main in chosen:
+        conclusions = [each for each in conclusions_about(suite, needed) if not each.claims]
+        notes = [note for note in suite.note if cases_of_statement(note, suite) <= needed]
+        reduced |= {"figure": suite.figure, "conclusion": conclusions, "note": notes}
     return suite.model_copy(update=reduced), [case for case in cases if case.id in needed]
+
+
+def _is_main(suite: Suite, title: str) -> bool:
+    """Return whether ``title`` selects the figure. A section that begins with it comes first."""
+    has_section = any(section.title.casefold().startswith(MAIN) for section in suite.section)
+    return title.casefold() == MAIN and suite.figure is not None and not has_section
 
 
 def _without_punctuation(title: str) -> str:
@@ -88,6 +121,8 @@ def _find_section(suite: Suite, title: str) -> SectionTable:
     if len(matches) == 1:
         return matches[0]
     titles = [section.title for section in matches or suite.section]
+    if suite.figure and not matches:
+        titles.insert(0, MAIN)
     hint = "" if matches else did_you_mean(title, titles)
     hint = hint or f", expected one of: {'; '.join(titles)}"
     problem = "several sections begin with" if matches else "the suite has no section"

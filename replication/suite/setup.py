@@ -7,11 +7,13 @@ from itertools import combinations
 
 from replication.backends.registry import ATTACH, load_backend
 from replication.history import OperationKind
+from replication.plan.client_policy import describe_plain_client_nodes
 from replication.plan.configuration import configuration
 from replication.plan.guarantees import effective_quorums
 from replication.plan.keys import KeyDistribution
-from replication.plan.model import FaultKind, Route
+from replication.plan.model import FaultKind, PlannedFault, Route
 from replication.plan.model_settings import subtable
+from replication.plan.outline import label_fault, name_target
 from replication.plan.plan import Plan
 from replication.plan.redundancy import redundancy
 from replication.plan.regions import assign_regions
@@ -20,7 +22,7 @@ from replication.promises import Promises
 from replication.protocol import Family
 from replication.suite.schema import OWN_SETUP
 from replication.wording.amounts import format_count, format_exact_duration
-from replication.wording.phrases import describe_objective, join_names, pluralize
+from replication.wording.phrases import describe_objective, join_names, pluralize, upper_first
 
 SETUP_NAMES = (
     "system", "nodes", "copies", "quorums", "conflicts", "cpu-share", "regions", "election-timeout",
@@ -28,8 +30,10 @@ SETUP_NAMES = (
     "fault-duration", "fault-size", "objective", "w", "r", "slice-length", "slice-load",
     "region-1", "region-2", "region-3", "placement", "round-trips", "strategy", "n", "load",
     "update", "slow-request", "cluster", "workload", "settings", "system-and-quorums",
-    "leader-region", "client", "routing",
+    "leader-region", "client", "routing", "options", "method", "fault", "node-fault", "role",
+    "location", "name", "client-nodes",
 )  # fmt: skip
+_ROLES_OF_ONE_NODE = ("leader", "follower", "random node")
 _AVOIDS_FAULTY_NODES = "avoid a node that hangs or is slow, unlike plain drivers"
 _KEEPS_FAULTY_NODES = "keep using a node that hangs or is slow"
 _ROUTING = {
@@ -55,16 +59,21 @@ def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
         "client": "default client" if route is Route.FOLLOW else f"{route} client",
         "routing": _ROUTING[route],
         "system": backend.title,
+        "name": backend.name if backend.model else backend.title,
         "system-and-quorums": backend.title,
         "quorums": _quorum_sizes(promises),
         "conflicts": _conflict_strategy(promises),
         "strategy": _update_strategy(plan, family, promises),
+        "method": _update_method(plan, family, promises),
+        "options": _describe_options(plan),
         "cpu-share": f"{100 * plan.cpu_share:g} %",
         "n": str(promises.n) if _quorum_sizes(promises) else "",
         "cluster": _describe_cluster(plan),
         "settings": configuration(plan, family, backend),
         **_region_facts(plan),
     }
+    if nodes := describe_plain_client_nodes(plan, family):
+        facts["client-nodes"] = nodes
     if facts["quorums"]:
         facts["w"], facts["r"] = str(promises.w), str(promises.r)
         facts["system-and-quorums"] += f" (N={promises.n}, {facts['quorums']})"
@@ -83,6 +92,7 @@ def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
         "clients": len(plan.clients),
         "retries": plan.conflict_retries,
     }
+    facts["location"] = "One region" if counts["regions"] == 1 else "All regions"
     durations_ns = {"think": plan.clients[0].think_ns, "timeout": plan.timing.operation_timeout_ns}
     durations_ns["slow-request"] = plan.timing.slow_request_ns
     if isinstance(workload, GeneratedWorkload):
@@ -101,6 +111,7 @@ def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
     # A bandwidth limit next to another fault is a part of the environment.
     faults = [fault for fault in plan.faults if fault.kind is not FaultKind.BANDWIDTH]
     for fault in (faults or plan.faults)[:1]:
+        facts |= _fault_facts(fault)
         durations_ns["fault-duration"] = (fault.until_ns or plan.timing.duration_ns) - fault.at_ns
         if size_ns := fault.delay_ns or fault.jitter_ns or (fault.clock and fault.clock.offset_ns):
             durations_ns["fault-size"] = abs(size_ns)
@@ -136,6 +147,29 @@ def _describe_cluster(plan: Plan) -> str:
     nodes = pluralize(len(plan.nodes), "node")
     regions = subtable(plan.scenario, "cluster").get("regions", [])[: len(plan.nodes)]
     return f"{nodes} in {join_names([*dict.fromkeys(regions)], None)}" if regions else nodes
+
+
+def _describe_options(plan: Plan) -> str:
+    """Return the clients' timeout and whatever is unusual: "timeout 200 ms, plain client"."""
+    parts = [f"timeout {format_exact_duration(plan.timing.operation_timeout_ns)}"]
+    homes = {client.home for client in plan.clients}
+    if "placement" in subtable(plan.scenario, "workload") and len(homes) < len(plan.nodes):
+        parts.append(f"clients at {join_names([n for n in plan.nodes if n in homes], None)}")
+    if plan.clients[0].route is not Route.FOLLOW:
+        parts.append(f"{plan.clients[0].route} client")
+    if plan.sync != "always":
+        parts.append("no fsync")
+    return ", ".join(parts)
+
+
+def _fault_facts(fault: PlannedFault) -> dict[str, str]:
+    """Return a fault's name in a single run, that name for any node, and the role of its target."""
+    label, role = label_fault(fault), name_target(fault)
+    # The name of a node or of a cloud region keeps its case.
+    name = upper_first(label) if label.partition(" ")[0].isalpha() else label
+    if role not in _ROLES_OF_ONE_NODE:
+        return {"fault": name, "node-fault": name}
+    return {"fault": name, "node-fault": upper_first(label_fault(fault, "node")), "role": role}
 
 
 def _workload_facts(plan: Plan, family: Family, workload: GeneratedWorkload) -> dict[str, str]:
@@ -201,6 +235,16 @@ def _conflict_strategy(promises: Promises) -> str:
     if promises.one_order or promises.has_leader:
         return "ordered writes" if promises.durable else "rollback"
     return "last-write-wins"
+
+
+def _update_method(plan: Plan, family: Family, promises: Promises) -> str:
+    """Return the short form of ``_update_strategy``, for the label of a row."""
+    if family in plan.updates_applied:
+        return "atomic update" if promises.one_order else "CRDT"
+    if plan.update_kinds.get(family) is OperationKind.COMPARE_AND_SET:
+        return "compare-and-set"
+    strategy = _conflict_strategy(promises)
+    return strategy if strategy in ("siblings", "last-write-wins") else "plain put"
 
 
 def _update_strategy(plan: Plan, family: Family, promises: Promises) -> str:

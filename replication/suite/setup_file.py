@@ -70,6 +70,11 @@ def read_setup_file(source: str, overrides: Sequence[str], sides: Sequence[str])
     return SetupFile(source, settings, systems, side, unused)
 
 
+def setup_settings(tables: Mapping[str, Any]) -> dict[str, Any]:
+    """Return those of a scenario's settings that belong to a setup, by their paths."""
+    return dict(_flatten(_split_setup(dict(tables))[0], ""))
+
+
 def _read_tables(source: str) -> dict[str, Any]:
     """Return the tables of a scenario or of its variant, with known keys and valid types."""
     tables = scenario_tables(source)

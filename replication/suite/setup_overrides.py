@@ -7,11 +7,12 @@ from replication.backends.registry import load_backend
 from replication.plan.load import scenario_tables
 from replication.plan.model_settings import selected_models, subtable
 from replication.plan.plan import Plan
+from replication.plan.schema.reference import backend_reference_table, scenario_reference_tables
 from replication.plan.units import toml_value
 from replication.plan.workload import WorkloadKind
 from replication.protocol import Family
 from replication.suite.schema import ExperimentTable, VariantTable
-from replication.suite.setup_file import SetupFile
+from replication.suite.setup_file import SetupFile, setup_settings
 
 # The keys of [workload] whose meaning depends on its kind.
 _KEYS_OF_KIND = (
@@ -20,6 +21,9 @@ _KEYS_OF_KIND = (
 )
 # What a scenario means by omitting these keys.
 _DEFAULTS = {"workload.kind": "register", "workload.keys.pick": "uniform"}
+# The reference lists the defaults of these keys as examples.
+_EXAMPLE_DEFAULTS = ("workload.mix", "workload.arrival.kind", "workload.arrival.spacing")
+_CHOICES = ("run.side", *(f"cluster.{family}" for family in Family))  # of the systems that run
 
 
 def setup_overrides(
@@ -118,3 +122,31 @@ def replaced_settings(
         if actual != wanted:
             replaced[path] = "" if actual is None else toml_value(actual)
     return replaced
+
+
+def added_settings(
+    setup: SetupFile, overrides: Sequence[str], plan: Plan, family: Family
+) -> dict[str, str]:
+    """Return one side's settings that the user omitted, and that are not a scenario's defaults."""
+    backend = load_backend(plan.backends[family].path)
+    defaults = {}
+    for table in (*scenario_reference_tables(), backend_reference_table(backend)):
+        for key in table.keys:
+            path = f"{table.path}.{key.name}".replace('"', "")
+            if key.is_default or path in _EXAMPLE_DEFAULTS:
+                defaults[path] = key.value
+    given = [override.partition("=")[0].strip() for override in overrides]
+    for path in setup.settings:
+        side, _, rest = path.partition(".")
+        # A model also takes the settings of its backend.
+        given.append(rest.partition(".")[2] if side == family else path)
+    if "clients" in subtable(plan.scenario, "workload"):
+        given.append("workload.initial_clients")  # it has no effect then
+    added = {}
+    for path, value in setup_settings(plan.scenario).items():
+        is_of_system = path.partition(".")[0] in tuple(Family)
+        if path in _CHOICES or (is_of_system and not path.startswith(f"{family}.{backend.name}.")):
+            continue
+        if value != defaults.get(path) and not any(f".{key}." in f".{path}." for key in given):
+            added[path] = toml_value(value)
+    return added

@@ -1,29 +1,54 @@
 """States the setup that a suite took from a user's file, and what its experiments replaced."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from replication.plan.units import toml_value
-from replication.report.documents.model import Block, Bullets, Details, Paragraph, Span
+from replication.report.documents.model import Block, Bullets, Details, Heading, Paragraph, Span
 from replication.suite.results import Results, StoredCase
-from replication.suite.schema import SIDES
+from replication.suite.schema import SIDES, SectionTable
+from replication.suite.sections import cases_named_by
 from replication.wording.phrases import join_names
 
 _NAMES_MAX = 4
-_SOME_VARIANTS = "some variants"
 
 
 def setup_paragraphs(results: Results) -> list[Paragraph]:
-    """Return the setup, the unused parts of its file and the replacements; none without a file."""
-    setup = results.request.setup
-    if setup is None:
+    """Return the setup, and how it differs from its file. Only an impact table has one without."""
+    setup, figure = results.request.setup, results.suite.figure
+    shown = _shown_cases(results)
+    if not shown or not (setup or (figure and figure.is_impact)):
         return []
-    texts = {f"Setup from {setup.source}": _describe_usual_setup(results)}
-    if setup.unused:
+    texts = {f"Setup from {setup.source}" if setup else "Setup": _describe_setup(shown, results)}
+    if added := _describe_added(shown):
+        texts["The report's defaults, unlike a scenario's"] = f"{added}."
+    if setup and setup.unused:
         texts["Not used"] = f"its {join_names(setup.unused, None)}."
-    if replacements := _describe_replacements(results):
+    if replacements := _describe_replacements(shown, results):
         texts["Replaced by the suite"] = f"{'; '.join(replacements)}."
     return [Paragraph([Span(lead, "strong"), Span(f": {text}")]) for lead, text in texts.items()]
+
+
+def own_setup_introduction(results: Results) -> list[Block]:
+    """Return what precedes the sections that ignore the setup file."""
+    assert results.request.setup is not None, "without a file, no section ignores it"
+    source = results.request.setup.source
+    text = f"The remaining sections have their own workloads or clusters, not those of {source}."
+    return [
+        Heading("Experiments with their own setup", anchor="own-setup"),
+        Paragraph([Span(text)]),
+    ]
+
+
+def replaced_in_section(section: SectionTable, results: Results) -> list[Block]:
+    """Return a note on the file's settings that no variant of a section has."""
+    named = cases_named_by(section, results.suite)
+    cases = [case for case_id, case in results.cases.items() if case_id in named]
+    names = [*dict.fromkeys(map(_short_name, _replaced_everywhere(cases)))]
+    if not (names and results.request.setup):
+        return []
+    text = f"This section replaces {join_names(names, None)} of {results.request.setup.source}."
+    return [Paragraph([Span(text)], "small")]
 
 
 def setup_details(results: Results) -> list[Block]:
@@ -45,12 +70,20 @@ def setup_details(results: Results) -> list[Block]:
     return [Details("The file's settings in each experiment", [Bullets(lines), Paragraph(rule)])]
 
 
-def _describe_usual_setup(results: Results) -> str:
-    planned = [case for case in results.cases.values() if case.setup]
-    cases = [case for case in planned if not case.fixed_system] or planned
-    parts = [_usual_fact(cases, name, name) for name in ("cluster", "workload")]
+def _shown_cases(results: Results) -> dict[str, StoredCase]:
+    """Return the planned cases of the main tables, or of the whole suite if it has none."""
+    suite = results.suite
+    planned = {case_id: case for case_id, case in results.cases.items() if case.setup}
+    shown = {*suite.case_ids([name for chart in suite.main_charts for name in chart.selectors])}
+    shown -= results.left_out_of_answer
+    return {case_id: case for case_id, case in planned.items() if case_id in shown} or planned
+
+
+def _describe_setup(shown: Mapping[str, StoredCase], results: Results) -> str:
+    cases = [case for case in shown.values() if not case.fixed_system] or [*shown.values()]
+    parts = [_usual_fact(cases, name, name) for name in ("cluster", "workload", "options")]
     sentences = ["; ".join(filter(None, parts))]
-    plain = _cases_with_chosen_settings(results)
+    plain = [case for case_id, case in shown.items() if _has_chosen_settings(case_id, results)]
     for side in SIDES:
         system = results.system(side)
         if own := [case for case in cases if case.family == side and case.system == system]:
@@ -62,15 +95,11 @@ def _describe_usual_setup(results: Results) -> str:
     return f"{'. '.join(sentences)}."
 
 
-def _cases_with_chosen_settings(results: Results) -> list[StoredCase]:
-    """Return the cases whose variants need no particular settings of their system."""
-    cases = []
-    for experiment in results.suite.experiment:
-        for variant in experiment.variants:
-            needs = variant.needs.model_dump(exclude_defaults=True)
-            if not variant.requires and needs.keys() <= {"design", "metric", "update"}:
-                cases.append(results.cases[f"{experiment.name}.{variant.name}"])
-    return cases
+def _has_chosen_settings(case_id: str, results: Results) -> bool:
+    """Return whether a variant needs no particular settings of its system."""
+    variant = results.suite.variant(case_id)
+    needs = variant.needs.model_dump(exclude_defaults=True)
+    return not variant.requires and needs.keys() <= {"design", "metric", "update", "updates"}
 
 
 def _usual_fact(cases: Sequence[StoredCase], name: str, table: str) -> str:
@@ -84,35 +113,48 @@ def _usual_fact(cases: Sequence[StoredCase], name: str, table: str) -> str:
     return counts.most_common(1)[0][0]
 
 
-def _describe_replacements(results: Results) -> list[str]:
-    """Return phrases such as 'keys in "recovery"', one for the settings with the same places."""
-    assert results.request.setup is not None, "only its settings can be replaced"
-    experiments = results.suite.experiment
-    places_by_name: dict[str, list[str]] = {}
-    for experiment in experiments:
-        cases = [results.cases[case_id] for case_id in results.suite.case_ids([experiment.name])]
-        keeps_all = experiment.fixed_settings or {"cluster", "workload", *SIDES} <= {
-            *experiment.keeps
-        }
-        for path in results.request.setup.settings:
-            table = path.partition(".")[0]
-            concerned = [c for c in cases if c.setup and (table not in SIDES or c.family == table)]
-            replaces = [path in case.replaced for case in concerned]
-            if any(replaces):
-                name = "all settings" if keeps_all else _short_name(path)
-                place = f'"{experiment.name}"' if keeps_all or all(replaces) else _SOME_VARIANTS
-                if place not in places_by_name.setdefault(name, []):
-                    places_by_name[name].append(place)
+def _describe_added(shown: Mapping[str, StoredCase]) -> str:
+    """Return the settings that most cases of a side have, although the user gave none."""
+    settings = []
+    for side in SIDES:
+        cases = [case for case in shown.values() if case.family == side and not case.fixed_system]
+        counts = Counter(setting for case in cases for setting in case.added.items())
+        settings += [setting for setting, count in counts.items() if 2 * count > len(cases)]
+    return ", ".join(f"{_key_name(path)} = {value}" for path, value in dict.fromkeys(settings))
+
+
+def _replaced_everywhere(cases: Sequence[StoredCase]) -> list[str]:
+    """Return the paths of the settings that none of the cases has. A label names the others."""
+    paths = []
+    for path in dict.fromkeys(path for case in cases for path in case.replaced):
+        table = path.partition(".")[0]
+        concerned = [c for c in cases if c.setup and (table not in SIDES or c.family == table)]
+        if all(path in case.replaced for case in concerned):
+            paths.append(path)
+    return paths
+
+
+def _describe_replacements(shown: Mapping[str, StoredCase], results: Results) -> list[str]:
+    """Return phrases such as 'keys in "Recovery"', one for the settings with the same places."""
+    suite = results.suite
+    places_by_name: dict[str, dict[str, None]] = {}
+    for experiment in suite.experiment:
+        case_ids = [case_id for case_id in suite.case_ids([experiment.name]) if case_id in shown]
+        sections = (s for s in suite.section if cases_named_by(s, suite).intersection(case_ids))
+        place = next((section.title for section in sections), experiment.name)
+        for path in _replaced_everywhere([shown[case_id] for case_id in case_ids]):
+            name = "all settings" if experiment.fixed_settings else _short_name(path)
+            places_by_name.setdefault(name, {})[f'"{place}"'] = None
     names_by_place: dict[str, list[str]] = {}
     for name, places in places_by_name.items():
-        if _SOME_VARIANTS in places:
-            place = _SOME_VARIANTS
-        elif len(places) == len(experiments) > 1:
-            place = "all experiments"
-        else:
-            place = join_names(places, _NAMES_MAX)
-        names_by_place.setdefault(place, []).append(name)
+        names_by_place.setdefault(join_names([*places], _NAMES_MAX), []).append(name)
     return [f"{join_names(names, None)} in {place}" for place, names in names_by_place.items()]
+
+
+def _key_name(path: str) -> str:
+    """Return "versions" for a system's setting, and "keys.count" for ``workload.keys.count``."""
+    table, _, rest = path.partition(".")
+    return rest.partition(".")[2] if table in SIDES else rest
 
 
 def _short_name(path: str) -> str:

@@ -25,15 +25,17 @@ from replication.report.documents.terminal import WIDTH_MAX, print_blocks, print
 from replication.report.pages.capacity import CAPACITY, CAPACITY_LIMIT
 from replication.report.pages.catch_up import catch_up_table
 from replication.report.pages.hosts import describe_hosts
-from replication.suite.charts import draw_chart
+from replication.suite.charts import draw_charts
 from replication.suite.claims import Outcome
 from replication.suite.compose import (
     REPRODUCE,
     RUNS_ANCHOR,
     SEE_ALSO,
     compose,
+    conclusion_paragraphs,
     repeat_blocks,
     section_blocks,
+    sections_with_own_setup,
     see_also_commands,
     skipped_sections,
     warning_blocks,
@@ -42,7 +44,6 @@ from replication.suite.notes import suite_notes
 from replication.suite.results import Results
 from replication.suite.schema import ChartTable
 from replication.suite.setup_text import setup_paragraphs
-from replication.suite.text import conclusion_lines
 from replication.suite.text_grid import TextGrid, control_notes, text_grid
 from replication.suite.verdicts import (
     count_verdicts,
@@ -63,7 +64,7 @@ class AnswerPrinter:
         self.announced: set[str] = set()  # the kinds of notes that were printed before the runs
         self._results = results
         self._width = min(console.width, WIDTH_MAX)
-        self._charts = [chart for chart in results.suite.main_charts if chart.kind == "grid"]
+        self._charts = [chart for chart in results.suite.main_charts if chart.is_table]
         self._printed: list[Sequence[Line]] = [[] for _ in self._charts]
         self._unprinted_setup = setup_paragraphs(results)
 
@@ -88,7 +89,7 @@ class AnswerPrinter:
                 case_id: replace(series, measured=series.measured[:1])
                 for case_id, series in results.series.items()
             }
-            pending = {case_id for case_id in pending if not results.series[case_id].measured}
+            pending = {case_id for case_id in pending if _lacks_measurement(case_id, results)}
         return text_grid(chart, results, self._width, pending)
 
     def print_final_lines(self, position: int, grid: TextGrid) -> None:
@@ -115,7 +116,7 @@ class AnswerPrinter:
             return
         self.print_setup()
         grids = self.grids()
-        others = [chart for chart in results.suite.main_charts if chart.kind != "grid"]
+        others = [chart for chart in results.suite.main_charts if not chart.is_table]
         findings = [*_findings(results, others)]
         notes = [note for note in suite_notes(results) if note.kind not in self.announced]
         for chart in self._charts[-1:]:
@@ -124,7 +125,8 @@ class AnswerPrinter:
         ending = [*repeat_blocks(results), *_caveats(results, notes), *_footer(results, page)]
         # On a small screen the main figure follows the text, which would push it out of view.
         ends_with_grid = False
-        if console.is_terminal and grids and not self._printed[-1]:
+        # An impact table is higher than such a screen, and the text sums it up.
+        if console.is_terminal and grids and not (self._printed[-1] or self._charts[-1].is_impact):
             height = len(grids[-1].lines) + 1 + self._count_lines([*findings, *ending])
             ends_with_grid = height >= console.height
         for position, grid in enumerate(grids[:-1] if ends_with_grid else grids):
@@ -150,6 +152,10 @@ def answer_blocks(results: Results) -> list[Block]:
     ]
 
 
+def _lacks_measurement(case_id: str, results: Results) -> bool:
+    return case_id not in results.series or not results.series[case_id].measured
+
+
 def _is_left_out_of_full(block: Block) -> bool:
     is_footer = isinstance(block, Command) and block.label in (REPRODUCE, SEE_ALSO)
     return is_footer or (isinstance(block, Details) and block.anchor == RUNS_ANCHOR)
@@ -166,6 +172,9 @@ def _caveats(results: Results, notes: Sequence[Note]) -> Iterator[Block]:
         yield Paragraph([Span(place, "note")])
     if skipped := skipped_sections(results):
         yield Paragraph(f"Not run (see the report): {'; '.join(s.title for s in skipped)}")
+    titles = [s.title for s in sections_with_own_setup(results) if s not in skipped]
+    if titles and results.suite.figure:
+        yield Paragraph([Span(f"With their own setup, in the report: {'; '.join(titles)}", "note")])
 
 
 def _capacity_limits(results: Results, notes: Sequence[Note]) -> list[Block]:
@@ -181,8 +190,8 @@ def _findings(results: Results, charts: Sequence[ChartTable]) -> Iterator[Block]
 
     A suite without a figure has the tables of all its sections instead.
     """
-    yield from (Paragraph(line, "conclusion") for line in conclusion_lines(results))
-    yield from _summary(filter(None, (draw_chart(chart, results) for chart in charts)))
+    yield from conclusion_paragraphs(results)
+    yield from _summary(each for chart in charts for each in draw_charts(chart, results))
     has_figure = results.suite.figure is not None
     if judged := judge_claims(results.suite.section, results):
         yield Heading(count_verdicts(judged))
@@ -202,16 +211,20 @@ def _findings(results: Results, charts: Sequence[ChartTable]) -> Iterator[Block]
             yield Bullets([[Span("○ ", "unclear"), Span(text)]])
         elif outcome is Outcome.HELD and not has_figure:
             yield Bullets([[Span("✔ ", "held"), Span(f"{each.claim.text} "), *reason]])
-    skipped = skipped_sections(results)
+    skipped, ignoring = skipped_sections(results), sections_with_own_setup(results)
     for section in results.suite.section:
         if section in skipped:
             continue
         if not has_figure:
             yield from _summary(section_blocks(section, results))
+        elif section in ignoring:
+            continue
         elif section.report == "recovery":
             yield catch_up_table(results.select(section.of))
         elif section.terminal:
-            yield from _summary(filter(None, (draw_chart(c, results) for c in section.chart)))
+            yield from _summary(
+                each for chart in section.chart for each in draw_charts(chart, results)
+            )
 
 
 def _summary(blocks: Iterable[Block]) -> list[Block]:

@@ -11,6 +11,7 @@ from replication.suite.conditions import Trial, Truth, evaluate
 from replication.suite.references import Reference, parse_text, references_in
 from replication.suite.results import Results
 from replication.suite.schema import ConclusionTable, StatementTable
+from replication.suite.sections import conclusions_about
 
 
 def fill_text(
@@ -100,8 +101,12 @@ def _rests_on_none_seen(trial: Trial, results: Results) -> bool:
 
 
 def conclusion_lines(results: Results) -> Iterator[Line]:
-    """Yield each conclusion that is true, with its true clauses, or else its neutral wording."""
-    for conclusion in results.suite.conclusion:
+    """Yield each conclusion that is true, with its true clauses, or else its neutral wording.
+
+    With a setup file, it leaves out what rests on experiments that ignore that file.
+    """
+    allowed = results.cases.keys() - results.left_out_of_answer
+    for conclusion in conclusions_about(results.suite, allowed):
         if line := _true_conclusion(conclusion, results) or _alternative(conclusion, results):
             text = plain_text(line)
             # A name such as "etcd" begins a sentence too.

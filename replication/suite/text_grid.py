@@ -25,7 +25,9 @@ from replication.report.charts.grid import (
 )
 from replication.report.documents.cells import align_center, align_left, align_right, wrap_cells
 from replication.report.documents.formats import NO_BREAK_SPACE, join_units
-from replication.report.documents.model import Line, Span, Style
+from replication.report.documents.grouped_columns import INDENT
+from replication.report.documents.model import Line, Span, Style, plain_text
+from replication.report.documents.row_groups import lay_out_row_groups
 from replication.report.documents.tables import UNKNOWN_OUTAGE, UNKNOWN_OUTAGE_REASON, source_note
 from replication.report.pages.capacity import CAPACITY
 from replication.suite.charts import (
@@ -37,10 +39,11 @@ from replication.suite.charts import (
     planned_rows,
     row_note,
 )
-from replication.suite.results import Results
+from replication.suite.impact_tables import PENDING, impact_charts
+from replication.suite.results import Results, control_id
 from replication.suite.schema import ChartTable
 
-PENDING, NO_VALUE = "...", "n/a"
+NO_VALUE = "n/a"
 _NO_VALUE_LEGEND = f"{NO_VALUE}: no result; the report says why."
 _UNKNOWN_LEGEND = f"{UNKNOWN_OUTAGE}: {UNKNOWN_OUTAGE_REASON}; raise the rate."
 _GAP = 2
@@ -59,22 +62,36 @@ class TextGrid:
     final_count: int  # of the first lines, which wait for no further result
     caption_start: int  # the number of lines before the caption
     compact: Sequence[Line]  # the headings, the groups, and the first line of each row
+    heading_count: int  # of the first lines of ``compact``
 
     @property
     def is_complete(self) -> bool:
         return self.final_count == len(self.lines)
+
+    def excerpt(self, height: int) -> list[Line]:
+        """Return at most ``height`` lines: all rows, or those around the first that is pending."""
+        if self.caption_start <= height:
+            return [*self.lines[: self.caption_start]]
+        headings, rows = self.compact[: self.heading_count], self.compact[self.heading_count :]
+        room = max(height - len(headings), 1)
+        waiting = (number for number, line in enumerate(rows) if PENDING in plain_text(line))
+        start = max(min(next(waiting, 0) - room // 2, len(rows) - room), 0)
+        return [*headings, *rows[start : start + room]]
 
 
 def text_grid(
     chart: ChartTable, results: Results, width: int, pending: Set[str] = frozenset()
 ) -> TextGrid:
     """Return a grid for ``width`` columns. ``pending`` has the cases that still wait for a run."""
+    if chart.is_impact:
+        return _impact_text(chart, results, width, pending)
     columns, listed = grid_columns(chart, results), grid_rows(chart, results)
     rows = comparable_rows([row for _, row in listed])
     widths = _widths(chart, results, width)
     lines = _wrapped(grid_title(chart, results), width, "strong")
     compact = [*_heading_lines(columns, widths)]
     lines += compact
+    heading_count = len(compact)
     is_waiting = not pending.isdisjoint(results.suite.case_ids(chart.selectors))
     final_count, is_final, group = 0, True, ""
     legend: set[str] = set()
@@ -92,7 +109,7 @@ def text_grid(
             if not is_pending and cell.is_missing:
                 legend.add(_UNKNOWN_LEGEND if cell.is_unknown_outage else _NO_VALUE_LEGEND)
         heading = _wrapped(row.group, width, "note") if row.group != group else []
-        first, *rest = _row_lines(row, values, widths)
+        first, *rest = _row_lines(_indented(row), values, widths)
         rest += _cause_lines(causes, widths)
         rest += _failure_lines(failures, widths)
         if any(refusals):
@@ -114,11 +131,37 @@ def text_grid(
         notes += [grid_caption(chart, results), *sorted(legend)]
         lines += _wrapped(" ".join(filter(None, notes)), width, "note")
         final_count = len(lines)
-    return TextGrid(lines, final_count, caption_start, compact)
+    return TextGrid(lines, final_count, caption_start, compact, heading_count)
+
+
+def _impact_text(chart: ChartTable, results: Results, width: int, pending: Set[str]) -> TextGrid:
+    """Return the impact tables. Their widths follow from their values, so no row is final early."""
+    charts = impact_charts(chart, results, grid_caption(chart, results), pending)
+    lines: list[Line] = []
+    layouts = []
+    for each in charts:
+        assert each.data is not None, "it is a table"
+        headings, rows = lay_out_row_groups(each.data, width)
+        layouts.append(([*headings, *rows], len(headings)))
+        lines += [
+            *([[]] if lines else []),
+            *_wrapped(each.title, width, "strong"),
+            *headings,
+            *rows,
+        ]
+    caption_start, final_count = len(lines), 0
+    shown = results.suite.case_ids(chart.selectors)
+    shown += (control_id(row.of[0]) for row in chart.row if row.control)
+    if pending.isdisjoint(shown):
+        lines += _wrapped(charts[-1].caption, width, "note")
+        final_count = len(lines)
+    return TextGrid(lines, final_count, caption_start, *layouts[0])
 
 
 def control_notes(chart: ChartTable, results: Results) -> Iterator[str]:
     """Yield a sentence for each cell whose value would mislead without that of its control run."""
+    if chart.is_impact:
+        return
     columns = grid_columns(chart, results)
     rows = comparable_rows([row for _, row in grid_rows(chart, results)])
     for row in rows:
@@ -160,13 +203,21 @@ def _widths(chart: ChartTable, results: Results, width: int) -> list[int]:
         else _label(results.select(row.of)[0].name, row_note(row, results))
         for row in rows
     )
-    label_width = max(min(max(map(cell_len, labels)), width - sum(widths)), _LABEL_WIDTH_MIN)
+    indent = len(INDENT) if any(row.group and row.metric for row in rows) else 0
+    label_width = max(
+        min(indent + max(map(cell_len, labels), default=0), width - sum(widths)), _LABEL_WIDTH_MIN
+    )
     title_widths = [cell_len(column.title) for column in columns]
     for _ in range(width - label_width - sum(widths)):
         wrapped = [i for i, title in enumerate(title_widths) if widths[i] < _GAP + title]
         if wrapped:
             widths[min(wrapped, key=lambda i: widths[i] / title_widths[i])] += 1
     return [label_width, *widths]
+
+
+def _indented(row: Row) -> Row:
+    """Indent a row below its heading, if the rows are metrics."""
+    return replace(row, label=INDENT + row.label) if row.group and row.metric else row
 
 
 def _has_denominator(metric: str) -> bool:

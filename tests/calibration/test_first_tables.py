@@ -14,17 +14,25 @@ from tests.support.paths import ROOT
 SUITES = ("quick", "failover", "conflicts")
 # These rows show a verdict instead of a figure. The checkers have their own reference checkers.
 VERDICTS = ("check", "guarantee")
+# The columns of an impact table. With one fault, its median is that during the fault.
+IMPACT = {"lost-writes", "stale-reads"}
+for kind in ("write", "read"):
+    IMPACT |= {f"unserved-{kind}s", f"slow-{kind}s", f"fault-{kind}-p50", f"{kind}-outage"}
 
 
 def shown_metrics(suite):
     """Return the metrics that the first table of a suite shows of each case."""
     text = (ROOT / "scenarios" / f"{suite}.toml").read_text(encoding="utf-8")
     figure = tomllib.loads(text)["figure"]
+    if figure["kind"] == "impact":
+        case_ids = shipped_suite(suite).case_ids(figure["of"])
+        plain = [case for case in case_ids if not case.startswith("region") and "-" not in case]
+        return {f"{suite}:{case}": IMPACT for case in plain}
     metrics, totals = defaultdict(set), set()
     for row in figure["row"]:
         if row.get("draw") == "total":
             totals.add(row["metric"])
-        elif row.get("draw") not in VERDICTS:
+        elif row.get("draw") not in VERDICTS and not row["label"].startswith("Clients in"):
             for case, column in zip(row["of"], figure["column"], strict=True):
                 metrics[case].add((figure | column | row)["metric"])
     return {f"{suite}:{case}": own | totals for case, own in metrics.items() if case}

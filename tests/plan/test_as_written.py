@@ -23,8 +23,9 @@ from replication.plan.workload import OpenArrival
 from replication.protocol import MILLISECOND_NS, SECOND_NS, Family
 from replication.report.outputs import markdown
 from replication.report.storage.run_file import make_header
-from replication.suite.cases import Request, plan_cases
 from replication.suite.load import load_suite
+from replication.suite.planning import plan_cases
+from replication.suite.request import Request
 from tests.support.notes import note_texts
 
 SYSTEMS = [*installed_backends(), *(f"{LIKE}{name}" for name in load_models())]

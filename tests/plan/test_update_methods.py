@@ -10,7 +10,8 @@ from replication.plan.guarantees import effective_quorums
 from replication.plan.load import load_scenario
 from replication.promises import Promises
 from replication.protocol import Family
-from replication.suite.cases import Request, plan_cases
+from replication.suite.planning import plan_cases
+from replication.suite.request import Request
 from tests.support.harness.suites import part_of_suite
 
 COMPARE = "workload.update.leader=compare-and-set"

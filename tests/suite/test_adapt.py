@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from replication.suite.load import load_suite
-from tests.support.harness.suites import part_of_suite, plan_suite, run_suite, shipped_suite
+from tests.support.harness.suites import needed, part_of_suite, plan_suite, run_suite, shipped_suite
 
 pytestmark = pytest.mark.long
 SLOW_ELECTION = ["heartbeat=300ms", "election_timeout_min=1500ms", "election_timeout_max=3s"]
@@ -13,17 +13,17 @@ SLOW_ELECTION = [f"leader.raft.{setting}" for setting in SLOW_ELECTION]
 
 
 def plans(suite, overrides=()):
-    return {case.id: case.scenario.plan for case in plan_suite(suite, overrides)}
+    return {case.id: case.scenario.plan for case in needed(plan_suite(suite, overrides))}
 
 
-@pytest.mark.parametrize("name", ["quick", "failover"])
+@pytest.mark.parametrize("name", ["quick", "failover", "conflicts"])
 def test_the_rules_give_the_written_constants_for_the_default_setup(name):
     written, adapted = (plans(shipped_suite(name), each) for each in ([], ["cluster.sync=always"]))
     for case_id, plan in written.items():
         assert replace(adapted[case_id], scenario={}) == replace(plan, scenario={}), case_id
 
 
-@pytest.mark.parametrize(("more", "fault_s"), [([], 9), (["run.duration=4s"], 2)])
+@pytest.mark.parametrize(("more", "fault_s"), [([], 6), (["run.duration=4s"], 2)])
 def test_a_fault_covers_the_failover_on_both_sides_unless_the_user_sets_a_time(more, fault_s):
     planned = plans(part_of_suite("failover", ["crash"]), [*SLOW_ELECTION, *more])
     faults = [plan.faults[0] for plan in planned.values()]

@@ -7,8 +7,9 @@ import pytest
 from replication.batch.capacity import estimate_demand
 from replication.errors import ConfigError
 from replication.history import OperationKind
-from replication.suite.cases import Request, plan_cases
 from replication.suite.load import load_suite
+from replication.suite.planning import plan_cases
+from replication.suite.request import Request
 from tests.support.harness.small_suite import invoke
 from tests.support.harness.suites import part_of_suite, plan_suite
 

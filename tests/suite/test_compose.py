@@ -59,11 +59,10 @@ def test_headline_table_and_chart_show_the_median_and_link_to_the_worse_run(fini
     assert headline.text == format_metric("write-outage", round(sum(outages.values()) / 2, -7))
     assert series_by_row([series], [("", "write-outage")]).rows[0][1] == headline
     chart = next(block for block in compose(results).blocks if isinstance(block, Chart))
-    main = series.figure("fault-failed-or-slow").number()
-    shares = [run.side.windows[1].failed_or_slow_share for run in series.runs]
-    assert main.text == f"{50 * sum(shares):.0f} %"
-    assert chart.data.rows[0][1][0][0] == main
-    assert re.search(r'"bar-value"><a href="(.*?)">(.*?)<', chart.html).groups() == (
+    main = series.figure("slow-writes").number()
+    assert float(main.text) == sum(run.side.impact.writes.slow.count for run in series.runs) / 2
+    assert chart.data.rows[1][1][0][0] == main
+    assert re.findall(r'"bar-value"><a href="(.*?)">(.*?)<', chart.html)[1] == (
         main.href,
         main.text,
     )
@@ -146,10 +145,10 @@ def test_the_page_is_complete_without_the_folders_of_its_runs(finished):
 def test_the_markdown_has_no_links_or_markup_and_aligns_its_numbers(finished):
     results = read_results(finished[1])
     markdown = (finished[1] / "report.md").read_text()
-    assert results.series["crash.leader"].figure("fault-failed-or-slow").text in markdown
+    assert results.series["crash.leader"].figure("slow-writes").text in markdown
     assert not re.search(r"\]\(|(?<!\\)<|\*not bold\*", markdown)
     rows = re.search(r"(\|.*\n)+", markdown.partition("## Failover")[2])[0].splitlines()
-    assert (len(rows), len({*map(len, rows)})) == (4, 1)
+    assert (len(rows), len({*map(len, rows)})) == (6, 1)
 
 
 @pytest.mark.long
@@ -157,8 +156,8 @@ def test_the_terminal_has_the_table_of_every_section_if_there_is_no_figure(finis
     results = read_results(finished[1])
     results.suite = results.suite.model_copy(update={"section": results.suite.section * 9})
     AnswerPrinter(results, Console(width=80)).print_answer(finished[1])
-    value = results.series["crash.leader"].figure("fault-failed-or-slow").text
-    assert capsys.readouterr().out.count(value) == 9
+    value = results.series["crash.leader"].figure("slow-writes").text
+    assert len(re.findall(rf"Raft: slow +{value}", capsys.readouterr().out)) == 9
 
 
 def test_a_conclusion_is_printed_only_if_it_held_in_every_run(finished):
@@ -222,8 +221,8 @@ def test_a_run_with_a_failover_has_its_own_failover_report(finished):
     assert not (crashed / "conflicts.html").exists()
 
 
-# The aim is 40. The cost of compare-and-set and the table of two clients don't fit into that.
-SUMMARY_LINES_MAX = {"quick": 41, "failover": 48, "conflicts": 40}
+# The failover report has a table of writes and one of reads, each with five faults.
+SUMMARY_LINES_MAX = {"quick": 41, "failover": 82, "conflicts": 40}
 
 
 @pytest.mark.extended
@@ -236,13 +235,9 @@ def test_the_conclusions_of_a_shipped_suite_hold_with_another_seed(name, tmp_pat
     conclusions = {each.topic: each for each in reversed(results.suite.conclusion)}
     statements = [s for c in conclusions.values() for s in (c, *c.clause)]
     statements += (s for section in results.suite.section for s in section.finding[:1])
-    # This clause is for quorums that a crash breaks; test_quick.py has both of its outcomes.
-    statements = [s for s in statements if "crash.leaderless.unserved-writes > 0" not in s.when]
-    # These clauses qualify "no data loss" in the runs that had such a loss.
-    losses = ("leader.lost-updates", "majority.lost-updates", "one.lost-writes")
-    if name == "failover":
-        caveats = [[f"partition.{loss} > 0"] for loss in losses]
-        statements = [s for s in statements if s.when not in caveats]
+    # These clauses are for other systems and quorums; test_quick.py has both outcomes of one.
+    harms = "crash.leaderless.unserved-", "partition.leader.lost-writes"
+    statements = [s for s in statements if not (s.when[0].startswith(harms) and ">" in s.when[0])]
     # One run cannot decide a comparison, so it may not be printed. But it must be true in that run.
     for statement in statements:
         for evaluation in statement_trial(statement, results).evaluations:

@@ -6,8 +6,9 @@ from replication import api
 from replication.errors import ConfigError
 from replication.plan.model import Route
 from replication.report.documents.model import plain_text
-from replication.suite.cases import Request, plan_cases
 from replication.suite.charts import grid_rows, plain_label
+from replication.suite.planning import plan_cases
+from replication.suite.request import Request
 from replication.suite.schema import ChartTable
 from replication.suite.setup import describe_setup
 from replication.suite.text_grid import text_grid
@@ -36,11 +37,17 @@ def one_row(*case_ids):
 def test_all_cells_of_a_row_update_in_the_same_way(systems):
     cases = {case.id: case for case in plan_suite(part_of_suite("quick", ["writers"]), **systems)}
     methods = []
-    for row in shipped_suite("quick").figure.row:
+    suite = shipped_suite("quick")
+    for row in (*suite.figure.row, *suite.section[-1].chart[0].row):
         if row.of and row.of[0] in cases:
             assert not any(cases[case_id].generic for case_id in row.of)
             methods.append({setup_of(cases[case_id])["update"] for case_id in row.of})
-    assert methods == [{"plain put"}, {"compare-and-set"}, {"compare-and-set"}]
+    assert methods == [
+        {"plain put"},
+        {"compare-and-set"},
+        *[{"plain put"}] * 2,
+        *[{"compare-and-set"}] * 2,
+    ]
 
 
 def test_compare_and_set_loses_nothing_and_its_refusals_have_their_own_line(tmp_path):

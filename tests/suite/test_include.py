@@ -3,9 +3,10 @@
 import pytest
 
 from replication.errors import ConfigError
-from replication.suite.cases import Request, plan_cases
 from replication.suite.inputs import changed_inputs, digest_inputs
 from replication.suite.load import load_suite
+from replication.suite.planning import plan_cases
+from replication.suite.request import Request
 from tests.support.harness.small_suite import SUITE
 from tests.support.harness.suites import plan_suite
 

@@ -9,8 +9,9 @@ from replication.batch.digests import backend_digests
 from replication.plan.load import load_scenario
 from replication.protocol import Family
 from replication.suite import inputs
-from replication.suite.cases import Case, Request
+from replication.suite.cases import Case
 from replication.suite.execute import Execution
+from replication.suite.request import Request
 from replication.suite.results import read_results
 from tests.support.harness.small_suite import SCENARIO, invoke
 

@@ -3,9 +3,11 @@
 import pytest
 
 from replication.errors import ConfigError
-from replication.suite.cases import REPEATS, Request, plan_cases
+from replication.suite.cases import REPEATS
 from replication.suite.charts import grid_rows, plain_label
 from replication.suite.load import load_suite
+from replication.suite.planning import plan_cases
+from replication.suite.request import Request
 from replication.suite.results import start_results
 
 SUITE = """

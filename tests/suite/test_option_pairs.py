@@ -9,12 +9,13 @@ import pytest
 
 from replication.checker.findings import Verdict
 from replication.report.documents.model import plain_text
-from replication.suite.cases import Request, plan_cases
 from replication.suite.charts import plan_grid
-from replication.suite.compose import compose, compose_markdown
+from replication.suite.compose import compose, compose_markdown, conclusion_paragraphs
 from replication.suite.execute import Execution
+from replication.suite.impact_rows import table_rows
+from replication.suite.planning import plan_cases
+from replication.suite.request import Request
 from replication.suite.results import start_results
-from replication.suite.text import conclusion_lines
 from tests.support.harness.small_suite import findings_only
 from tests.support.harness.suites import shipped_suite
 
@@ -29,7 +30,7 @@ DEFAULT_REGIONS = ["us-east", "us-west", "eu-west"]
 NODE_COUNTS = 3, 5
 # These experiments take most of the time. They are planned, but not run.
 NOT_RUN = {"load", "half", "recovery", "severity", "slowed", "removal", "counter"}
-ISOLATING = {"partition", "isolated", "return", "cart"}  # their titles say "one node"
+ISOLATING = {"partition", "isolation", "isolated", "return", "cart"}  # their titles say "one node"
 
 
 @dataclass(frozen=True)
@@ -79,6 +80,11 @@ def test_a_report_agrees_with_its_runs(name, options, tmp_path):
     for chart in (suite.figure, *(chart for section in suite.section for chart in section.chart)):
         if chart.kind == "grid":
             check_grid(plan_grid(chart, results), options)
+        elif chart.is_impact:
+            rows = table_rows(chart, results)
+            assert len(rows) == len({(row.heading, row.label) for row in rows})
+            for row in rows:
+                check_quorums(row.label, row.series, options)
         else:
             names = [series.name for series in results.select(chart.of) if series.runs]
             assert len(names) == len({*names})
@@ -132,7 +138,7 @@ def check_experiments(results, options):
                 assert len(side.faults[0].nodes) > options.nodes / 2
             elif experiment in ISOLATING:
                 assert len(side.faults[0].nodes) == 1, case_id
-            if results.suite.title == "Failover report" and "follower" in series.label:
+            if results.suite.title == "Failover report" and series.label.startswith("follower"):
                 assert "a follower" in side.faults[0].words, case_id
 
 
@@ -160,7 +166,7 @@ def lost_writes(all_series):
 
 
 def check_losses(results):
-    sentences = [plain_text(line) for line in conclusion_lines(results)]
+    sentences = [plain_text(each.line) for each in conclusion_paragraphs(results)]
     shown = results.select(results.suite.figure.selectors)
 
     def is_printed(words):
@@ -170,14 +176,10 @@ def check_losses(results):
         figures = (series.figure("lost-elements") for series in results.select([*case_ids]))
         return sum(figure.shown.value for figure in figures if figure)
 
-    if is_printed("lost no acknowledged write"):
-        faults = results.select(["crash", "pause", "slow", "partition"])
-        assert lost_writes(series for series in faults if series.family == "leader") == 0
-    if is_printed("(RPO) was zero"):
-        assert lost_writes(shown) == 0
+    if is_printed("had no stale read and lost no write"):
+        assert lost_writes(results.select(["partition.leader"])) == 0
     if results.suite.title == "Failover report":
-        for series in results.select(["partition.leader", "partition.majority"]):
-            assert is_printed(f"occurred on {series.system}") is (lost_writes([series]) > 0)
+        assert is_printed("lost acknowledged writes") is (lost_writes(shown) > 0)
     if results.suite.title == "Conflict report":
         assert is_printed("Overwriting loses") is (lost_items("writers.put") > 0)
         if is_printed("Compare-and-set lost no item"):

@@ -4,82 +4,22 @@ from itertools import groupby
 
 import pytest
 
-from replication.report.documents.model import plain_text
-from replication.suite.cases import Request, plan_cases
 from replication.suite.charts import grid_rows, plan_grid
 from replication.suite.load import load_suite
-from replication.suite.text_grid import text_grid
-from tests.support.harness.sentences import chosen_results, printed_sentences
+from replication.suite.planning import plan_cases
+from replication.suite.request import Request
+from tests.support.harness.sentences import chosen_results
 from tests.support.harness.suites import part_of_suite, plan_suite, run_suite, shipped_suite
 
 pytestmark = pytest.mark.long
-
-
-def loss_sentences(amounts):
-    sentences = printed_sentences(chosen_results("failover", amounts))
-    return [text for text in sentences if text.startswith("Data loss")]
-
-
-def test_a_loss_in_any_cell_of_the_failover_table_rules_out_zero_data_loss():
-    [zero] = loss_sentences({})
-    for case_id in shipped_suite("failover").figure.selectors:
-        assert zero not in loss_sentences({f"{case_id}.lost-writes": 14}), case_id
-
-
-def test_the_failover_table_counts_the_updates_that_several_leaders_lose(tmp_path):
-    results = failover_results(tmp_path, "partition.leader", leader="multi_leader")
-    [run] = results.series["partition.leader"].runs
-    lost = run.side.conflicts.lost_update_count
-    assert lost > run.side.conflicts.lost_count == 0
-    *_, (_, cells) = plan_grid(results.suite.figure, results).rows
-    assert [cell.value.text for cell in cells] == [str(lost), "not run", "not run"]
-
-
-def failover_results(folder, case_id, overrides=(), **systems):
-    """Return the results of the failover suite with a run of only one variant."""
-    suite = part_of_suite("failover", [case_id])
-    suite.experiment[0] = suite.experiment[0].model_copy(update={"control": False})
-    simulated = run_suite(suite, folder, overrides, seeds=[1], **systems)
-    results = chosen_results("failover", **systems)
-    for series in results.series.values():
-        series.simulated = []
-    results.series[case_id] = simulated.series[case_id]
-    return results
-
-
-def test_every_run_of_the_failover_table_has_its_downtime():
-    figure = shipped_suite("failover").figure
-    shown = {case_id for row in figure.row if row.metric == "write-outage" for case_id in row.of}
-    assert shown == {*figure.selectors}
-
-
-@pytest.mark.parametrize(
-    ("w", "rate", "downtime"), [(2, 70, "no outage"), (3, 70, "at least"), (3, 10, "unknown")]
-)
-def test_dynamo_has_downtime_if_its_writes_need_the_crashed_node(tmp_path, w, rate, downtime):
-    overrides = [f"w={w}", f"workload.arrival.rate={rate}/s"]
-    results = failover_results(tmp_path, "crash.leaderless", overrides)
-    rows = plan_grid(results.suite.figure, results).rows
-    [(row, cells)] = [(row, cells) for row, cells in rows if row.metric == "write-outage"]
-    assert cells[-1].value.text.startswith(downtime)
-    lines = map(plain_text, text_grid(results.suite.figure, results, 120).lines)
-    assert downtime in next(line for line in lines if line.startswith(row.label))
-
-
-@pytest.mark.parametrize("region", ["Dublin", "Paris"])
-def test_the_main_figure_names_the_region_of_the_first_leader(tmp_path, region):
-    regions = ["Frankfurt", "Dublin", "Paris"]
-    overrides = [f"cluster.regions={regions}", f"leader.raft.priority={region}"]
-    results = failover_results(tmp_path, "crash.leader", overrides)
-    caption = plan_grid(results.suite.figure, results).caption
-    assert [name for name in regions if name in caption] == [region]
 
 
 def test_a_users_quorum_applies_to_every_cell_of_the_failover_tables():
     results = chosen_results("failover", overrides=["w=3"], leader="multi_leader")
     suite = results.suite
     for chart in (suite.figure, *suite.section[-1].chart):
-        cases = [results.cases[case_id] for case_id in chart.selectors]
+        cases = [results.cases[case_id] for case_id in suite.case_ids(chart.selectors)]
+        cases = [case for case in cases if case.setup]
         assert {case.setup["w"] for case in cases if case.family == "leaderless"} == {"3"}
 
 

@@ -7,9 +7,9 @@ from random import Random
 import pytest
 
 from replication.report.documents.formats import TIMES_SIGN
-from replication.suite.cases import Request
 from replication.suite.charts import metrics_shown
 from replication.suite.references import parse_condition
+from replication.suite.request import Request
 from replication.suite.results import start_results
 from replication.suite.sections import select_sections
 from tests.support import published

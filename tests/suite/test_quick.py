@@ -6,14 +6,16 @@ import pytest
 
 from replication.batch.capacity import UTILISATION_MAX, Resources
 from replication.cli import suites
+from replication.plan.outline import fault_schedule
 from replication.suite import execute
-from replication.suite.cases import Request, plan_cases
 from replication.suite.charts import grid_columns, grid_rows
+from replication.suite.planning import plan_cases
+from replication.suite.request import Request
 from replication.suite.results import start_results
 from tests.support import published
 from tests.support.harness.sentences import chosen_results, printed_sentences
 from tests.support.harness.small_suite import invoke
-from tests.support.harness.suites import part_of_suite, run_suite, shipped_suite
+from tests.support.harness.suites import part_of_suite, plan_suite, run_suite, shipped_suite
 
 pytestmark = pytest.mark.long
 REGIONS = 'cluster.regions=["Tokyo","Seoul","Singapore"]'
@@ -26,25 +28,37 @@ def headings(results):
 def test_every_cell_has_a_run_with_the_settings_that_its_column_names():
     results = chosen_results("quick")
     assert headings(results) == [
-        ("Raft", "ordered writes"),
-        ("Dynamo W=R=2", "last-write-wins"),
-        ("Dynamo W=R=1", "last-write-wins"),
+        ("Raft", "3 copies"),
+        ("Dynamo W=R=2", "3 copies"),
+        ("Dynamo W=R=1", "3 copies"),
     ]
     for row in results.suite.figure.row:
-        if row.covers_column:
-            continue
-        for case_id, (title, note) in zip(row.of, headings(results), strict=True):
+        for case_id, (title, _) in zip(row.of, headings(results), strict=True):
             if not case_id:
-                assert (title, row.label) == ("Raft", "… with siblings")
+                assert (title, row.label.partition(":")[0]) == ("Raft", "Siblings")
                 continue
             setup = results.cases[case_id].setup
             assert title == f"{setup['system']} {setup['quorums']}".strip(), case_id
-            assert row.other_setup or setup["conflicts"] == note, case_id
+
+
+def test_the_table_has_few_rows_under_three_topics_and_names_its_faults_as_a_run_does():
+    results = chosen_results("quick")
+    rows = [row for _, row in grid_rows(results.suite.figure, results)]
+    assert len(rows) == 16
+    topics = dict.fromkeys(row.group.partition(":")[0] for row in rows)
+    assert [*topics] == ["Latency", "Faults", "Conflicts"]
+    failed, slow = (
+        [r.label for r in rows if r.metric == f"{h}-writes"] for h in ("unserved", "slow")
+    )
+    assert failed == slow
+    for label, case in zip(failed, ("crash", "pause", "slow", "partition"), strict=True):
+        [planned] = plan_suite(part_of_suite("quick", [f"{case}.leader"]))[:1]
+        assert label.lower().startswith(fault_schedule(planned.scenario.plan)[0].label)
 
 
 def test_the_headings_follow_the_settings_and_no_sentence_is_about_majorities():
     results = chosen_results("quick", default=1, overrides=["w=1", "r=1", "versions=dvv"])
-    assert headings(results)[1] == ("Dynamo W=R=1", "siblings")
+    assert headings(results)[1] == ("Dynamo W=R=1", "3 copies")
     assert not any("majorit" in sentence for sentence in printed_sentences(results))
 
 
@@ -64,16 +78,16 @@ def test_a_crash_without_an_outage_is_stated_with_its_failed_writes(w, has_failu
     runs = run_suite(suite, tmp_path, overrides, [1]).series["crash.leaderless"]
     results = chosen_results("quick", overrides=overrides)
     results.series["crash.leaderless"] = runs
-    [sentence] = [text for text in printed_sentences(results) if "no failover" in text]
+    [sentence] = [text for text in printed_sentences(results) if "no election" in text]
     failed = round(runs.figure("unserved-writes").shown.value)
-    assert (f"But {failed} of 69 writes failed." in sentence) is has_failures
-    assert ("No write failed." in sentence) is not has_failures
+    assert (f"{failed} of 69 writes failed" in sentence) is has_failures
+    assert ("No write failed" in sentence) is not has_failures
 
 
 def test_the_labels_and_notes_name_the_regions_that_ran():
     results = chosen_results("quick", overrides=[REGIONS])
     labels = [row.label for _, row in grid_rows(results.suite.figure, results)]
-    assert labels[:2] == ["3 regions: write from Tokyo", "3 regions: write from Singapore"]
+    assert labels[1:4] == [f"Clients in {region}" for region in ("Tokyo", "Seoul", "Singapore")]
     text = " ".join([*labels, *printed_sentences(results)])
     assert "Seoul" in text
     assert not any(word in text for word in ("us-east", "eu-west", "data centre"))

@@ -15,8 +15,8 @@ from replication.report.documents.model import Chart, Table, plain_text
 from replication.report.documents.series import Run
 from replication.report.documents.terminal import blocks_to_text
 from replication.report.pages.catch_up import CATCH_UP_COLUMNS
-from replication.suite.cases import Request
 from replication.suite.compose import section_blocks
+from replication.suite.request import Request
 from replication.suite.results import start_results
 from replication.suite.terminal import answer_blocks
 from replication.suite.text import statement_trial

@@ -4,10 +4,13 @@ import pytest
 
 from replication.errors import ConfigError
 from replication.report.documents.model import plain_text
-from replication.suite.cases import NEEDS_SEEDS, Request, choose_seeds, plan_cases
+from replication.suite.cases import NEEDS_SEEDS
 from replication.suite.load import load_suite
+from replication.suite.planning import plan_cases
+from replication.suite.request import Request
 from replication.suite.results import read_results, start_results
 from replication.suite.schema import ExperimentTable, Suite
+from replication.suite.seeds import choose_seeds
 from replication.suite.text import fill_text
 from tests.support.harness.small_suite import SUITE
 

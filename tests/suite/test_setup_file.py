@@ -8,15 +8,17 @@ import pytest
 from replication.batch.options import RunOptions
 from replication.errors import ConfigError
 from replication.report.documents.model import plain_text
-from replication.suite.cases import plan_cases
 from replication.suite.charts import grid_title
+from replication.suite.execute import _simulation_work
 from replication.suite.inputs import changed_inputs
 from replication.suite.load import load_suite
 from replication.suite.pipeline import make_request
+from replication.suite.planning import plan_cases
 from replication.suite.results import read_results, start_results
+from replication.suite.schema import ChartTable
 from replication.suite.setup_text import setup_paragraphs
 from tests.support.harness.small_suite import invoke
-from tests.support.harness.suites import part_of_suite, shipped_suite
+from tests.support.harness.suites import part_of_suite
 
 TICKETS = """
 run = { duration = "20s", operation_timeout = "2s" }
@@ -129,6 +131,7 @@ def test_the_conflict_report_keeps_its_sets_and_gets_majorities_of_n(tmp_path):
     assert cases["cart.siblings-w2"].label == "siblings, N=7, W=R=4"
     assert len(cases["cart.siblings-w2"].choices) == 7
     assert results.cases["writers.put"].replaced == {
+        "workload.arrival.rate": '"50/s"',
         "workload.mix": "",
         "workload.keys.count": "5",
         "workload.keys.pick": '"uniform"',
@@ -147,18 +150,22 @@ def test_labels_have_the_quorums_that_the_requests_use(tmp_path):
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("text", "thresholds"),
-    [(TICKETS, "over 150 ms (partition: 300 ms) "), ('run.slow_request = "80ms"', "over 80 ms d")],
+    [(TICKETS, "150 ms (partition: 300 ms)"), ('run.slow_request = "80ms"', "80 ms")],
 )
 def test_a_title_has_the_threshold_of_every_row(tmp_path, text, thresholds):
     results, _ = planned(tmp_path, text, "failover", ["crash.leaderless", "partition.majority"])
-    assert thresholds in grid_title(shipped_suite("failover").figure, results)
+    chart = ChartTable(kind="grid", title="{setup.slow-request}", of=["crash", "partition"])
+    assert grid_title(chart, results) == thresholds
 
 
 @pytest.mark.long
-def test_a_rate_in_the_file_leaves_a_slow_failover_stretched(tmp_path):
+@pytest.mark.parametrize("name", ["quick", "failover"])
+def test_a_slow_failover_lengthens_the_fault_of_both_sides_and_keeps_the_rate(tmp_path, name):
     text = 'cluster.leader = "like:rds"\nworkload.arrival.rate = "64/s"'
-    _, cases = planned(tmp_path, text, "failover", ["crash.leader"])
-    assert cases["crash.leader"].scenario.plan.stretch > 1
+    _, cases = planned(tmp_path, text, name, ["crash.leader", "crash.leaderless"])
+    for plan in (case.scenario.plan for case in cases.values()):
+        [fault] = plan.faults
+        assert (fault.until_ns - fault.at_ns, plan.workload.arrival.rate_per_s) == (85 * 10**9, 64)
 
 
 @pytest.mark.long
@@ -193,3 +200,19 @@ def test_the_command_reproduces_the_report_which_outlives_the_file(tmp_path, mon
     outputs = [first.output, again.stderr, invoke("report", folder).output]
     for text in [*outputs, (folder / "report.html").read_text()]:
         assert text.count("7 nodes in London") == text.count("its faults") == 1
+
+
+@pytest.mark.long
+def test_stress_tests_keep_their_rate_and_the_estimate_counts_requests(tmp_path):
+    text = 'workload = { arrival = { rate = "3000/s" }, keys = { count = 50000 } }'
+    results, cases = planned(
+        tmp_path, text, "conflicts", ["yours.leader", "writers.put", "cart.put"]
+    )
+    setups = [results.cases[case_id].setup for case_id in cases]
+    assert [(each["rate"], each["keys"]) for each in setups] == [
+        ("3,000", "50,000"),
+        ("50", "5"),
+        ("50", "10"),
+    ]
+    busy, hot, _ = (_simulation_work(case) for case in cases.values())
+    assert busy > 10 * hot

@@ -9,17 +9,19 @@ from replication.analysis.metrics.lookup import metric_value
 from replication.cli import suites
 from replication.plan.redundancy import redundancy
 from replication.report.documents.model import plain_text
-from replication.suite.cases import NEEDS_SEEDS, Request, plan_cases
+from replication.suite.cases import NEEDS_SEEDS
 from replication.suite.charts import plan_grid
 from replication.suite.claims import Outcome, claims_about_the_systems, judge_claim
 from replication.suite.overrides import unused_override_notes
+from replication.suite.planning import plan_cases
 from replication.suite.references import parse_condition
+from replication.suite.request import Request
 from replication.suite.results import start_results
 from replication.suite.schema import ChartTable
 from replication.suite.setup import describe_setup
 from replication.suite.text_grid import text_grid
 from tests.support.harness.small_suite import invoke
-from tests.support.harness.suites import part_of_suite, plan_suite, run_suite, shipped_suite
+from tests.support.harness.suites import needed, part_of_suite, plan_suite, run_suite, shipped_suite
 from tests.support.notes import note_texts
 from tests.support.published import read_stored, render_pages
 
@@ -55,7 +57,7 @@ OTHER_VERDICT = {
 
 @cache
 def planned_cases(name):
-    return plan_suite(shipped_suite(name))
+    return needed(plan_suite(shipped_suite(name)))
 
 
 @pytest.fixture
@@ -69,9 +71,9 @@ def claims():
 @pytest.mark.parametrize("name", ["quick", "comparison", "failover", "conflicts"])
 def test_compare_measures_the_main_tables_and_simulates_no_measured_variant(name):
     suite = shipped_suite(name)
-    cases = plan_cases(suite, Request("", True, {}))
-    shown = {case_id for chart in suite.main_charts for case_id in chart.selectors}
-    assert shown <= {case.id for case in cases if case.measure}
+    cases = needed(plan_cases(suite, Request("", True, {})))
+    shown = suite.case_ids([name for chart in suite.main_charts for name in chart.selectors])
+    assert [case.id for case in cases if case.id in shown and not case.measure] == []
     assert [case.id for case in cases if case.is_simulated_baseline] == []
 
 
@@ -84,14 +86,14 @@ def test_every_leaderless_variant_has_a_counterpart_with_the_same_copies_and_cli
     for experiment in suite.experiment:
         setups = {"leader": set(), "leaderless": set()}
         tolerated = {"leader": set(), "leaderless": set()}
-        for case in map(cases.get, suite.case_ids([experiment.name])):
+        for case in filter(None, map(cases.get, suite.case_ids([experiment.name]))):
             plan = case.scenario.plan
             found = redundancy(plan, case.family)
             clients = tuple((client.name, client.home) for client in plan.clients)
             setups[case.family].add((found.nodes, found.copies, clients, plan.cpu_share))
             tolerated[case.family].add(found.failures)
-        if not setups["leader"]:  # it compares leaderless setups with each other
-            assert experiment.name in ("limits", "five", "repair")
+        if not setups["leader"]:  # it compares leaderless setups, or needs a user's setup
+            assert experiment.name in ("limits", "five", "repair", "region", "yours")
             continue
         assert setups["leaderless"] <= setups["leader"], experiment.name
         assert tolerated["leader"] & tolerated["leaderless"]
@@ -110,8 +112,8 @@ def test_the_refusal_of_five_copies_suggests_what_gives_every_variant_five(monke
 
     monkeypatch.setattr(suites, "execute_suite", plan_only)
     assert invoke(*command, *refused.stderr.partition("add")[2].split()).exit_code == 0
-    assert len(planned) == sum(len(e.variants) for e in shipped_suite("conflicts").experiment)
-    for case in planned:
+    assert len(needed(planned)) == len(planned_cases("conflicts"))
+    for case in needed(planned):
         assert redundancy(case.scenario.plan, case.family).copies == 5, case.id
         assert not any(note_texts(each.plan.notes, "partition-sides") for each in case.choices)
 

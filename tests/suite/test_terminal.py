@@ -14,14 +14,15 @@ from replication.protocol import Family
 from replication.report.documents.model import Span, plain_text
 from replication.report.documents.tables import metric_label
 from replication.runner.execute import Progress, Stage
-from replication.suite.cases import Request
 from replication.suite.charts import draw_chart, metrics_shown, plan_grid
 from replication.suite.execute import SuiteProgress
-from replication.suite.results import Results, StoredCase, read_results
+from replication.suite.impact_tables import PENDING
+from replication.suite.request import Request
+from replication.suite.results import read_results, start_results
 from replication.suite.schema import ChartTable, SectionTable
 from replication.suite.terminal import AnswerPrinter
-from replication.suite.text_grid import NO_VALUE, PENDING, text_grid
-from tests.support.harness.suites import shipped_suite
+from replication.suite.text_grid import NO_VALUE, text_grid
+from tests.support.harness.suites import plan_suite, shipped_suite
 
 BOTH = ["crash.leader", "crash.w2"]
 FIGURE = ChartTable(
@@ -154,17 +155,20 @@ def test_sections_without_runs_are_one_line_before_the_path(results):
     assert text.count("Aa") == 1
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["quick", "comparison", "failover", "conflicts"])
-def test_a_built_in_table_fits_80_by_24_with_three_clusters(name):
-    suite, titles = shipped_suite(name), {"leader": "Raft", "leaderless": "Dynamo"}
-    cases = {
-        f"{experiment.name}.{v.name}": StoredCase(v.side, titles[v.side], v.label, False, "")
-        for experiment in suite.experiment
-        for v in experiment.variants
-    }
-    grid = text_grid(suite.figure, Results(suite, Request("", True, {}), cases), 80, {*cases})
+def test_80_by_24_has_the_headings_and_the_first_pending_row_of_a_built_in_table(name):
+    suite = shipped_suite(name)
+    results = start_results(suite, Request("", True, {}), plan_suite(suite))
+    last = [case for case in suite.case_ids(suite.figure.selectors) if results.cases[case].setup][
+        -1
+    ]
+    grid = text_grid(suite.figure, results, 80, {last})
     assert max(len(plain_text(line)) for line in grid.lines) <= 80
-    assert len(grid.compact) + 3 + 1 < 24
+    lines = grid.excerpt(24 - 5)
+    assert len(lines) <= 19
+    assert all(heading in lines for heading in grid.compact[: grid.heading_count])
+    assert any(PENDING in plain_text(line) for line in lines)
 
 
 @pytest.mark.parametrize("width", [50, 80])

@@ -50,7 +50,7 @@ WIDTH = 80  # of the terminal
 PUBLISH = "uv run replication compare {} && uv run python -m tests.support.published runs/latest"
 # For each suite whose output a page shows: the page, and the paragraphs of each of its parts.
 REPORT_PARTS = {
-    "failover": ("failover-and-recovery.md", {"failover": 2, "clients": 1, "recovery": 1}),
+    "failover": ("failover-and-recovery.md", {"failover": 4, "recovery": 1}),
     "conflicts": ("conflicts-and-lost-data.md", {"conflicts": 2}),
     "capacity": ("throughput.md", {"capacity": 2}),
 }

@@ -129,7 +129,7 @@ CHOICES = (
         label="disruption per client if the leader or a Dynamo node crashes",
         metric="fault-client-downtime",
         cases=("crash.leader", "crash.leaderless"),
-        command=COMPARISON,
+        command=f"{COMPARISON} --section Failover",
         when=("{dynamo} < 0.5 * {raft}",),
     ),
     Choice(

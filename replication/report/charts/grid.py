@@ -212,17 +212,17 @@ def value_cells(columns: Sequence[Column], row: Row, rows: Sequence[Row]) -> Ite
             value, number = figure.shown.value, figure.number()
             interval, worst = figure.estimate.spread, figure.worst
             if _is_share(column.metric):
-                number = replace(number, text=_whole_percent(value))
+                number = replace(number, text=whole_percent(value))
                 if worst is None:
                     shares = figure.independent_values
-                    interval = estimate(shares, lambda share, _: _whole_percent(share)).spread
+                    interval = estimate(shares, lambda share, _: whole_percent(share)).spread
             elif row.metric:
                 text = figure.text + figure.denominator(with_noun=False)
                 number = replace(number, text=text, style="strong")
             if failed := _failed_requests(series, column.metric):
                 number = replace(number, text=figure.text)
             control = notable_control(series, column.metric)
-            note = f"{_whole_percent(control.median.value)} without the fault" if control else ""
+            note = f"{whole_percent(control.median.value)} without the fault" if control else ""
             if has_intervals and len(figure.samples) < SAMPLES_MIN and not figure.frequency:
                 interval = pluralize(len(figure.samples), "run")
             yield GridCell(
@@ -312,7 +312,7 @@ def _is_share(metric: str) -> bool:
     return not metric.startswith(RATIO) and metric_unit(base_metric(metric)) is Unit.SHARE
 
 
-def _whole_percent(share: float) -> str:
+def whole_percent(share: float) -> str:
     """Round a share, but never to 0 % or 100 %."""
     if 0 < share < 0.005:
         return "< 1 %"
@@ -346,9 +346,11 @@ def grid_chart(grid: Grid) -> Chart:
                 drawn += [run.side for run in series.runs]
     if drawn:
         html += request_legend(drawn)
+    names, sizes = zip(*grid.column_groups, strict=True)
+    groups = names if all(names) and len({*sizes}) == 1 and min(sizes) > 1 else ()
     heads = []
     for column in grid.columns:
-        head = f"{column.group}: {column.title}" if column.group else column.title
+        head = f"{column.group}: {column.title}" if column.group and not groups else column.title
         heads.append(f"{head}, {column.note}" if column.note else head)
     rows: list[list[Cell]] = []
     for group, members in groupby(grid.rows, key=lambda row: row[0].group):
@@ -356,4 +358,5 @@ def grid_chart(grid: Grid) -> Chart:
         for row, cells in members:
             values = ([[cell.value, *_notes(cell)]] for cell in cells)
             rows.append([", ".join(filter(None, [row.label, row.note])), *values])
-    return Chart(grid.title, html, Table(["", *heads], rows, content="numbers"), grid.caption)
+    data = Table(["", *heads], rows, content="numbers", groups=groups)
+    return Chart(grid.title, html, data, grid.caption)

@@ -109,6 +109,8 @@ class Table:
     content: Literal["prose", "numbers", "records", "verdicts"] = "prose"
     groups: Sequence[str] = ()  # headings above equally many of the columns after the first
     is_unwrapped: bool = False  # each value stays on one line; columns that don't fit follow below
+    has_row_groups: bool = False  # likewise; and a row without values is a heading
+    narrower: "Table | None" = None  # the same with shorter values, for a terminal without room
 
     @property
     def group_size(self) -> int:

@@ -6,6 +6,7 @@ interpreted as markup.
 
 from collections.abc import Iterable, Sequence
 from io import StringIO
+from itertools import chain
 
 import rich.table
 import rich.text
@@ -36,6 +37,7 @@ from replication.report.documents.model import (
     plain_text,
     spans_of,
 )
+from replication.report.documents.row_groups import lay_out_row_groups
 from replication.report.documents.unwrapped_columns import lay_out_unwrapped
 from replication.wording.amounts import DASH
 
@@ -49,7 +51,7 @@ _STYLES = {"strong": "bold", "note": "dim", "held": "green", "failed": "red", "u
 _JOINER = "\ue000"
 _ASCII = str.maketrans(
     {"✔": "+", "✘": "x", "○": "o", "µ": "u", "…": "...", DASH: "-", TIMES_SIGN: "x"}
-    | {"≥": ">"}
+    | {"≥": ">", "≤": "<"}
     | dict(zip(BARS, "_.:-=+*#", strict=True))
 )
 
@@ -161,7 +163,10 @@ def _print_table(console: Console, table: Table) -> None:
     width = min(console.width, WIDTH_MAX)
     console.print()
     _print_wrapped(console, Span(table.title, "strong"))
-    if table.groups or table.is_unwrapped:
+    if table.has_row_groups:
+        for line in chain(*lay_out_row_groups(table, width)):
+            console.print(_styled(line), soft_wrap=True)
+    elif table.groups or table.is_unwrapped:
         lay_out = lay_out_groups if table.groups else lay_out_unwrapped
         for line in lay_out(table, width):
             console.print(_styled(line), soft_wrap=True)

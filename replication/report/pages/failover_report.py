@@ -14,6 +14,7 @@ from replication.report.documents.model import Block, Cell, Chart, Table
 from replication.report.documents.series import Series
 from replication.report.documents.tables import metric_label, series_by_column, source_note
 from replication.report.pages.failover_steps import observed_steps, successor
+from replication.report.pages.impact_table import OUTAGE_LABELS, WRONG_DATA
 from replication.wording.amounts import SECOND_NS, format_duration_ns
 
 # The step that ends each phase of a failover, and the name of the phase.
@@ -26,19 +27,21 @@ _PHASES: dict[str, str] = {
 }
 _FIRST_PHASES = _PHASES | {StepName.ELECTED: "Failure detection and leader election"}
 _MARGIN = 1.15  # the timeline goes on after the last phase
-MAIN_METRIC = "fault-failed-or-slow"
-LOSS_METRIC = "lost-writes"
+_FAILED_WRITES = "unserved-writes"
+MAIN_METRICS = (_FAILED_WRITES, "slow-writes", "write-outage", "lost-writes", "lost-updates")
 # A row without a label has that of the catalogue, which may depend on the runs.
 CLIENT_METRICS = (
+    ("Failed writes", _FAILED_WRITES),
+    ("", "slow-writes"),
+    (OUTAGE_LABELS["write-outage"], "write-outage"),
+    ("Failed reads", "unserved-reads"),
+    ("", "slow-reads"),
+    (OUTAGE_LABELS["read-outage"], "read-outage"),
+    (WRONG_DATA["lost-writes"], "lost-writes"),
+    (WRONG_DATA["lost-updates"], "lost-updates"),
     ("", "baseline-failed-or-slow"),
-    ("", MAIN_METRIC),
-    ("… that were not served", "fault-failed"),
-    ("… that were only slow", "fault-slow"),
+    ("", "fault-failed-or-slow"),
     ("", "after-failed-or-slow"),
-    ("Longest write outage", "write-outage"),
-    ("Longest read outage", "read-outage"),
-    ("Acknowledged writes lost (RPO)", LOSS_METRIC),
-    ("", "lost-updates"),
     ("Writes acknowledged during the fault", "fault-writes-acknowledged"),
     ("Reads acknowledged during the fault", "fault-reads-acknowledged"),
     ("Requests that failed", "failed-operations"),
@@ -56,15 +59,17 @@ def failover_blocks(all_series: Sequence[Series]) -> Iterator[Block]:
     availability = []
     if any(series.runs[0].side.client_groups for series in all_series if series.runs):
         availability = metric_charts.availability_results(all_series)
+    writes = []
+    for series in all_series:
+        writes.append((f"{series.name}: failed", series, _FAILED_WRITES))
+        writes.append((f"{series.name}: slow", series, "slow-writes"))
     drawn = [
-        metric_charts.bar_chart(
-            metric_label(MAIN_METRIC, all_series), [(s.name, s, MAIN_METRIC) for s in all_series]
-        ),
+        metric_charts.bar_chart("Failed and slow writes", writes),
         phases_chart("", all_series),
         metric_charts.bar_chart(
             "Writes acknowledged during the fault, by the client's location", availability
         ),
-        series_timelines.writes_chart("Writes over time", all_series, MAIN_METRIC),
+        series_timelines.writes_chart("Writes over time", all_series, _FAILED_WRITES),
     ]
     yield from filter(None, drawn)
     rows = [(label or metric_label(name, all_series), name) for label, name in CLIENT_METRICS]

@@ -10,8 +10,9 @@ from replication.history.files import read_history
 from replication.report.documents.html import to_html
 from replication.report.documents.model import Document
 from replication.report.pages.hosts import describe_hosts, host_blocks
-from replication.suite.cases import Request, plan_cases
 from replication.suite.conditions import Truth, evaluate
+from replication.suite.planning import plan_cases
+from replication.suite.request import Request
 from replication.suite.results import read_results
 from tests.support.harness.small_suite import invoke, write_suite
 from tests.support.harness.suites import shipped_suite

@@ -5,7 +5,7 @@ from functools import cache
 
 from replication.analysis.analyse import analyse
 from replication.report.documents.series import Run
-from replication.suite.cases import Request
+from replication.suite.request import Request
 from replication.suite.results import Results, StoredCase
 from replication.suite.schema import Suite
 from tests.support.histories import Script

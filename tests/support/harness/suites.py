@@ -4,9 +4,11 @@ from dataclasses import replace
 from functools import cache
 
 from replication.plan.load import find_suite
-from replication.suite.cases import Request, plan_cases
+from replication.suite.cases import NEEDLESS
 from replication.suite.execute import Execution
 from replication.suite.load import load_suite
+from replication.suite.planning import plan_cases
+from replication.suite.request import Request
 from replication.suite.results import start_results
 from tests.support.harness.small_suite import findings_only
 
@@ -24,15 +26,22 @@ def part_of_suite(name, selectors):
     for experiment in suite.experiment:
         chosen = [v for v in experiment.variants if f"{experiment.name}.{v.name}" in wanted]
         names = {name for variant in chosen for name in (variant.name, variant.relative_to)}
+        names |= {variant.same_node_as for variant in chosen}
         if variants := [variant for variant in experiment.variants if variant.name in names]:
             experiments.append(experiment.model_copy(update={"variant": variants}))
-    no_report = {"section": [], "conclusion": [], "summary": None, "figure": None}
+    no_report = {"section": [], "conclusion": [], "summary": None}
+    no_report |= {"figure": None, "setup_figure": None}
     return suite.model_copy(update={"experiment": experiments, **no_report})
 
 
 def plan_suite(suite, overrides=(), **systems):
     """Return the cases of a suite as ``simulate`` plans them."""
     return plan_cases(suite, Request("", False, systems, overrides))
+
+
+def needed(cases):
+    """Return the cases without those that have nothing to show for their setup."""
+    return [case for case in cases if case.unavailable not in NEEDLESS]
 
 
 def run_suite(suite, folder, overrides=(), seeds=(), measure_only=False, **systems):

@@ -1,0 +1,74 @@
+"""Simulates the main table of a built-in suite, or some of its rows, for a user's setup file."""
+
+from dataclasses import replace
+
+from replication.batch.options import RunOptions
+from replication.report.documents.model import plain_text
+from replication.suite.charts import draw_charts
+from replication.suite.compose import conclusion_paragraphs
+from replication.suite.execute import Execution
+from replication.suite.fit import fit_suite
+from replication.suite.pipeline import make_request
+from replication.suite.planning import plan_cases
+from replication.suite.results import start_results
+from replication.suite.schema import SectionTable
+from replication.suite.sections import MAIN, cases_named_by, select_sections
+from tests.support.harness.small_suite import findings_only
+from tests.support.harness.suites import shipped_suite
+
+
+def plan_main_table(folder, name, text, seed=1):
+    """Return the results before the first run, and the cases, as with ``--section main``."""
+    (folder / "mine.toml").write_text(text, encoding="utf-8")
+    options = RunOptions(command="simulate", scenarios=[name, str(folder / "mine.toml")], seed=seed)
+    request = make_request(options)
+    suite = fit_suite(shipped_suite(name), request)
+    # Planning the other experiments would take seconds.
+    named = cases_named_by(SectionTable(chart=[suite.figure]), suite)
+    names = {case_id.partition(".")[0] for case_id in named}
+    experiments = [each for each in suite.experiment if each.name in names]
+    suite = suite.model_copy(update={"experiment": experiments, "section": []})
+    suite, cases = select_sections(suite, plan_cases(suite, request), [MAIN])
+    return start_results(suite, request, cases), cases
+
+
+def run_main_table(folder, name, text, only=None, *, controls=False, seed=1):
+    """Return the results and the cases. With ``only``, the other variants don't run."""
+    results, cases = plan_main_table(folder, name, text, seed)
+    wanted = results.cases if only is None else results.suite.case_ids(only)
+    for position, case in enumerate(cases):
+        if case.id not in wanted and case.runs:
+            results.set_unavailable(case.id, "the test omits it")
+            cases[position] = replace(case, simulate=False)
+        elif not controls:
+            cases[position] = replace(case, control=None)
+    execution = Execution(results, cases, folder)
+    with findings_only():
+        execution.run(1, lambda progress: None)
+    assert execution.errors == []
+    return results, {case.id: case for case in cases}
+
+
+def main_tables(results):
+    """Return each table of the figure as {(heading, label): {column: text}}."""
+    tables = []
+    for chart in draw_charts(results.suite.figure, results):
+        rows, heading = {}, ""
+        for label, *cells in chart.data.rows:
+            if any(cells):
+                rows[heading, label.text] = dict(zip(chart.data.columns[1:], cells, strict=True))
+            else:
+                heading = label.text
+        tables.append(rows)
+    return tables
+
+
+def count(cell):
+    """Return the number with which a cell begins."""
+    return int(cell.split()[0].replace(",", ""))
+
+
+def conclusions(results):
+    """Return the text of each conclusion, by its topic."""
+    lines = (paragraph.line for paragraph in conclusion_paragraphs(results))
+    return {topic.text: plain_text(rest) for topic, *rest in lines}

@@ -37,6 +37,21 @@ class CatchUp:
         self._backlog: _Backlog | None = None
         self._windows: defaultdict[int, SendWindow] = defaultdict(replica.create_window)
         self._numbers = count(1)
+        self._snapshot_source: int | None = None
+
+    def fetch_after_snapshot(self, source: int) -> None:
+        """Fetch only from ``source`` until it has no more: no other peer has kept what follows."""
+        self._snapshot_source = source
+        self.fetch_from(source)
+
+    def _choose_source(self, offered: int) -> int:
+        source = self._snapshot_source
+        if source is None:
+            return offered
+        if self._replica.peers.answers_fetches(source) and any(self._missing(source, 1)):
+            return source
+        self._snapshot_source = None
+        return offered
 
     def fetch_from(self, source: int) -> None:
         """Ask ``source`` for the instances that it has committed and this replica has not."""
@@ -46,6 +61,7 @@ class CatchUp:
                 self._request_instances(self._backlog, [], 1)
             return
         self._backlog = None
+        source = self._choose_source(source)
         by_coordinator = self._missing(source, replica.settings.fetched_instances_max)
         missing = [instance_id for instances in by_coordinator for instance_id in instances]
         if not missing or not replica.peers.answers_fetches(source):

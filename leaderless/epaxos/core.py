@@ -239,6 +239,7 @@ class EPaxosCore:
             case "fetch_commits":
                 self._catch_up.on_fetch(sender, message.fetch_commits)
             case "fetched_commits":
+                self._transfer.on_probe_answered(sender, message.fetched_commits.number)
                 self._catch_up.on_fetched(sender, message.fetched_commits)
             case "truncated":
                 self._transfer.on_truncated(sender, message.truncated)
@@ -248,8 +249,7 @@ class EPaxosCore:
                 if state := self._transfer.on_chunk(sender, message.state_chunk):
                     self._merge_state(state)
                     if message.state_chunk.position:
-                        # Only the sender has kept the instances that follow a long snapshot.
-                        self._catch_up.fetch_from(sender)
+                        self._catch_up.fetch_after_snapshot(sender)
 
     def _deliver_loopback(self) -> None:
         replica = self.replica

@@ -101,7 +101,9 @@ class Replica:
     def create_window(self) -> SendWindow:
         """Return the flow control for fetching from one peer."""
         message_bytes = max(8, self.settings.backlog_bytes // 2)
-        return SendWindow(self.settings.retransmit_ns, initial_message_bytes=message_bytes)
+        return SendWindow(
+            self.settings.retransmit_ns, initial_message_bytes=message_bytes, is_pulled=True
+        )
 
     def learn_batch(self, instance: Instance, batch: Batch) -> None:
         self.log.store_batch(instance, batch)

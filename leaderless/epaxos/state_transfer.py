@@ -61,6 +61,7 @@ class _Incoming:
     position: int = 0  # of the next chunk
     next_request: int = 0
     progressed_ns: int = 0
+    round: int = 0  # the number of the last probe
     early_chunks: dict[int, epaxos_pb2.StateChunk] = field(default_factory=dict)
     key_bytes: int = 1  # the mean in the latest chunk
     bytes: int = 0
@@ -99,6 +100,10 @@ class StateTransfer:
                 self._request_chunks(incoming, after_timeout=True)
         elif incoming is not None:
             self._request_lost_chunks(incoming)
+            # The answer to an empty fetch follows the chunks, so it shows the loss of the last one.
+            incoming.round += 1
+            probe = epaxos_pb2.FetchCommits(number=incoming.round)
+            replica.send([incoming.source], EPaxosMessage(fetch_commits=probe))
         idle_ns = 8 * BACKOFF_FACTOR_MAX * replica.settings.retransmit_ns
         for receiver, outgoing in list(self._outgoing.items()):
             # Over a slow link, a receiver that is still heard may be waiting for a large chunk.
@@ -144,6 +149,12 @@ class StateTransfer:
             self._incoming = _Incoming(sender, replica.now_ns, self._windows[sender], machine)
             self._incoming.is_timed_from_request = self._unanswered_requests == 0
             self._request_chunks(self._incoming)
+
+    def on_probe_answered(self, sender: int, number: int) -> None:
+        incoming = self._incoming
+        if incoming is not None and sender == incoming.source and number <= incoming.round:
+            # A probe may overtake the requests just before it, and so all their chunks.
+            incoming.window.on_round_answered(self._replica.now_ns, number - 1)
 
     def on_chunk(self, sender: int, chunk: epaxos_pb2.StateChunk) -> StateMachine | None:
         """Add a chunk to the incoming snapshot; return the peer's state if it is now complete."""
@@ -202,13 +213,16 @@ class StateTransfer:
                 continue
             size = min(replica.settings.chunk_bytes, window.message_bytes)
             expected_bytes = ceil(size / incoming.key_bytes) * incoming.key_bytes
-            window.on_sent(replica.now_ns, position, expected_bytes)
+            window.on_sent(replica.now_ns, position, expected_bytes, incoming.round)
             self._send_request(incoming, position, size, after_timeout=after_timeout)
 
     def _request_lost_chunks(self, incoming: _Incoming) -> None:
-        # These chunks are built already, because a later one is.
-        for position in incoming.window.take_lost(self._replica.now_ns):
-            self._send_request(incoming, position, 0, after_timeout=False)
+        replica, window = self._replica, incoming.window
+        size = min(replica.settings.chunk_bytes, window.message_bytes)
+        # These requests restart the timer, but the sender may have released the chunk.
+        is_overdue = replica.now_ns - incoming.progressed_ns > replica.settings.recovery_timeout_ns
+        for position in window.take_lost(replica.now_ns, incoming.round):
+            self._send_request(incoming, position, size, after_timeout=is_overdue)
 
     def _send_request(
         self, incoming: _Incoming, position: int, size: int, *, after_timeout: bool

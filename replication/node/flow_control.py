@@ -63,8 +63,11 @@ class SendWindow:
         *,
         initial_message_bytes: int = INITIAL_MESSAGE_BYTES,
         round_trip_max_ns: int = ROUND_TRIP_NS_MAX,
+        is_pulled: bool = False,
     ) -> None:
         """The window aims for no longer round trip than ``round_trip_max_ns``, queue included."""
+        # Requests that swap places have responses that swap places in the link's whole queue.
+        self._overtaking_ns_min = REORDER_NS_MIN if is_pulled else 0
         self._round_trip_max_ns = round_trip_max_ns
         self._initial_message_bytes = initial_message_bytes
         self.window_bytes_min = initial_message_bytes // 2
@@ -201,10 +204,11 @@ class SendWindow:
         if message.is_retransmission:
             return
         self._measure(now_ns, message)
+        sent_until_ns = message.sent_ns - self._overtaking_ns_min
         for earlier, other in self._inflight.items():
             if earlier >= position:
                 break
-            if other.overtaken_ns is None and other.sent_ns <= message.sent_ns:
+            if other.overtaken_ns is None and other.sent_ns <= sent_until_ns:
                 other.overtaken_ns = now_ns
 
     def on_answered(self, now_ns: int, position: int) -> None:

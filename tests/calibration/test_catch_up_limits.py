@@ -28,10 +28,7 @@ def test_a_node_catches_up_within_the_limits_of_its_link(mechanism, seed):
 
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("mechanism", MECHANISMS)
-def test_a_node_catches_up_in_time_with_loss_jitter_and_large_values(mechanism, seed, request):
-    if (mechanism, seed) == ("epaxos-snapshot", 1):
-        reason = "after the snapshot it asks a peer whose log of five instances is too short"
-        request.applymarker(pytest.mark.xfail(reason=reason, strict=True))
+def test_a_node_catches_up_in_time_with_loss_jitter_and_large_values(mechanism, seed):
     case = draw_lossy_case(mechanism, seed)
     outcome = simulate_case(case, invariants=True)
     assert outcome.is_within_lossy_limits, (case, outcome)

@@ -25,7 +25,7 @@ from replication.suite.planning import plan_cases
 from replication.suite.request import NODES, Request
 from replication.suite.results import Results, start_results
 from replication.suite.schema import Suite
-from replication.suite.sections import MAIN, select_sections
+from replication.suite.sections import MAIN, find_sections, select_sections
 from replication.suite.setup_file import read_setup_file, split_sources
 from replication.wording.notes import Note
 
@@ -90,6 +90,7 @@ def start_suite(
     path = find_suite(names[0]) if len(names) == 1 else None
     suite = load_suite(path) if path else suite_of_scenarios(names, options.control)
     suite = fit_suite(suite, request)
+    find_sections(suite, options.sections)  # planning takes seconds
     cases = plan_cases(suite, request, f"{path.name}: " if path else "")
     if options.sections:
         suite, cases = select_sections(suite, cases, options.sections)

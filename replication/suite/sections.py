@@ -53,16 +53,20 @@ def conclusions_about(suite: Suite, case_ids: Set[str]) -> list[ConclusionTable]
     return conclusions
 
 
+def find_sections(suite: Suite, titles: Sequence[str]) -> list[SectionTable]:
+    """Return the section for each title, or for ``MAIN`` one with the figure.
+
+    A title may be the beginning of one, in any case. Raises ConfigError unless it selects one.
+    """
+    main = SectionTable(title=MAIN, chart=[suite.figure] if suite.figure else [])
+    return [main if _is_main(suite, title) else _find_section(suite, title) for title in titles]
+
+
 def select_sections(
     suite: Suite, cases: Sequence[Case], titles: Sequence[str]
 ) -> tuple[Suite, list[Case]]:
-    """Return the suite with only these sections, and their cases; their figures stay the same.
-
-    Each of ``titles`` may be the beginning of a title, in any case, or ``MAIN`` for the figure.
-    Raises ConfigError unless it selects one section.
-    """
-    main = SectionTable(title=MAIN, chart=[suite.figure] if suite.figure else [])
-    chosen = [main if _is_main(suite, title) else _find_section(suite, title) for title in titles]
+    """Return the suite with only these sections, and their cases; their figures stay the same."""
+    chosen = find_sections(suite, titles)
     sections = [section for section in suite.section if section in chosen]
     needed = {case_id for section in chosen for case_id in cases_named_by(section, suite)}
     needed |= {case.relative_to for case in cases if case.id in needed}
@@ -91,7 +95,7 @@ def select_sections(
         "conclusion": [],
     }
     reduced = {**whole_report, "experiment": experiments, "section": sections}
-    if main in chosen:
+    if any(section not in suite.section for section in chosen):
         conclusions = [each for each in conclusions_about(suite, needed) if not each.claims]
         notes = [note for note in suite.note if cases_of_statement(note, suite) <= needed]
         reduced |= {"figure": suite.figure, "conclusion": conclusions, "note": notes}

@@ -41,10 +41,10 @@ def own_setup_introduction(results: Results) -> list[Block]:
 
 
 def replaced_in_section(section: SectionTable, results: Results) -> list[Block]:
-    """Return a note on the file's settings that no variant of a section has."""
+    """Return a note on the file's settings that most variants of a section replace."""
     named = cases_named_by(section, results.suite)
     cases = [case for case_id, case in results.cases.items() if case_id in named]
-    names = [*dict.fromkeys(map(_short_name, _replaced_everywhere(cases)))]
+    names = [*dict.fromkeys(map(_short_name, _mostly_replaced(cases)))]
     if not (names and results.request.setup):
         return []
     text = f"This section replaces {join_names(names, None)} of {results.request.setup.source}."
@@ -123,13 +123,13 @@ def _describe_added(shown: Mapping[str, StoredCase]) -> str:
     return ", ".join(f"{_key_name(path)} = {value}" for path, value in dict.fromkeys(settings))
 
 
-def _replaced_everywhere(cases: Sequence[StoredCase]) -> list[str]:
-    """Return the paths of the settings that none of the cases has. A label names the others."""
+def _mostly_replaced(cases: Sequence[StoredCase]) -> list[str]:
+    """Return the paths of the settings that most cases replace. Labels name the others."""
     paths = []
     for path in dict.fromkeys(path for case in cases for path in case.replaced):
         table = path.partition(".")[0]
         concerned = [c for c in cases if c.setup and (table not in SIDES or c.family == table)]
-        if all(path in case.replaced for case in concerned):
+        if 2 * sum(path in case.replaced for case in concerned) > len(concerned):
             paths.append(path)
     return paths
 
@@ -142,7 +142,7 @@ def _describe_replacements(shown: Mapping[str, StoredCase], results: Results) ->
         case_ids = [case_id for case_id in suite.case_ids([experiment.name]) if case_id in shown]
         sections = (s for s in suite.section if cases_named_by(s, suite).intersection(case_ids))
         place = next((section.title for section in sections), experiment.name)
-        for path in _replaced_everywhere([shown[case_id] for case_id in case_ids]):
+        for path in _mostly_replaced([shown[case_id] for case_id in case_ids]):
             name = "all settings" if experiment.fixed_settings else _short_name(path)
             places_by_name.setdefault(name, {})[f'"{place}"'] = None
     names_by_place: dict[str, list[str]] = {}

@@ -221,6 +221,10 @@ def test_a_run_with_a_failover_has_its_own_failover_report(finished):
     assert not (crashed / "conflicts.html").exists()
 
 
+def _is_only_about(statement, harms):
+    return all(each.startswith(harms) and " > " in each for each in statement.when[:1])
+
+
 # The failover report has a table of writes and one of reads, each with five faults.
 SUMMARY_LINES_MAX = {"quick": 41, "failover": 82, "conflicts": 40}
 
@@ -236,8 +240,8 @@ def test_the_conclusions_of_a_shipped_suite_hold_with_another_seed(name, tmp_pat
     statements = [s for c in conclusions.values() for s in (c, *c.clause)]
     statements += (s for section in results.suite.section for s in section.finding[:1])
     # These clauses are for other systems and quorums; test_quick.py has both outcomes of one.
-    harms = "crash.leaderless.unserved-", "partition.leader.lost-writes"
-    statements = [s for s in statements if not (s.when[0].startswith(harms) and ">" in s.when[0])]
+    harms = "crash.leaderless.unserved-", "partition.leader.", "partition.majority.stale-reads"
+    statements = [s for s in statements if not _is_only_about(s, harms)]
     # One run cannot decide a comparison, so it may not be printed. But it must be true in that run.
     for statement in statements:
         for evaluation in statement_trial(statement, results).evaluations:

@@ -1,6 +1,7 @@
 """A suite runs on the setup of a user's scenario file."""
 
 import json
+import re
 import shlex
 
 import pytest
@@ -136,7 +137,9 @@ def test_the_conflict_report_keeps_its_sets_and_gets_majorities_of_n(tmp_path):
         "workload.keys.count": "5",
         "workload.keys.pick": '"uniform"',
     }
-    assert "N=7 R=3 W=5" in plain_text(setup_paragraphs(results)[0].line)
+    setup, *_, replaced = (plain_text(paragraph.line) for paragraph in setup_paragraphs(results))
+    assert "N=7 R=3 W=5" in setup
+    assert {"w", "r"} <= {*re.findall(r"\w+", replaced)}
 
 
 @pytest.mark.long

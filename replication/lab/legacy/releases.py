@@ -199,11 +199,24 @@ _DynamoCore: Any = load_backend("dynamo").create
 _RaftCore: Any = load_backend("raft").create
 
 
+class _NoEarlyAppends:
+    """Discards the entries that arrive before earlier ones."""
+
+    term = 0
+
+    def clear(self) -> None:
+        pass
+
+    def keep(self, term: int, prev_index: int, message: object) -> bool:
+        return False
+
+
 class _LegacyRaftCore(_RaftCore):  # type: ignore[misc]
     """A candidate that loses restarts its timer, and every name in ``priority`` delays others."""
 
     def __init__(self, membership: Membership, settings: Any, rng: Random) -> None:
         super().__init__(membership, settings, rng)
+        self._early_appends = _NoEarlyAppends()
         self._failover_rank = settings.rank(self.replica.node)
         spread_ns = settings.election_timeout_min_ns - settings.heartbeat_ns
         self._first_delay_ns = self._failover_rank * spread_ns

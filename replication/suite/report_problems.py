@@ -24,7 +24,9 @@ _Parser = Callable[[str], list[Reference]]
 def check_report(suite: Suite, problems: Problems) -> None:
     """Check every reference, selector and metric in the conclusions and sections."""
     experiments = {experiment.name: experiment for experiment in suite.experiment}
-    case_ids = suite.case_ids(list(experiments))
+    all_ids = suite.case_ids(list(experiments))
+    # The variants for each region get their names only from a setup.
+    case_ids = [case_id for case_id in all_ids if not suite.variant(case_id).is_for_each_region]
 
     relative = {f"{e.name}.{v.name}" for e in suite.experiment for v in e.variant if v.relative_to}
 
@@ -62,7 +64,9 @@ def check_report(suite: Suite, problems: Problems) -> None:
         if not selectors:
             here.add_missing("of", "a list of experiments or variants")
         for selector in selectors:
-            if not suite.case_ids([selector]):
+            if selector in all_ids and selector not in case_ids:
+                here.add("of", f'"{selector}" is repeated for each region; name its experiment')
+            elif not suite.case_ids([selector]):
                 hint = did_you_mean(selector, [*experiments, *case_ids])
                 here.add("of", f'there is no experiment or variant "{selector}"{hint}')
 

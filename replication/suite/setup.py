@@ -1,7 +1,7 @@
 """The facts about a variant's setup that texts may quote, as in ``{crash.leader.setup.rate}``."""
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from itertools import combinations
 
@@ -111,7 +111,7 @@ def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
     # A bandwidth limit next to another fault is a part of the environment.
     faults = [fault for fault in plan.faults if fault.kind is not FaultKind.BANDWIDTH]
     for fault in (faults or plan.faults)[:1]:
-        facts |= _fault_facts(fault)
+        facts |= _fault_facts(faults or plan.faults)
         durations_ns["fault-duration"] = (fault.until_ns or plan.timing.duration_ns) - fault.at_ns
         if size_ns := fault.delay_ns or fault.jitter_ns or (fault.clock and fault.clock.offset_ns):
             durations_ns["fault-size"] = abs(size_ns)
@@ -162,9 +162,10 @@ def _describe_options(plan: Plan) -> str:
     return ", ".join(parts)
 
 
-def _fault_facts(fault: PlannedFault) -> dict[str, str]:
-    """Return a fault's name in a single run, that name for any node, and the role of its target."""
-    label, role = label_fault(fault), name_target(fault)
+def _fault_facts(faults: Sequence[PlannedFault]) -> dict[str, str]:
+    """Return the faults' name in a single run, that name for any node, and their target's role."""
+    fault, labels = faults[0], dict.fromkeys(map(label_fault, faults))
+    label, role = " + ".join(labels), name_target(fault) if len(labels) == 1 else ""
     # The name of a node or of a cloud region keeps its case.
     name = upper_first(label) if label.partition(" ")[0].isalpha() else label
     if role not in _ROLES_OF_ONE_NODE:

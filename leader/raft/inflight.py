@@ -73,7 +73,8 @@ class InflightAppends:
             self.has_backlog = self._was_rejected = False
 
     def on_acknowledged(self, now_ns: int, match_index: Index) -> None:
-        if self._window.unacknowledged_bytes:
+        # Without messages, the window may have the chunks of a snapshot.
+        if self._messages and self._window.unacknowledged_bytes:
             self._window.on_acknowledged(now_ns, match_index)
         while self._messages and self._messages[0][1] <= match_index:
             _, _, size, sent_ns = self._messages.popleft()

@@ -144,3 +144,11 @@ def test_early_appends_of_another_term_are_dropped():
     assert early.append_following(1, 2, 2, int) == 3
     assert early.append_following(2, 1, 3, int) == 1
     assert early.append_following(2, 5, 5, int) == 5
+
+
+def test_a_late_acknowledgement_of_entries_acknowledges_no_chunk():
+    cluster, _, install = begin_transfer()
+    follower = cluster.cores["n1"].leader.followers["n3"]
+    follower.inflight.on_acknowledged(cluster.now_ns, install.position)
+    wait(cluster, 10)
+    assert cluster.applied_state("n3") == cluster.applied_state("n1")

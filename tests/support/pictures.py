@@ -49,7 +49,7 @@ def figure_svg(grid):
         parts.append(svg.text(row.label, MARGIN, top + 26, "ink"))
         parts.append(svg.text(row.note, MARGIN, top + 43, ""))
         for column, cell, left in zip(grid.columns, cells, lefts, strict=False):
-            css = ("" if cell.is_zero else "ink") + " large" * (column.draw == "requests")
+            css = "large" if cell.is_zero else "ink large"
             parts.append(svg.text(cell.value.text, left, top + 28, css))
             parts.append(svg.text(cell.interval, left, top + 44, "small"))
             if cell.drawing:

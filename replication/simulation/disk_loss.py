@@ -28,6 +28,7 @@ from replication.runner.execute import SideRun
 from replication.simulation.cluster import VirtualCluster, wait_for_result
 from replication.simulation.disk import DiskImage
 from replication.simulation.invariants import CoreFailed
+from replication.simulation.world import REPLAY_NS
 from replication.v1 import event_pb2, storage_pb2
 
 CLIENT = "disk-loss"
@@ -128,9 +129,13 @@ class _DiskLossPhase:
         self._cluster.fail(CoreFailed(node, AssertionError(message)))
 
     async def _wait_for_delayed_messages(self) -> None:
-        """Wait for what the run's faults have held back, such as a vote or a forwarded write."""
+        """Wait for what the faults and the network hold back, such as a forwarded write."""
         delays_ns = [each.delay_ns + each.jitter_ns + each.hold_ns for each in self._plan.faults]
-        await self._cluster.clock.sleep_until(self._history.heal_ns + max(delays_ns, default=0))
+        network = self._cluster.world.settings.network
+        reordered_ns = network.reorder_hold_ns if network.reorder else 0
+        replayed_ns = REPLAY_NS if network.replay else 0
+        wait_ns = max(max(delays_ns, default=0) + reordered_ns, replayed_ns)
+        await self._cluster.clock.sleep_until(self._history.heal_ns + wait_ns)
 
     def _choose_node(self, contents: ContentsByNode) -> NodeId | None:
         """Choose a member that is neither the only leader nor the only replica of a key."""

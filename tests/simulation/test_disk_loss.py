@@ -7,7 +7,7 @@ from leader.raft.progress import Progress
 from leader.raft.settings import RaftSettings
 from replication.fuzz.seeds import find_failure
 from replication.plan.scenario import read_scenario
-from replication.protocol import Family
+from replication.protocol import MILLISECOND_NS, Family
 from replication.simulation import disk_loss
 from replication.simulation.cluster import VirtualCluster
 from replication.simulation.execute import simulate
@@ -17,7 +17,7 @@ from replication.v1 import storage_pb2
 SEED = 5  # its backup is taken in the middle of the load
 
 
-def run(loss, system="raft", nodes=3, duration="600ms", faults=()):
+def run(loss, system="raft", nodes=3, duration="600ms", faults=(), network=()):
     tables = {
         "title": "Disk loss",
         "question": "Does the node get its data back?",
@@ -29,7 +29,7 @@ def run(loss, system="raft", nodes=3, duration="600ms", faults=()):
             "mix": {"put": 0.8, "delete": 0.2},
             "arrival": {"kind": "open", "rate": "30/s"},
         },
-        "simulation": {"checks": {"disk_loss": loss}},
+        "simulation": {"checks": {"disk_loss": loss}, "network": dict(network)},
         "fault": [*faults],
     }
     return simulate(read_scenario(tables, "loss", "loss").plan, Family.LEADER)
@@ -64,6 +64,22 @@ def test_the_only_copy_is_not_wiped(system, restarts):
 
 def test_the_phase_is_not_part_of_the_history():
     assert run("restore").history == run("off").history
+
+
+@pytest.mark.parametrize("network", [{"replay": 1.0}, {"reorder": 0.02, "reorder_hold": "500ms"}])
+def test_the_disk_is_lost_only_after_the_network_has_delivered_old_messages(network, monkeypatch):
+    """One may be a forwarded write, which would change a key during the phase."""
+    wiped_ns, wipe = [], VirtualCluster.wipe
+
+    async def note_and_wipe(cluster, node):
+        wiped_ns.append(cluster.world.now_ns)
+        await wipe(cluster, node)
+
+    monkeypatch.setattr(VirtualCluster, "wipe", note_and_wipe)
+    faults = [{"kind": "kill", "target": "n1", "at": "400ms", "for": "150ms"}]
+    simulated = run("wipe", "multi_leader", faults=faults, network=network)
+    assert find_failure(simulated) is None
+    assert wiped_ns[0] >= simulated.history.heal_ns + 500 * MILLISECOND_NS
 
 
 @pytest.mark.long

@@ -412,11 +412,11 @@ def test_the_earlier_count_of_stale_reads_is_accepted_only_for_an_earlier_lock()
         answers = {question.name: count}
         return not check_answer(question, answers, lab, task.experiment_seed, lock_format)
 
-    # Its student may have upgraded, so every lock also accepts 0.6.0's count, 51, and today's.
+    # Its student may have upgraded, so every lock accepts 0.6.0's 51, 0.7.0's 52 and today's.
     today = {int(correct_answer(question, lab, task.experiment_seed))}
     counts = {*range(50, 58), *today}
     assert {count for count in counts if is_accepted(count, 3)} == {51, 52, 53, 56} | today
-    assert {count for count in counts if is_accepted(count, 4)} == {51, 56} | today
+    assert {count for count in counts if is_accepted(count, 4)} == {51, 52, 56} | today
 
 
 @pytest.mark.extended

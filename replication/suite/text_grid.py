@@ -256,8 +256,10 @@ def _row_lines(row: Row, values: Sequence[Span], widths: Sequence[int]) -> Itera
     label_width, *column_widths = widths
     labels = [_label(row.label, row.note)]
     if cell_len(labels[0]) > label_width:
-        labels = _wrap(row.label, label_width)
-        labels += (f"  {text}" for text in _wrap(row.note, sum(widths) - 2))
+        indent = INDENT if row.label.startswith(INDENT) else ""
+        labels = _wrap(row.label, label_width - len(indent))
+        labels += (f"  {text}" for text in _wrap(row.note, sum(widths) - len(indent) - 2))
+        labels = [indent + text for text in labels]
     line = [Span(align_left(labels[0], label_width))]
     # The cells after a value that is too wide for its column give up their padding.
     excess = 0

@@ -103,8 +103,11 @@ def test_the_command_of_the_sheet_compares_the_solutions_and_blames_neither() ->
     command = [sys.executable, "-m", "replication", *shlex.split(arguments), "--workers=1"]
     done = subprocess.run(command, cwd="choose", capture_output=True, encoding="utf-8")
     assert done.returncode == 0, done.stdout + done.stderr
-    assert re.search(r"write outage +\d+ ms +no outage", done.stdout)
-    assert re.search(r"minority can write +0 % +0 %", done.stdout)
+    assert "\n  3 regions, from us-east" in done.stdout  # indented, although its note is wrapped
+    slow = done.stdout.partition("writes slower than")[2]
+    assert re.search(r"Leader killed +[1-9]\d* of \d+ +0 of", slow), done.stdout
+    isolated = r"isolated with its clients +[1-9]\d* of \d+ +[1-9]\d* of"
+    assert re.search(isolated, done.stdout.removesuffix(slow)), done.stdout
     # The commands under "See also" would run the quorum store on too few nodes.
     assert "See also" not in done.stdout
     assert "no effect" not in done.stderr

@@ -63,9 +63,8 @@ class VariantTable(Section):
     real: bool | None = None  # replaces the experiment's ``real``
     repetitions: int | None = Field(default=None, ge=0, le=SEEDS_MAX)  # likewise
     relative_to: str = ""  # the variant by whose values the metrics ``ratio.METRIC`` are divided
-    same_node_as: str = (
-        ""  # the leader-based variant whose nodes the faults hit; default: the first
-    )
+    # The leader-based variant whose nodes the faults hit; default: the first.
+    same_node_as: str = ""
     region: str = ""  # it replaces ``{region}`` in ``set``; default: each of the setup's in turn
 
     @property

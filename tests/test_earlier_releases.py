@@ -55,9 +55,11 @@ FITTED = EARLIER / "d679dd64"
 WITH_COURSES = EARLIER / "3887bec4"  # the first release with course folders and a public client
 INFERRED_LOSSES = EARLIER / "d32b3604"  # the last release whose nodes reported no versions
 # Their samples were written with the public client.
-WITH_CLIENT = [WITH_COURSES, EARLIER / "8971c842", INFERRED_LOSSES]
+WITH_CLIENT = [WITH_COURSES, EARLIER / "8971c842", INFERRED_LOSSES, EARLIER / "a057e501"]
 # The other releases have version 1.
 STORED_DEFINITIONS = {"3f521462": 2, "d679dd64": 2, "3887bec4": 4, "8971c842": 5, "d32b3604": 6}
+STORED_DEFINITIONS |= {"a057e501": 7}
+OTHER_PROTOCOLS = ("epaxos", "sharded", "primary_backup", "multi_leader")
 ADDRESS = r"127\.0\.0\.1:\d+"
 RELEASES = sorted(path for path in EARLIER.iterdir() if path.is_dir())
 
@@ -134,7 +136,10 @@ def test_cluster_recovers_the_data_of_an_earlier_release(
 
 @pytest.mark.long
 @pytest.mark.processes
-@pytest.mark.parametrize("backend", ["epaxos", "sharded", "primary_backup", "multi_leader"])
+@pytest.mark.core_cases(
+    *(f"{release}-{backend}" for release in ("3887bec4", "a057e501") for backend in OTHER_PROTOCOLS)
+)
+@pytest.mark.parametrize("backend", OTHER_PROTOCOLS)
 @pytest.mark.parametrize("release", WITH_CLIENT, ids=lambda release: release.name)
 def test_every_other_protocol_recovers_its_data(
     release: Path, backend: str, tmp_path: Path
@@ -314,6 +319,7 @@ def answer_problems(folder: Path, task: Task | None = None) -> Iterator[str]:
     "01-one-crash-fay-3887bec4",
     "01-one-crash-gus-8971c842",
     "04-primary-hal-d32b3604",
+    "06-table-ida-a057e501",
 )
 @pytest.mark.parametrize(
     "folder",
@@ -429,6 +435,7 @@ def test_the_earlier_count_of_stale_reads_is_accepted_only_for_an_earlier_lock()
         ("3887bec4/labs/05-quorums-fay", 10),
         ("8971c842/labs/04-primary-gus", 10),
         ("8971c842/labs/08-repair-gus", 10),
+        ("a057e501/labs/05-quorums-ida", 10),  # its reads have no write-back
     ],
 )
 def test_submitted_code_keeps_its_points(sample: str, points: int, tmp_path: Path) -> None:
@@ -478,7 +485,8 @@ def copy_suite(release: Path, tmp_path: Path) -> Path:
 
 
 @pytest.mark.parametrize(
-    ("release", "number"), [(UNFITTED, 1), (FITTED, 2), *((one, 4) for one in WITH_CLIENT)]
+    ("release", "number"),
+    [(UNFITTED, 1), (FITTED, 2), *zip(WITH_CLIENT, (4, 4, 4, 5), strict=True)],
 )
 def test_report_opens_a_suite_of_an_earlier_format(
     release: Path, number: int, tmp_path: Path

@@ -40,8 +40,9 @@ def test_released_faults_and_variants_stay():
         assert {*before["variants"]} <= {*today["variants"]}, name
 
 
-def test_released_experiments_and_sections_stay():
-    for name, before in RELEASES["d32b3604"].items():
+@pytest.mark.parametrize("release", ["d32b3604", "a057e501"])
+def test_released_experiments_and_sections_stay(release):
+    for name, before in RELEASES[release].items():
         if "experiments" in before:
             suite = load_suite(find_suite(name))
             today = {each.name: {v.name for v in each.variants} for each in suite.experiment}

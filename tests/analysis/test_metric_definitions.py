@@ -24,9 +24,6 @@ STORED: Table = json.loads(FILE.read_bytes())
 # The third needs a removed item that returns, which no stored history has.
 # No release could raise its load in steps.
 ALWAYS_ZERO = {"failed-visible", "gossip-unheard", "resurrected-elements", "capacity"}
-# Nor did any record the data that arrived at a node, and no stored catch-up has a request.
-# tests/suite/test_recovery.py checks these.
-ALWAYS_ZERO |= {"catch-up-sent", "catch-up-p99"}
 # These need a store with a defect, or one without reports. test_positive_controls.py and
 # headline/test_losses.py check these.
 ALWAYS_ZERO |= {"wrong-elements", "unexplained-losses", "duplicated-increments"}

@@ -31,6 +31,7 @@ MEASURED = {
     "0.4.0": EARLIER / "3887bec4/experiment-labs/12-measure-fay",
 }
 LOSSES = EARLIER / "d32b3604"
+TICKETS = EARLIER / "a057e501"
 RESEND = EARLIER / "8971c842/course-labs/11-resend-gus"
 STALE_COUNTER = """
 run = { duration = "1s", warmup = "0s", side = "leaderless" }
@@ -175,6 +176,14 @@ def test_a_loss_that_d32b3604_miscounted_is_not_graded_as_wrong(lock_format, poi
     edit(folder / "lab.lock", "format = 8", f"format = {lock_format}")
     _, row = grade(course)
     assert (row["points"], row["part 1"]) == (points, "3")
+
+
+@pytest.mark.long
+def test_answers_for_a_course_of_a057e501_keep_their_points(tmp_path):
+    course = copy_with_code(TICKETS / "course", tmp_path / "course")
+    copy_with_code(TICKETS / "course-labs/12-tickets-ida", tmp_path / "class/ida")
+    exit_code, row = grade(course)
+    assert (exit_code, row["points"]) == (0, "10")
 
 
 @pytest.mark.long

@@ -10,7 +10,7 @@ from leaderless.dynamo.merkle import key_digest
 from leaderless.dynamo.node import Node
 from leaderless.dynamo.paxos import Acceptors
 from leaderless.v1 import dynamo_pb2
-from replication.node.flow_control import BACKOFF_FACTOR_MAX, QUEUE_NS, SendWindow
+from replication.node.flow_control import BACKOFF_FACTOR_MAX, QUEUE_NS, REORDER_NS_MIN, SendWindow
 from replication.protocol import SECOND_NS, Instant, NodeId
 from replication.values.tokens import hash_position
 from replication.values.versions import decode
@@ -37,6 +37,8 @@ class _FetchProgress:
     resend_ns: int = 0  # when to resend the request, once it was sent
     attempts: int = 0  # of this request
     sent_ns: int = 0  # of the first attempt
+    last_sent_ns: int = 0
+    is_overtaken: bool = False  # a later request has been answered, so this one is probably lost
     asked_bytes: int = 0
     position: int = 0  # in the owner's window
     charged_bytes: int = 0  # the expected size, which already counts toward the rate limit
@@ -86,6 +88,19 @@ class _Owner:
         # The link has a queue, which too low an estimate would lengthen until writes time out.
         if round_trip_ns - self.round_trip_ns > QUEUE_NS:
             self.fill = max(self.fill, fill)
+        self._update_timers(now_ns, fetch, max(self.round_trip_ns // 4, REORDER_NS_MIN))
+
+    def _update_timers(self, now_ns: int, answered: _FetchProgress, reorder_ns: int) -> None:
+        """Resend soon what ``answered`` has overtaken (RFC 8985), and restart the other timers."""
+        for fetch in self.in_flight.values():
+            if fetch.is_overtaken:
+                continue
+            # Requests that swap places have responses that swap places in the link's whole queue.
+            if fetch.last_sent_ns <= answered.sent_ns - REORDER_NS_MIN:
+                fetch.is_overtaken = True
+                fetch.resend_ns = now_ns + reorder_ns
+            else:
+                fetch.resend_ns = max(now_ns + RESEND_INTERVAL_NS, self.window.due_ns or 0)
 
 
 class PartitionTransfers:
@@ -203,13 +218,14 @@ class PartitionTransfers:
             pull.bytes_max = owner.window.message_bytes
             self._add_known_digests(pull)
         fetch.attempts += 1
+        fetch.last_sent_ns, fetch.is_overtaken = now_ns, False
         fetch.resend_ns = now_ns + RESEND_INTERVAL_NS
         if fetch.attempts == 1:
             fetch.sent_ns, fetch.asked_bytes = now_ns, self._chunk_bytes(pull)
             if self._is_large:
                 self._add_to_window(now_ns, owner, fetch)
         elif self._is_large and owner.round_trip_ns is not None:
-            factor = min(2 ** (fetch.attempts - 1), BACKOFF_FACTOR_MAX)
+            factor = min(2**owner.timeouts, BACKOFF_FACTOR_MAX)
             fetch.resend_ns = now_ns + factor * RESEND_INTERVAL_NS
         owner.in_flight[fetch.number] = fetch
         self._send_pull(fetch.node, pull)
@@ -220,7 +236,6 @@ class PartitionTransfers:
         owner.window.on_sent(now_ns, fetch.position, expected_bytes)
         fetch.resend_ns = max(fetch.resend_ns, owner.window.due_ns or 0)
         if owner.in_flight:
-            fetch.resend_ns += RESEND_INTERVAL_NS  # it waits behind the others
             fetch.charged_bytes = expected_bytes
             self._charge(now_ns, expected_bytes)
 

@@ -1,6 +1,7 @@
 """With spare capacity, every protocol catches up about as fast as its link allows."""
 
 import asyncio
+from dataclasses import replace
 
 import pytest
 
@@ -75,6 +76,14 @@ def test_the_hints_of_lost_writes_do_not_slow_down_a_replay():
     outcome = simulate_case(case, invariants=True)
     assert outcome.has_caught_up
     assert max(outcome.time_ratio, outcome.bytes_ratio) < 1.2
+
+
+def test_a_lost_request_for_a_partition_is_resent_when_a_later_one_is_answered():
+    """A fifth of the requests get no answer. Waiting for each one's timeout takes over 4 s."""
+    case = Case("dynamo-streaming", "replace", 10**7, 10, 3_000_000, 20_000, 0.05, loss=0.1)
+    outcome = simulate_case(replace(case, jitter_ms=20, give_up_s=2), invariants=True)
+    assert outcome.has_caught_up
+    assert outcome.bytes_ratio < 1.2
 
 
 @pytest.mark.processes

@@ -77,7 +77,6 @@ class ShardedCore:
         self._internal_ids = count(-1, -1)  # IDs of internal commands, all negative
         self._membership_change: MembershipChange | None = None
         self._heartbeat_due = False  # whether to send a node heartbeat in this turn
-        self._removal_notices: list[tuple[NodeId, sharded_pb2.Members]] = []
 
     # The ``Core`` interface.
 
@@ -132,16 +131,14 @@ class ShardedCore:
                 continue
             kind = envelope.message.WhichOneof("kind")
             if kind == "request_vote":
-                dismissal = self._members.removal_notice_for(group, sender)
-                if dismissal is not None:
-                    self._removal_notices.append((sender, dismissal))
+                self._members.notify_if_removed(group, sender)
             elif kind in LEADER_MESSAGE_KINDS:
                 group.is_removed = False
             groups.wake(group)
             effects = group.core.receive(group.now(now), sender, envelope.message)
             groups.collect_effects(group, effects)
         for members in message.members:
-            self._members.on_members_message(members)
+            self._members.on_members_message(sender, members)
             self._peers.record_ranges_led(sender, message.ranges_led)
         for step in message.transactions:
             self._on_transaction_step(sender, step)
@@ -198,7 +195,7 @@ class ShardedCore:
         self._participant.send_prepare_results()
         self._lock_queue.mark_ready_waiters()
         effects, self._effects = self._effects, []
-        dismissals, self._removal_notices = self._removal_notices, []
+        members = self._members.take_messages()
         heartbeats = []
         if self._heartbeat_due:
             self._heartbeat_due = False
@@ -208,7 +205,7 @@ class ShardedCore:
             heartbeats = [(peer, heartbeat) for peer in self._peers]
         sleeps = self._maintenance.take_sleep_notices()
         steps = self._transaction_outbox.take_remote_steps()
-        merged = merge_effects(turns, self._boot_number, sleeps, heartbeats, dismissals, steps)
+        merged = merge_effects(turns, self._boot_number, sleeps, heartbeats, members, steps)
         return effects + merged
 
     def status(self) -> control_pb2.NodeStatus:

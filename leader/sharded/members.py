@@ -5,7 +5,8 @@ placement of the other ranges is derived from it. Each leader compares the targe
 configuration of its group, and moves towards it one change at a time. A new node needs no list of
 ranges: their leaders replicate them to it. A node that is removed from a range keeps its data but
 has no vote. If it was down at the time, it learns of its removal from the first node that it asks
-for a vote.
+for a vote. The other replicas that it knows may all have left the cluster, for example if it lost
+its disk. So it also sends its configuration of the range to the nodes that should hold it now.
 """
 
 from collections.abc import Callable
@@ -79,6 +80,12 @@ class MembershipManager:
         self._placement = placement
         self._submit_command = command
         self._check_due_ns = 0
+        self._messages: list[tuple[NodeId, sharded_pb2.Members]] = []
+
+    def take_messages(self) -> list[tuple[NodeId, sharded_pb2.Members]]:
+        """Remove and return the queued configurations of ranges, as (recipient, message)."""
+        messages, self._messages = self._messages, []
+        return messages
 
     @property
     def is_outside_cluster(self) -> bool:
@@ -91,8 +98,15 @@ class MembershipManager:
         members = Configuration.from_message(self.latest_members.configuration)
         return self._placement.of(group.name, members)
 
-    def on_members_message(self, members: sharded_pb2.Members) -> None:
-        """Adopt a peer's configuration if it is newer, and note if it excludes this node."""
+    def on_members_message(self, sender: NodeId, members: sharded_pb2.Members) -> None:
+        """Adopt a peer's configuration, or answer an outdated one of a removed peer."""
+        self._adopt(members)
+        group = self._groups.find_by_name(members.group) if members.group else None
+        if group is not None and members.index < group.core.replica.configurations.latest_index:
+            self.notify_if_removed(group, sender)
+
+    def _adopt(self, members: sharded_pb2.Members) -> None:
+        """Adopt a configuration if it is newer, and note if it excludes this node."""
         group = self._groups.find_by_name(members.group)
         if group is not None:
             newer = members.index > group.core.replica.configurations.latest_index
@@ -105,17 +119,23 @@ class MembershipManager:
         ):
             self.latest_members, self._check_due_ns = members, 0
 
-    def removal_notice_for(self, group: Group, sender: NodeId) -> sharded_pb2.Members | None:
-        """Return the message that tells ``sender`` that it was removed from the group.
+    def notify_if_removed(self, group: Group, peer: NodeId) -> None:
+        """Tell ``peer`` if it is no member of the group, and this node is sure of the membership.
 
-        This is the response to a vote request from a non-member. Return None if ``sender`` is a
-        member, or if this node cannot be sure of the membership. The sender ignores the message if
-        it knows a newer configuration.
+        The peer ignores the message if it knows a newer configuration.
         """
         members = stable_configuration(group)
-        if members is None or sender in members.members or not group.is_member:
-            return None
-        return _members_message(group, members)
+        if members is not None and peer not in members.members and group.is_member:
+            self._messages.append((peer, _members_message(group, members)))
+
+    def _ask_if_removed(self, group: Group) -> None:
+        """Send the group's configuration to its intended replicas that get no vote request."""
+        members = stable_configuration(group)
+        if members is None:
+            return
+        for node in self.placement_of(group).voters:
+            if node not in members.voters:
+                self._messages.append((node, _members_message(group, members)))
 
     def reconcile_placement(self) -> None:
         """Add and remove replicas of the groups this node leads, towards their target placement."""
@@ -148,6 +168,8 @@ class MembershipManager:
                 elif group.core.is_orphaned_learner(group.now(self._groups.now)):
                     # A learner requests no votes, so no peer reports its removal to it.
                     group.is_removed = True
+                elif not group.core.known_leader:
+                    self._ask_if_removed(group)
         for group in self._groups.led_groups:
             members = stable_configuration(group)
             target = self._placement.of(group.name, cluster)
@@ -162,7 +184,7 @@ class MembershipManager:
     def _refresh_from_first_range(self) -> None:
         members = stable_configuration(self._groups.first)
         if members is not None:
-            self.on_members_message(_members_message(self._groups.first, members))
+            self._adopt(_members_message(self._groups.first, members))
 
     @property
     def is_placement_complete(self) -> bool:

@@ -47,7 +47,7 @@ def merge_effects(
     boot_number: int,
     sleeps: Mapping[NodeId, Sequence[sharded_pb2.Sleep]],
     heartbeats: Iterable[tuple[NodeId, sharded_pb2.ShardedMessage]] = (),
-    removal_notices: Iterable[tuple[NodeId, sharded_pb2.Members]] = (),
+    configurations: Iterable[tuple[NodeId, sharded_pb2.Members]] = (),
     transaction_steps: Iterable[tuple[NodeId, sharded_pb2.Transaction]] = (),
 ) -> list[Effect]:
     """Merge the effects of several Raft groups into batched messages and one disk write.
@@ -77,8 +77,8 @@ def merge_effects(
         after.message_for(node).sleeps.extend(notices)
     for node, heartbeat in heartbeats:
         before.message_for(node).MergeFrom(heartbeat)
-    for node, dismissal in removal_notices:
-        after.message_for(node).members.append(dismissal)
+    for node, members in configurations:
+        after.message_for(node).members.append(members)
     for node, step in transaction_steps:
         after.message_for(node).transactions.append(step)
     result = others_before + before.effects()

@@ -26,7 +26,9 @@ from replication.v1 import event_pb2, storage_pb2
 CLIENT = "liveness"
 KEYS_MAX = 3
 IDLE_S = 0.3  # before the crash, so that idle ranges go to sleep
-ATTEMPT_TIMEOUT_S = 1
+ATTEMPT_TIMEOUT_NS = SECOND_NS
+# Two-phase commit may reach each key's leader in turn, which then replicates the lock.
+TRANSACTION_ROUND_TRIPS = 2 * KEYS_MAX
 RETRY_PAUSE_S = 0.05
 LIMIT_NS = 30 * SECOND_NS  # for each request
 ELECTION_ROUND_TRIPS = 4  # a pre-vote, the vote, the announcement and the first commit
@@ -91,19 +93,22 @@ async def _find_problem(
     rng.shuffle(nodes)
     world, state, limit_ns = cluster.world, "after all faults had healed", LIMIT_NS
     liveness, election = world.settings.checks.liveness, world.promises.election
+    round_trip_ns = _longest_round_trip_ns(plan, world)
     if liveness is not Liveness.ALL_UP and len(nodes) > majority:
         await asyncio.sleep(IDLE_S)
         if liveness is Liveness.FAILOVER and election is not None:
             roles = {node: status.role for node, status in world.statuses(nodes).items()}
             nodes.sort(key=lambda node: roles.get(node) == event_pb2.ROLE_LEADER)
-            round_trip_ns = _longest_round_trip_ns(plan, world)
             limit_ns = failover_limit_ns(election, len(nodes) - 1, round_trip_ns)
         crashed = nodes.pop()
         await cluster.kill(crashed)
         state = f"while only {crashed} was down"
     turns = cycle(nodes)
     for body in _requests(plan, world.promises.transactions, rng):
-        if failure := await _retry_until_served(cluster, body, turns, limit_ns):
+        timeout_ns = ATTEMPT_TIMEOUT_NS
+        if isinstance(body, storage_pb2.TransactRequest):
+            timeout_ns += TRANSACTION_ROUND_TRIPS * round_trip_ns
+        if failure := await _retry_until_served(cluster, body, turns, timeout_ns, limit_ns):
             kind = type(body).__name__.removesuffix("Request")
             keys = ", ".join(request_keys(body))
             limit = f"{round(limit_ns / SECOND_NS, 1):g} s"
@@ -129,13 +134,17 @@ def _requests(plan: Plan, has_transactions: bool, rng: Random) -> Iterator[Stora
 
 
 async def _retry_until_served(
-    cluster: VirtualCluster, body: StorageRequest, nodes: Iterator[NodeId], limit_ns: int
+    cluster: VirtualCluster,
+    body: StorageRequest,
+    nodes: Iterator[NodeId],
+    timeout_ns: int,
+    limit_ns: int,
 ) -> str | None:
     """Send ``body`` to the next node until it is served or redirected; return the last error."""
     node, give_up_ns = next(nodes), cluster.world.now_ns + limit_ns
     while True:
-        send = partial(cluster.world.call, CLIENT, node, body, ATTEMPT_TIMEOUT_S * SECOND_NS)
-        result = await wait_for_result(send, 2 * ATTEMPT_TIMEOUT_S)
+        send = partial(cluster.world.call, CLIENT, node, body, timeout_ns)
+        result = await wait_for_result(send, 2 * timeout_ns / SECOND_NS)
         # A conflict, or an operation that the system does not offer, is a final answer.
         if not isinstance(result, OperationError) or isinstance(result, Conflict | InvalidRequest):
             return None

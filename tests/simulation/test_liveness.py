@@ -11,16 +11,16 @@ from replication.simulation.execute import simulate
 from replication.simulation.liveness import failover_limit_ns
 
 
-def run(liveness, system, nodes=3, **settings):
+def run(liveness, system, nodes=3, cluster=None, **settings):
     family = Family.LEADERLESS if system in ("dynamo", "epaxos") else Family.LEADER
     tables = {
         "title": "Liveness",
         "question": "Does it still serve requests?",
         "run": {"duration": "200ms", "warmup": "0s", "side": family.value},
-        "cluster": {"nodes": nodes, family.value: system},
+        "cluster": {"nodes": nodes, family.value: system, **(cluster or {})},
         "workload": {
             "clients": 2,
-            "keys": {"count": 2},
+            "keys": {"count": 3},
             "arrival": {"kind": "open", "rate": "20/s"},
         },
         "simulation": {"checks": {"liveness": liveness}},
@@ -43,6 +43,16 @@ def test_a_cluster_that_needs_all_nodes_fails_only_while_one_is_down():
     assert failure.text.startswith("no Put of k000")
     assert "was down" in failure.text
     assert "QuorumUnreachable" in failure.text
+
+
+@pytest.mark.long
+def test_a_transaction_across_distant_ranges_gets_the_round_trips_that_it_needs():
+    trips = {"a": {"b": "400ms", "c": "400ms"}, "b": {"c": "400ms"}}
+    timers = {"heartbeat": "400ms", "election_timeout_min": "2s", "election_timeout_max": "4s"}
+    cluster = {"regions": ["a", "b", "c"], "round_trips": trips}
+    ranges = {"split_at": "k0001,k0002", "sleep_after": "0s"}
+    simulated = run("all-up", "sharded", cluster=cluster, **ranges, **timers)
+    assert find_failure(simulated) is None
 
 
 def test_no_node_of_two_is_crashed():

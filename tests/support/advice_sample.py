@@ -36,7 +36,11 @@ def design_of(needs: Needs, key: str) -> Candidate:
 
 
 def fake_trials(candidate: Candidate) -> list[Trial]:
-    run, (outage_ms, write_ms, read_ms) = cached_crash_run(), MEASURED[candidate.key]
+    return trials_with(*MEASURED[candidate.key])
+
+
+def trials_with(outage_ms: int, write_ms: float = 1, read_ms: float = 1) -> list[Trial]:
+    run = cached_crash_run()
     side = run.sides["leader"]
     writes = replace(side.availability["writes"], longest_outage_ns=outage_ms * 1_000_000)
     side = replace(

@@ -308,6 +308,18 @@ def product_figure_rows() -> Iterator[str]:
     return table(("product", "design", "write outage", "lost writes"), listed)
 
 
+def product_timeout_rows() -> Iterator[str]:
+    """Yield the shorter timeouts that ``decide`` tries, with their outages and sources."""
+    rows = {}
+    for product in load_products():
+        for timeout in product.timeouts:
+            outage = figures.format_outage(timeout.outage_ms * 1_000_000)
+            outage = f"{outage} {load_models()[product.model].statistic}".rstrip()
+            name = f"[{product.name}](https://{timeout.source})"
+            rows[timeout.set] = [name, f"`{timeout.set}`", outage]
+    return table(("product", "setting", "derived write outage"), list(rows.values()))
+
+
 def product_storage_rows() -> Iterator[str]:
     """Yield how each product that ``decide`` recommends stores its data, with the sources."""
     rows = {}
@@ -479,6 +491,7 @@ PARTS: dict[str, Callable[[], Iterable[str]]] = {
     "models": model_rows,
     "product-figures": product_figure_rows,
     "product-storage": product_storage_rows,
+    "product-timeouts": product_timeout_rows,
     "results": results_rows,
     "schemas": schema_rows,
     "columns": column_rows,

@@ -12,6 +12,7 @@
     figures       every known outage and data loss, with its provenance
     requirements  which designs and products meet each requirement, by their worst figure
     recommend     the best candidates, the runners-up, and the advice under other requirements
+    timeouts      the shorter timeouts with which more products meet the outage limit
     measure       runs the trials and writes the report
     conclusion    the sentences that say what is recommended, and what was and was not checked
     explain       the sentences that give the evidence

@@ -32,6 +32,11 @@ class Candidate:
         return self.backend in ("raft", "primary_backup")
 
     @property
+    def keeps_siblings(self) -> bool:
+        """Whether it keeps the values of concurrent writes, for the application to merge."""
+        return self.settings.get("versions") == "dvv"
+
+    @property
     def relies_on_clocks(self) -> bool:
         """Whether a wrong clock can cause a stale read, through a lease or a timestamp."""
         has_lease = self.settings.get("default_read") in ("lease", "primary")
@@ -88,13 +93,13 @@ _PATRONI_FAILOVER_MS = sum(
     for name in ("detection_timeout", "promotion_delay", "heartbeat")
 )
 # etcd's documentation: a heartbeat of about one round trip, and an election timeout of ten.
-_HEARTBEATS_PER_ELECTION = 10
+HEARTBEATS_PER_ELECTION = 10
 
 
 def _consensus(needs: Needs, key: str, name: str, model: str) -> Candidate:
     """Return Raft with the read path of ``model``, and its timeouts if the distances allow them."""
     shipped, far_ms = load_models()[model].presets, longest_round_trip_ms(needs)
-    election_ms = _HEARTBEATS_PER_ELECTION * far_ms
+    election_ms = HEARTBEATS_PER_ELECTION * far_ms
     timeouts_ms = {
         setting: max(_parse_milliseconds(shipped[setting]), least_ms)
         for setting, least_ms in (

@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from math import inf
 
 from replication.addons.decide.candidates import Candidate, leader_region, node_names
+from replication.addons.decide.figures import format_outage
 from replication.addons.decide.needs import Needs
 from replication.addons.decide.partition import (
     isolated_nodes,
@@ -24,7 +25,9 @@ from replication.addons.decide.trials import (
     trial_rate,
 )
 from replication.analysis.metrics.lookup import format_metric
+from replication.backends.models import load_models
 from replication.checker.findings import Verdict
+from replication.protocol import MILLISECOND_NS
 from replication.wording.amounts import format_bytes
 from replication.wording.phrases import join_names, lower_first, pluralize
 
@@ -44,7 +47,8 @@ def headline(advice: Advice) -> str:
     else:
         choice += f": {lower_first(advice.advised.name)}"
     if advice.missed:
-        return f"No design meets all your requirements. The closest is {choice}."
+        when = " with default timeouts" if advice.shorter_timeouts else ""
+        return f"No design meets all your requirements{when}. The closest is {choice}."
     return f"Use {choice}."
 
 
@@ -55,7 +59,9 @@ def verdict(advice: Advice) -> Verdict:
     for need in advice.needs:
         if need.is_required and advice.unchecked(need, advice.recommended):
             return Verdict.UNKNOWN
-    return Verdict.UNKNOWN if _is_scaled_down(advice) else Verdict.VALID
+    if _is_scaled_down(advice) or _larger_machines(advice):
+        return Verdict.UNKNOWN
+    return Verdict.VALID
 
 
 def describe_workload(needs: Needs) -> str:
@@ -120,6 +126,9 @@ def cautions(advice: Advice) -> Iterator[str]:
             f"The size is that of {work.keys} keys, the default. More data can rule out products: "
             'set keys, or data_bytes = "500 GB".'
         )
+    if larger := _larger_machines(advice):
+        texts = [f"{join_names(names, None)} ({what})" for what, names in larger.items()]
+        yield f"Larger machines than assumed are needed for {'; '.join(texts)}."
     nodes = len(node_names(work))
     if _is_scaled_down(advice):
         yield (
@@ -139,6 +148,19 @@ def cautions(advice: Advice) -> Iterator[str]:
             "If that whole region fails, writes stop, and writes that only it had stored are "
             "lost. Surviving the loss of any region takes a third region."
         )
+
+
+def _larger_machines(advice: Advice) -> dict[str, list[str]]:
+    """Return the recommended products that exceed the assumed machine, by what they need."""
+    needed = set()
+    for design in advice.recommended:
+        for option in advice.best_options(design):
+            if option.sizing and option.sizing.larger_machine:
+                needed.add((option.name, option.sizing.larger_machine))
+    names: dict[str, list[str]] = {}
+    for name, what in sorted(needed):
+        names.setdefault(what, []).append(name)
+    return names
 
 
 def _is_scaled_down(advice: Advice) -> bool:
@@ -181,12 +203,51 @@ def describe_ruled_out(advice: Advice) -> Iterator[str]:
 def describe_runners_up(advice: Advice) -> str:
     """Name the best of the designs that are not recommended, and say why they lost."""
     seconds = advice.runners_up
-    if advice.missed_by(seconds[0]):
-        reason = describe_misses(advice, seconds)
-    else:
-        best, second = (_format_latency(advice, group) for group in (advice.recommended, seconds))
-        reason = f"Slower: a mean of {second} against {best}, for your mix of reads and writes."
-    return f"Runner-up: {describe_choice(advice, seconds)}. {reason}"
+    return f"Runner-up: {describe_choice(advice, seconds)}. {_describe_drawback(advice, seconds)}"
+
+
+def _describe_drawback(advice: Advice, designs: Sequence[Candidate]) -> str:
+    if advice.missed_by(designs[0]):
+        return describe_misses(advice, designs)
+    best, other = (_format_latency(advice, group) for group in (advice.recommended, designs))
+    return f"Slower: a mean of {other} against {best}, for your mix of reads and writes."
+
+
+def describe_merging(advice: Advice) -> str:
+    """Offer the designs that keep both of two concurrent updates; "" if that is no news."""
+    designs = advice.merging
+    overwriting = [design for design in advice.recommended if not design.keeps_siblings]
+    if not designs or not overwriting:
+        return ""
+    text = (
+        f"With {product_names(advice, overwriting)}, one of two concurrent updates is lost unless "
+        "both are conditional writes. To keep both values and merge them, use "
+        f"{describe_choice(advice, designs)}."
+    )
+    if designs[0] in advice.recommended:
+        return text
+    text += f" {_describe_drawback(advice, designs)}"
+    for option in advice.best_options(designs[0]):
+        if option.loss.value:
+            text += f" With {option.name}, {option.loss.basis}."
+    return text
+
+
+def describe_shorter_timeouts(advice: Advice) -> Iterator[str]:
+    """Yield each product that meets all requirements with a shorter timeout, and its outage."""
+    for shorter in advice.shorter_timeouts:
+        option, timeout = shorter.option, shorter.timeout
+        assert option.product is not None
+        assert option.sizing is not None
+        statistic = load_models()[option.product.model].statistic
+        derived = f"{format_outage(timeout.outage_ms * MILLISECOND_NS)} {statistic}".rstrip()
+        text = (
+            f"{option.name}: {timeout.set}. The write outage is then {derived} (derived), and "
+            f"was up to {option.outage.text} in its model ({option.outage.provenance})."
+        )
+        if option.sizing.larger_machine:
+            text += f" It needs larger machines than assumed ({option.sizing.larger_machine})."
+        yield text
 
 
 def _format_latency(advice: Advice, designs: Sequence[Candidate]) -> str:

@@ -153,7 +153,7 @@ def _describe_client_patterns(advice: Advice, best: Candidate) -> Iterator[str]:
             yield f"Transactions with {product.name}: {product.transactions}."
         if advice.work.one_order and product.ordering:
             yield f"Unique names and locks with {product.name}: {product.ordering}."
-    if best.settings.get("versions") == "dvv":
+    if best.keeps_siblings:
         yield "Read before writing, merge the siblings that the read returns, and write the result."
     else:
         yield (

@@ -13,7 +13,9 @@ from replication.addons.decide.conclusion import verdict
 from replication.addons.decide.needs import Needs
 from replication.addons.decide.page import linked_trials, render_page
 from replication.addons.decide.recommend import Advice, advise
+from replication.addons.decide.timeouts import find_shorter_timeouts
 from replication.addons.decide.trials import (
+    FAULT_FREE,
     PARTITION,
     SLOW,
     TRAFFIC,
@@ -72,6 +74,9 @@ def decide(
         compared = runner.run_trials("comparing the designs", needs, designs, (*names, SLOW))
         run_alternatives = partial(runner.run_trials, "trying other requirements", names=names)
         advice = advise(needs, compared, run_alternatives)
+        faults = [name for name in names if name != FAULT_FREE]
+        run_models = partial(runner.run_trials, "trying shorter timeouts", names=faults)
+        advice = replace(advice, shorter_timeouts=find_shorter_timeouts(advice, run_models))
         if len(needs.regions) > 1:
             stage = "measuring the traffic between regions"
             extra = runner.run_trials(stage, needs, advice.recommended, [TRAFFIC])

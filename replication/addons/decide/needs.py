@@ -5,6 +5,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from decimal import Decimal
 from functools import cache
+from math import inf
 from pathlib import Path
 from typing import Any
 
@@ -28,6 +29,7 @@ from replication.protocol import MILLISECOND_NS, VALUE_BYTES_MAX, setting
 ROUND_TRIP_MS_MAX = 2_000  # the duration of every trial grows with the longest round trip
 _RATE_BOUND = 1e30  # beyond it or its inverse, arithmetic on the rates could overflow
 _DEFAULT_KEYS = 500
+ASSUMED_DISK_BYTES, ASSUMED_MEMORY_BYTES = 2 * 2**40, 64 * 2**30  # of one machine
 _CAPACITY_KEYS = (
     "data_bytes",
     "machine_disk_bytes",
@@ -71,8 +73,12 @@ class Needs:
     data_bytes: int | None = setting(
         None, "size of one copy of all data; default: keys times value_bytes", "500 GB"
     )
-    machine_disk_bytes: int = setting(2 * 2**40, 'data that one machine holds on disk: "2 TB"')
-    machine_memory_bytes: int = setting(64 * 2**30, 'data that it holds in memory: "64 GB"')
+    machine_disk_bytes: int = setting(
+        ASSUMED_DISK_BYTES, 'data that one machine holds on disk: "2 TB"'
+    )
+    machine_memory_bytes: int = setting(
+        ASSUMED_MEMORY_BYTES, 'data that it holds in memory: "64 GB"'
+    )
     machine_reads_per_s: float | None = setting(
         None, "reads that one machine serves; default: an assumption that the advice states", 50_000
     )
@@ -128,6 +134,13 @@ class Needs:
     def stored_keys(self) -> int:
         """The number of all keys, including those that are not in active use."""
         return max(self.keys, self.total_bytes // max(1, self.value_bytes))
+
+    @property
+    def loaded_keys(self) -> float:
+        """The number of keys that share the load; infinite if the user has stated no size."""
+        if self.keys != _DEFAULT_KEYS:
+            return self.keys
+        return self.stored_keys if self.data_bytes else inf
 
     @property
     def distances_ns(self) -> Mapping[tuple[str, str], int]:

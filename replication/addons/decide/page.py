@@ -7,9 +7,11 @@ from pathlib import Path
 from replication.addons.decide.candidates import Candidate, leader_region
 from replication.addons.decide.conclusion import (
     cautions,
+    describe_merging,
     describe_requirements,
     describe_ruled_out,
     describe_runners_up,
+    describe_shorter_timeouts,
     describe_tie,
     describe_workload,
     headline,
@@ -53,7 +55,7 @@ from replication.report.documents.model import (
     Table,
     Text,
 )
-from replication.wording.phrases import upper_first
+from replication.wording.phrases import lower_first, upper_first
 
 # Rows of the table that compares all candidates: (label, trial, metric).
 LATENCY_ROWS = (
@@ -80,6 +82,10 @@ _DESIGNS_NOTE = (
     "property and that no known figure contradicts it. With leases or last-write-wins, fresh "
     "reads assume accurate clocks. The order of the columns is not a ranking."
 )
+_SHORTER_TIMEOUTS = (
+    "These miss your outage limit only with their default timeout. A shorter one meets it, but "
+    "makes needless failovers more likely:"
+)
 _METHOD = (
     "Latencies were measured without faults, with enough clients that no operation had to queue. "
     f"The outage after a crash was measured with {CRASH_WRITES} writes per run, since it depends "
@@ -100,7 +106,12 @@ def summary(advice: Advice) -> Iterator[Block]:
             yield Bullets([_describe_products(advice, design) for design in advice.recommended])
         else:
             yield from _settings_and_runs(advice, advice.advised)
-    if advice.runners_up:
+    if merging := describe_merging(advice):
+        yield Paragraph(merging)
+    if advice.shorter_timeouts:
+        yield Paragraph(_SHORTER_TIMEOUTS)
+        yield Bullets([*describe_shorter_timeouts(advice)])
+    if advice.runners_up and not (merging and advice.runners_up == advice.merging):
         yield Paragraph(describe_runners_up(advice))
     yield Paragraph(describe_assumptions(advice.work), "warning")
     ruled_out = "; ".join(describe_ruled_out(advice))
@@ -117,6 +128,15 @@ def explanation(advice: Advice) -> Iterator[Block]:
             yield Details(title, [*_settings_and_runs(advice, design), *blocks])
         else:
             yield from blocks
+    for design in advice.merging if describe_merging(advice) else ():
+        if design not in advice.recommended:
+            title = f"To keep both values: {lower_first(_describe_products(advice, design))}"
+            blocks = [*_settings_and_runs(advice, design), *_explain_design(advice, design)]
+            yield Details(title, blocks)
+    if advice.shorter_timeouts:
+        sources = [shorter.timeout.source for shorter in advice.shorter_timeouts]
+        yield Heading("Where are the timeouts documented?", 3)
+        yield Bullets([Span(source, href=f"https://{source}") for source in sources])
     for answer in explain_advice(advice):
         yield from (Heading(answer.question, 3), Bullets(answer.sentences))
 
@@ -141,6 +161,8 @@ def _products_table(advice: Advice) -> Table:
 
 
 def _format_machines(sizing: Sizing) -> str:
+    if sizing.larger_machine:
+        return f"{sizing.machines:,} larger"
     if sizing.grown_for:
         return f"{sizing.machines:,} for the {sizing.grown_for}"
     return str(sizing.machines or "serverless")
@@ -229,9 +251,11 @@ def _sizing_table(advice: Advice) -> Table:
             if product.exceeded_limit(advice.work):
                 sources.append(product.sources[-1])
             name: list[Text] = [product.name, Span(design.name, "note")]
-            result = (
-                f"ruled out: {sizing.obstacle}" if sizing.obstacle else _format_machines(sizing)
-            )
+            result = _format_machines(sizing)
+            if sizing.obstacle:
+                result = f"ruled out: {sizing.obstacle}"
+            elif sizing.larger_machine:
+                result += f": {sizing.larger_machine}"
             links = [Span(source, "note", f"https://{source}") for source in sources]
             rows.append([name, product.partitioning, product.memory, result, links])
     return Table(["Product", "Partitioning", "In memory", "Estimated machines", "Sources"], rows)
@@ -280,7 +304,8 @@ def _figures_table(advice: Advice) -> Table:
 
 def _reproduce_commands(advice: Advice) -> Iterator[str]:
     """Yield the command that reproduces the first seed of each scenario of each design."""
-    for trials in advice.trials.values():
+    models = [shorter.trials for shorter in advice.shorter_timeouts]
+    for trials in (*advice.trials.values(), *models):
         first: dict[str, str] = {}
         for trial in trials:
             first.setdefault(trial.name, trial.run.again)

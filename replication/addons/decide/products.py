@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
-from math import inf
+from math import ceil, inf
 from pathlib import Path
 from tomllib import loads
 from typing import Any, Literal
@@ -17,6 +17,17 @@ from replication.wording.amounts import format_bytes
 
 FILE = Path(__file__).with_suffix(".toml")
 CRASH_SCENARIO = "real-crash"  # for a product whose outage has not been measured
+
+
+@dataclass(frozen=True, slots=True)
+class Timeout:
+    """A failure detection timeout below a product's default; see ``products.toml``."""
+
+    set: str
+    timeout_ms: int
+    outage_ms: int
+    model: Mapping[str, str]
+    source: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,12 +50,12 @@ class Product:
     fresh_reads: str = ""
     stale_reads: str = ""
     caveat: str = ""
-    machines: Mapping[str, int] | None = None  # "min", "per_region" and "extra"
+    machines: Mapping[str, int] | None = None  # "min", "per_region", "extra" and "copies"
     value_bytes_max: float = inf
     far: str = ""
     far_only: bool = False
     data_gib_max: float = inf
-    key_writes_per_s_max: float = inf
+    units: Mapping[str, Mapping[str, float]] = field(default_factory=dict)  # by "read", "write"
     transactions: str = ""
     ordering: str = ""
     real: str = ""
@@ -52,6 +63,7 @@ class Product:
     model: str = ""
     outage_basis: str = ""
     same_election: bool = False
+    timeouts: Sequence[Timeout] = ()  # longest first
     row: str = ""
     loss_row: str = ""
     with_quorum: Mapping[str, Any] = field(default_factory=dict)
@@ -65,12 +77,30 @@ class Product:
         """
         return not self.model or self.same_election
 
+    def units_per_s(self, needs: Needs) -> dict[str, float]:
+        """Return the "read" and "write" capacity units per second that one region consumes.
+
+        A region serves its own clients' reads, and applies the writes of all regions. The result
+        is empty for a product without capacity units.
+        """
+        rates = {
+            "read": needs.reads_per_s / max(1, len(needs.regions)),
+            "write": needs.writes_per_s,
+        }
+        consumed = {}
+        for kind, unit in self.units.items():
+            blocks = max(1, ceil(needs.value_bytes / unit["block_bytes"]))
+            consumed[kind] = rates[kind] * blocks * unit["per_block"]
+        return consumed
+
     def exceeded_limit(self, needs: Needs) -> str:
         """Describe the documented limit that the workload exceeds; return "" if it fits."""
         if needs.value_bytes >= self.value_bytes_max:
             return f"values under {format_bytes(self.value_bytes_max)}"
-        if needs.writes_per_s > self.key_writes_per_s_max * needs.stored_keys:
-            return f"up to {self.key_writes_per_s_max:,g} writes per second to one key"
+        for kind, units_per_s in self.units_per_s(needs).items():
+            needed, limit = units_per_s / needs.loaded_keys, self.units[kind]["per_key_max"]
+            if needed > limit:
+                return f"up to {limit:,} {kind} units per second and key, not {ceil(needed):,}"
         fits = needs.total_bytes <= self.data_gib_max * 2**30
         return "" if fits else f"up to {self.data_gib_max:,g} GiB of data"
 
@@ -89,7 +119,11 @@ class UnrankedFeature:
 def load_products() -> tuple[Product, ...]:
     """Return all products."""
     tables = _read_file()
-    return tuple(Product(**entry, **tables["storage"][entry["name"]]) for entry in tables["system"])
+    products = []
+    for entry in tables["system"]:
+        timeouts = [Timeout(**table) for table in tables["timeouts"].get(entry["name"], ())]
+        products.append(Product(**entry, **tables["storage"][entry["name"]], timeouts=timeouts))
+    return tuple(products)
 
 
 @cache
@@ -119,7 +153,9 @@ def configured_products(needs: Needs, candidate: Candidate) -> list[Product]:
 def recommended_settings(needs: Needs, system: Product) -> str:
     """Return the product settings and the read path to recommend for ``needs``."""
     reads = system.stale_reads if needs.may_read_stale else system.fresh_reads
-    return "; ".join(filter(None, (_fill_placeholders(needs, system.set), reads)))
+    units = [f"{ceil(count):,} {kind}" for kind, count in system.units_per_s(needs).items()]
+    capacity = f"{' and '.join(units)} units per second in each region" if units else ""
+    return "; ".join(filter(None, (_fill_placeholders(needs, system.set), reads, capacity)))
 
 
 def product_test_command(needs: Needs, system: Product) -> str:

@@ -14,6 +14,7 @@ from typing import Any
 from replication.addons.decide.candidates import Candidate, candidates
 from replication.addons.decide.figures import format_outage
 from replication.addons.decide.needs import Needs
+from replication.addons.decide.products import Timeout
 from replication.addons.decide.requirements import (
     OUTAGE_KEY,
     Option,
@@ -24,6 +25,7 @@ from replication.addons.decide.requirements import (
 from replication.addons.decide.trials import (
     FAULT_FREE,
     MetricSummary,
+    Trial,
     Trials,
     regional_latencies_ms,
     summarize_metric,
@@ -73,6 +75,15 @@ class Alternative:
 
 
 @dataclass(frozen=True, slots=True)
+class ShorterTimeout:
+    """A timeout with which a product meets all requirements, although its default does not."""
+
+    option: Option  # its outages are those of ``trials``
+    timeout: Timeout
+    trials: Sequence[Trial]  # of the product's model with this timeout
+
+
+@dataclass(frozen=True, slots=True)
 class Advice:
     """The recommended designs, with their measurements, unmet requirements and alternatives.
 
@@ -91,6 +102,10 @@ class Advice:
     traffic: MetricSummary | None = None  # cross-region traffic of ``advised``
     tied: Sequence[Candidate] = ()  # the other designs that are as good as ``advised``
     runners_up: Sequence[Candidate] = ()  # the best of the designs that are not recommended
+    shorter_timeouts: Sequence[ShorterTimeout] = ()
+    # The best designs that keep both of two concurrent updates, if the application can merge them
+    # and must not lose one.
+    merging: Sequence[Candidate] = ()
 
     @property
     def recommended(self) -> list[Candidate]:
@@ -197,8 +212,20 @@ def _choose(needs: Needs, trials: Trials) -> Advice:
     seconds = best_of(rest) if rest else []
     second = seconds[0] if seconds else None
     missed = [need for need in required if not need.met_by[best]]
+    merging = []
+    if needs.can_merge and not (needs.may_lose_writes or needs.one_order or needs.together):
+        merging = [entry for entry in trials if entry.keeps_siblings and options[entry][0].product]
     return Advice(
-        needs, trials, best, stated, missed, options, second, tied=tied, runners_up=seconds
+        needs,
+        trials,
+        best,
+        stated,
+        missed,
+        options,
+        second,
+        tied=tied,
+        runners_up=seconds,
+        merging=best_of(merging) if merging else [],
     )
 
 

@@ -1,16 +1,18 @@
 """Estimates whether a product can hold the user's data and serve their rate, and on what.
 
-Nothing here is measured. The estimate combines a product's documented architecture with an assumed
-capacity of one machine, and spreads the load evenly over the keys.
+Nothing here is measured. The estimate combines a product's documented architecture with the
+capacity of one machine, and spreads the load evenly over the keys. Only a documented limit, or a
+capacity that the user has stated, rules out a product. An assumed capacity never does.
 """
 
 from dataclasses import dataclass
-from math import ceil
+from math import ceil, inf
 
 from replication.addons.decide.candidates import Candidate, node_names
-from replication.addons.decide.needs import Needs
+from replication.addons.decide.needs import ASSUMED_DISK_BYTES, ASSUMED_MEMORY_BYTES, Needs
 from replication.addons.decide.products import Product, configured_products
 from replication.wording.amounts import format_bytes
+from replication.wording.phrases import join_names
 
 # The reads or writes per second of one machine, unless the user sets them. They are assumptions.
 DISK_RATES = (50_000, 10_000)
@@ -28,6 +30,7 @@ class Sizing:
     replicas: int  # of each value
     grown_for: str = ""  # "size" or "rate", if the smallest cluster does not suffice
     obstacle: str = ""  # why no cluster of this product suffices
+    larger_machine: str = ""  # what one machine must hold or serve, if that is more than assumed
 
 
 def matching_products(needs: Needs, candidate: Candidate) -> list[Product]:
@@ -45,35 +48,81 @@ def machine_rates(needs: Needs, *, in_memory: bool) -> tuple[float, float]:
 def size_cluster(needs: Needs, candidate: Candidate, product: Product) -> Sizing:
     """Return the smallest cluster that has room for the workload while one machine is down."""
     smallest = _smallest_cluster(needs, candidate, product)
-    replicas = needs.n if candidate.side == "leaderless" else smallest
+    replicas = _replicas(needs, candidate, product)
     if limit := product.exceeded_limit(needs):
         return Sizing(smallest, replicas, obstacle=f"it is for {limit}")
     if not smallest:
         return Sizing(0, 0)
-
-    # These are in machines: 2.0 takes all of two. Every replica stores all data and all writes.
-    storage, medium = _storage_load(needs, product)
-    reads, writes = _request_load(needs, candidate, product)
-    reads_anywhere = not candidate.has_leader or (needs.may_read_stale and product.stale_reads)
-    busiest = writes + (reads / max(1, replicas - 1) if reads_anywhere else reads)
-
-    machines, obstacle = smallest, ""
-    is_for_size = storage > busiest
+    if obstacle := _exceeded_stated_capacity(needs, candidate, product):
+        return Sizing(smallest, replicas, obstacle=obstacle)
     if product.partitioning == "none":
-        is_for_size = False
-        if storage > 1:
-            obstacle = f"not partitioned, and too large for one machine's {medium}"
-        elif writes > 1:
-            obstacle = "not partitioned, and too many writes"
-        elif busiest > 1:
-            adds_standbys = reads_anywhere and candidate.backend == "primary_backup"
-            if adds_standbys and reads <= STANDBYS_MAX * (1 - writes):
-                machines = replicas = ceil(reads / (1 - writes)) + 1
-            else:
-                obstacle = "not partitioned, and too many reads"
-    elif busiest > needs.stored_keys:
-        obstacle = "the rate of a single key exceeds one machine's"
-    elif product.partitioning == "replica sets":
+        return _size_unpartitioned(needs, candidate, product)
+    return _size_partitioned(needs, candidate, product)
+
+
+def _exceeded_stated_capacity(needs: Needs, candidate: Candidate, product: Product) -> str:
+    """Return why no cluster of the user's own machines suffices, or "" if one may.
+
+    It applies no assumption, not even the overhead of a key or the cost of a large value. A size
+    that equals the default is not the user's, because the example file contains it.
+    """
+    writes = needs.writes_per_s / (needs.machine_writes_per_s or inf)
+    reads = _replica_reads_per_s(needs, candidate, product) / (needs.machine_reads_per_s or inf)
+    busiest = writes + reads / _readers(needs, candidate, product)
+    if product.partitioning != "none":
+        is_too_hot = busiest > needs.loaded_keys
+        return "the rate of a single key exceeds your machine's" if is_too_hot else ""
+    disk_bytes, memory_bytes = needs.machine_disk_bytes, needs.machine_memory_bytes
+    if disk_bytes != ASSUMED_DISK_BYTES and needs.total_bytes > disk_bytes:
+        return "not partitioned, and larger than your machine_disk_bytes"
+    is_in_memory = product.memory == "all data"
+    if is_in_memory and memory_bytes != ASSUMED_MEMORY_BYTES and needs.total_bytes > memory_bytes:
+        return "not partitioned, and larger than your machine_memory_bytes"
+    if writes > 1:
+        return "not partitioned, and above your machine_writes_per_s"
+    if busiest > 1 and not _adds_standbys(needs, candidate, product):
+        return "not partitioned, and above your machine_reads_per_s"
+    return ""
+
+
+def _size_unpartitioned(needs: Needs, candidate: Candidate, product: Product) -> Sizing:
+    """Return a cluster in which every machine stores all data and applies all writes."""
+    smallest = machines = _smallest_cluster(needs, candidate, product)
+    reads, writes = _request_load(needs, candidate, product)
+    readers = _readers(needs, candidate, product)
+    if writes < 1 < writes + reads / readers and _adds_standbys(needs, candidate, product):
+        readers = max(readers, min(STANDBYS_MAX, ceil(reads / (1 - writes))))
+        machines = readers + 1
+    larger = []
+    if needs.total_bytes > needs.machine_disk_bytes:
+        larger.append(f"{format_bytes(needs.total_bytes)} on disk")
+    if _memory_bytes(needs, product) > needs.machine_memory_bytes:
+        larger.append(f"{format_bytes(_memory_bytes(needs, product))} in memory")
+    if writes + reads / readers > 1:
+        larger.append(_describe_rate(writes + reads / readers))
+    grown_for = "rate" if machines > smallest else ""
+    return Sizing(machines, machines, grown_for, larger_machine=join_names(larger))
+
+
+def _size_partitioned(needs: Needs, candidate: Candidate, product: Product) -> Sizing:
+    """Return a cluster with enough machines for all replicas of all partitions."""
+    smallest = machines = _smallest_cluster(needs, candidate, product)
+    replicas = _replicas(needs, candidate, product)
+    # These are in machines: 2.0 takes all of two. Every replica stores all data and all writes.
+    storage = max(
+        needs.total_bytes / needs.machine_disk_bytes,
+        _memory_bytes(needs, product) / needs.machine_memory_bytes,
+    )
+    reads, writes = _request_load(needs, candidate, product)
+    busiest = writes + reads / _readers(needs, candidate, product)
+
+    # A key can't be split, so more machines than keys don't help.
+    per_key = max(1, busiest / needs.loaded_keys)
+    larger = f"{_describe_rate(per_key)} for a single key" if per_key > 1 else ""
+    reads, writes, busiest = reads / per_key, writes / per_key, min(busiest, needs.loaded_keys)
+
+    if product.partitioning == "replica sets":
+        is_for_size = storage > busiest
         shards = ceil(max(storage, busiest))
         if shards > 1:
             machines = shards * replicas + product.config_machines
@@ -86,8 +135,12 @@ def size_cluster(needs: Needs, candidate: Candidate, product: Product) -> Sizing
             # A region needs whole machines for each replica that it has.
             machines = replicas * ceil(machines / replicas)
     if machines == smallest:
-        return Sizing(machines, replicas, obstacle=obstacle)
-    return Sizing(machines, replicas, "size" if is_for_size else "rate")
+        return Sizing(machines, replicas, larger_machine=larger)
+    return Sizing(machines, replicas, "size" if is_for_size else "rate", larger_machine=larger)
+
+
+def _describe_rate(machines: float) -> str:
+    return f"{ceil(10 * machines) / 10:,.15g} times the rate"
 
 
 def describe_assumptions(needs: Needs) -> str:
@@ -114,19 +167,43 @@ def _smallest_cluster(needs: Needs, candidate: Candidate, product: Product) -> i
     return max(rule.get("min", 0), spread, int(candidate.settings.get("n", 0)))
 
 
-def _storage_load(needs: Needs, product: Product) -> tuple[float, str]:
-    """Return how many machines one copy of the data fills, and whether by "disk" or "memory"."""
+def _replicas(needs: Needs, candidate: Candidate, product: Product) -> int:
+    if candidate.side == "leaderless":
+        return needs.n
+    copies = (product.machines or {}).get("copies", 0) * len(needs.regions)
+    return copies or _smallest_cluster(needs, candidate, product)
+
+
+def _reads_anywhere(needs: Needs, candidate: Candidate, product: Product) -> bool:
+    return not candidate.has_leader or (needs.may_read_stale and bool(product.stale_reads))
+
+
+def _readers(needs: Needs, candidate: Candidate, product: Product) -> int:
+    """Return how many replicas share the reads of a key while one is down."""
+    if not _reads_anywhere(needs, candidate, product):
+        return 1
+    return max(1, _replicas(needs, candidate, product) - 1)
+
+
+def _adds_standbys(needs: Needs, candidate: Candidate, product: Product) -> bool:
+    return candidate.backend == "primary_backup" and _reads_anywhere(needs, candidate, product)
+
+
+def _memory_bytes(needs: Needs, product: Product) -> int:
+    """Return how much of one copy of the data must be in memory."""
     key_bytes = needs.stored_keys * KEY_MEMORY_BYTES
     memory_bytes = {"cache": 0, "keys": key_bytes, "all data": key_bytes + needs.total_bytes}
-    return max(
-        (needs.total_bytes / needs.machine_disk_bytes, "disk"),
-        (memory_bytes[product.memory] / needs.machine_memory_bytes, "memory"),
-    )
+    return memory_bytes[product.memory]
+
+
+def _replica_reads_per_s(needs: Needs, candidate: Candidate, product: Product) -> float:
+    asked: int = candidate.settings.get("r", product.read_quorum)
+    return asked * needs.reads_per_s
 
 
 def _request_load(needs: Needs, candidate: Candidate, product: Product) -> tuple[float, float]:
     """Return how many machines all reads keep busy, and how many one copy of the writes does."""
     reads_max, writes_max = machine_rates(needs, in_memory=product.memory == "all data")
     weight = max(1, needs.value_bytes / OPERATION_BYTES)
-    asked = candidate.settings.get("r", product.read_quorum)
-    return weight * asked * needs.reads_per_s / reads_max, weight * needs.writes_per_s / writes_max
+    reads_per_s = _replica_reads_per_s(needs, candidate, product)
+    return weight * reads_per_s / reads_max, weight * needs.writes_per_s / writes_max

@@ -27,10 +27,18 @@ from tests.support.advice_sample import (
 
 SECOND_NS = 10**9
 LEASES = Needs(keys=2_000, longest_outage_ns=8 * SECOND_NS, one_order=True)
+CARTS = Needs(
+    ("Virginia", "Frankfurt", "Tokyo"),
+    data_bytes=300 * 2**30,
+    longest_outage_ns=2 * SECOND_NS,
+    may_read_stale=True,
+    can_merge=True,
+)
 CLICKS = Needs(
     reads_per_s=10_000,
     writes_per_s=120_000,
     data_bytes=6 * 2**40,
+    machine_disk_bytes=4 * 2**40,
     longest_outage_ns=45 * SECOND_NS,
     may_lose_writes=True,
     may_read_stale=True,
@@ -41,7 +49,47 @@ def advice_of(needs: Needs) -> Advice:
     return advise(needs, fake_source(needs, candidates(needs)), lambda *_: None)
 
 
-def test_large_workload_gets_only_partitioned_products_with_the_assumptions() -> None:
+def test_assumed_disk_neither_rules_out_nor_outranks_a_product() -> None:
+    orders = Needs(
+        reads_per_s=10,
+        writes_per_s=10,
+        data_bytes=3 * 2**40,
+        longest_outage_ns=300 * SECOND_NS,
+        together=True,
+        one_order=True,
+    )
+    advice = advice_of(orders)
+    names = product_names(advice, advice.recommended)
+    assert names == "Amazon RDS Multi-AZ, CockroachDB, MongoDB or PostgreSQL with Patroni"
+    assert "Amazon RDS Multi-AZ and PostgreSQL with Patroni (3.00 TiB on disk)" in printed(advice)
+
+
+def test_product_that_needs_larger_machines_than_assumed_is_not_confirmed() -> None:
+    needs = Needs(keys=2_000, one_order=True, machine_memory_bytes=1_000)
+    assert verdict(advice_of(needs)) == "unknown"
+
+
+@pytest.mark.parametrize(
+    ("needs", "offered", "is_recommended"),
+    [
+        (CARTS, "CouchDB or Riak KV", False),
+        (replace(CARTS, regions=()), "Riak KV", True),
+        (replace(CARTS, can_merge=False), "", False),
+        (replace(CARTS, may_lose_writes=True), "", False),
+        (replace(CARTS, together=True), "", False),
+    ],
+)
+def test_application_that_merges_and_must_lose_no_update_is_offered_siblings(
+    needs: Needs, offered: str, is_recommended: bool
+) -> None:
+    advice = advice_of(needs)
+    assert product_names(advice, advice.merging) == offered
+    assert any(design in advice.recommended for design in advice.merging) == is_recommended
+    assert ("To keep both values" in " ".join(screen(advice).split())) == bool(offered)
+    assert ("allow_mult = true" in render_page(advice)) >= bool(offered)
+
+
+def test_large_workload_on_the_users_machines_gets_only_partitioned_products() -> None:
     advice = advice_of(CLICKS)
     names = product_names(advice, advice.recommended)
     assert names == "Cassandra, CockroachDB, MongoDB or ScyllaDB"
@@ -111,7 +159,7 @@ def test_design_without_a_product_is_not_recommended() -> None:
 
 
 def test_workload_that_no_product_serves_gets_no_recommendation() -> None:
-    needs = Needs(writes_per_s=10**6, keys=3)
+    needs = Needs(writes_per_s=10**6, keys=3, machine_writes_per_s=10_000)
     advice = advise(needs, fake_source(needs, candidates(needs)), fake_source)
     assert headline(advice).startswith("No known product")
     assert ">recommended<" not in render_page(advice)

@@ -68,7 +68,7 @@ LIMITS = {
     "file size": constant("plan.files:FILE_BYTES_MAX"),
     "size of a YCSB": constant("plan.ycsb.scenario_text:PROPERTY_FILE_BYTES_MAX"),
     "entries of a YCSB": constant("plan.ycsb.scenario_text:PROPERTIES_MAX"),
-    "digits of an integer": constant("plan.files:INTEGER_DIGITS_MAX"),
+    "digits of an integer": constant("plan.units:INTEGER_DIGITS_MAX"),
     "values of a YAML": constant("addons.engines.attach.discovery:YAML_VALUES_MAX"),
     "port in a Compose": constant("addons.engines.attach.discovery.compose_project:PORT_MAX"),
     "lab file": constant("lab.unpacking:FILE_BYTES_MAX"),

@@ -11,6 +11,7 @@ from replication.cli.exit_codes import remember_output
 
 SEED_MAX = 2**63 - 1
 TEXT, JSON, MARKDOWN, CSV = "text", "json", "md", "csv"
+_INTEGER = r"\d{1,30}"  # int() raises ValueError for thousands of digits
 _DASK_ADDRESS = re.compile(r"(tcp|tls)://\S+:\d+")
 Decorator = Callable[[Callable[..., Any]], Callable[..., Any]]
 
@@ -147,7 +148,7 @@ class WorkersType(click.ParamType[int | str]):
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
         text = str(value)
-        if text.isdecimal() and int(text):
+        if re.fullmatch(_INTEGER, text) and int(text):
             return int(text)
         if not _DASK_ADDRESS.fullmatch(text):
             also = " or tcp://host:8786" if self._cluster else ""
@@ -201,9 +202,9 @@ class SeedRangeType(click.ParamType[range | tuple[str]]):
     name = "seeds"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
-        if re.fullmatch(r"\d+(\+\d+)+", str(value)):
+        if re.fullmatch(rf"{_INTEGER}(\+{_INTEGER})+", str(value)):
             return (str(value),)
-        match = re.fullmatch(r"(\d+)(-(\d+))?", str(value))
+        match = re.fullmatch(rf"({_INTEGER})(-({_INTEGER}))?", str(value))
         if match is None:
             self.fail(f"{value!r} is not a range of seeds, expected for example 1-1000", param)
         low, high = int(match[1]), int(match[3] or match[1])

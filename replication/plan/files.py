@@ -8,10 +8,10 @@ from typing import Any
 
 from replication.errors import ConfigError
 from replication.nesting import DEPTH_MAX, NestingError, is_too_deep
+from replication.plan.units import INTEGER_DIGITS_MAX
 from replication.wording.amounts import format_bytes
 
 FILE_BYTES_MAX = 16 * 1024**2
-INTEGER_DIGITS_MAX = 30  # larger integers could overflow a float in later arithmetic
 _TOO_MANY_DIGITS = f"an integer has more than {INTEGER_DIGITS_MAX} digits"
 _KEY_PART = r"""(?:[\w-]++|"(?>(?:[^"\\\n]++|\\.)*)"|'[^'\n]*+')"""
 # tomllib needs time and memory quadratic in the number of parts of a dotted key.

@@ -53,7 +53,7 @@ from replication.wording.suggestions import closest_name, same_name
 
 _UNABBREVIATED_PREFIXES = ("simulation.", "swarm.")  # other keys have the same names
 _PATH_SEPARATOR = re.compile(r"[.\[]")
-_PATH_SEGMENT = re.compile(r"([A-Za-z0-9_:-]+)(?:\[([0-9]+)\])?")  # "like:rds" has settings too
+_PATH_SEGMENT = re.compile(r"([A-Za-z0-9_:-]+)(?:\[([0-9]{1,9})\])?")  # "like:rds" has settings too
 
 
 def apply_overrides(

@@ -42,6 +42,7 @@ BANDWIDTH_MIN = BYTES_PER_UNIT["KB"]
 BANDWIDTH_MAX = 10 * BYTES_PER_UNIT["GB"]
 DURATION_NS_MAX = 365 * NANOSECONDS_PER_UNIT["d"]
 RATE_PER_S_MAX = 1_000_000.0
+INTEGER_DIGITS_MAX = 30  # larger integers could overflow a float in later arithmetic
 _RATE_PER_S_ZERO = 1e-30  # counts as 0, since dividing by less could overflow
 
 
@@ -71,8 +72,16 @@ def parse_number(number: str, *, is_small_unit: bool) -> Decimal:
 
     A comma that cannot separate thousands is a decimal comma: "0,250" and "1,5". "1,250" is 1250 of
     a small unit, such as operations, bytes or milliseconds, whose thousandths nobody writes. With
-    any other unit it is ambiguous, and raises ValueError.
+    any other unit it is ambiguous, and raises ValueError. So does a number with more than
+    ``INTEGER_DIGITS_MAX`` digits before its decimal separator.
     """
+    amount = _parse_separators(number, is_small_unit)
+    if amount.adjusted() >= INTEGER_DIGITS_MAX:
+        raise _invalid(number, f"has more than {INTEGER_DIGITS_MAX} digits")
+    return amount
+
+
+def _parse_separators(number: str, is_small_unit: bool) -> Decimal:
     if "," not in number:
         return Decimal(number)
     decimal, whole = number.replace(",", "."), number.replace(",", "")

@@ -59,6 +59,7 @@ AT_LEAST = "at least"
 UP_TO = "up to"  # the length of a gap of failed requests that is no proven outage
 NONE_SEEN = "none seen"
 REFUSED_SHARE_MAX = 0.01  # a latency that leaves out more requests says so
+_POSITION = re.compile(r"-?[0-9]{1,9}")  # in a list
 _NUMBERS = (int, float, bool)
 _OUTAGE_FIELD = re.compile(r"(?<=\.)(?:longest_|(read_|write_))outage(_[nm]s)$")
 # The anomalies that checks count, whether or not the catalogue names them.
@@ -87,7 +88,7 @@ def measure_problem(path: str) -> str | None:
         if get_origin(kind) is list:
             element = get_args(kind)[0]
             named = isinstance(element, type) and "name" in _type_hints(element)
-            if part not in (COUNT, MAXIMUM) and not named and not part.lstrip("-").isdigit():
+            if part not in (COUNT, MAXIMUM) and not named and not _POSITION.fullmatch(part):
                 return f"{where} is a list: expected a position, '*' or '{COUNT}', not {part!r}"
             kind = int if part == COUNT else element
         elif get_origin(kind) is dict:
@@ -275,7 +276,7 @@ def _select_child(parent: Any, part: str) -> Any:
     if isinstance(parent, list):
         if part == COUNT:
             return len(parent)
-        if not part.lstrip("-").isdigit():
+        if not _POSITION.fullmatch(part):
             return _find_named(((getattr(item, "name", ""), item) for item in parent), part)
         position = int(part)
         return parent[position] if -len(parent) <= position < len(parent) else None

@@ -206,7 +206,8 @@ def is_lookup(endpoint: str) -> bool:
 def is_valid_address(endpoint: str) -> bool:
     """Return whether an endpoint is an address with either no port or a valid one."""
     address, port = split_address(endpoint)
-    return bool(address) and (not port or (port.isdecimal() and 0 < int(port) < 65536))
+    is_port = port.isdecimal() and len(port) <= 5 and 0 < int(port) < 65536
+    return bool(address) and (not port or is_port)
 
 
 def split_address(endpoint: str) -> tuple[str, str]:

@@ -16,7 +16,7 @@ from threading import Event, Lock, Thread
 from typing import Any, TypeVar
 
 from replication.backends.packages import install_command
-from replication.batch.digests import code_digest, code_digests
+from replication.batch.digests import HASH_SEED, code_digest, code_digests
 from replication.errors import ConfigError, ReplicationError
 from replication.version import VERSION
 
@@ -62,10 +62,9 @@ def dask_client(address: str, backends: Iterable[str] = ()) -> Iterator[Any]:
     try:
         if not (workers := sorted(list_workers(client))):
             raise ConfigError([f"{address} has no workers; start one: dask worker {address}"])
-        errors = run_on_workers(client, workers, _require_same_code, code_digests(backends))
+        errors = run_on_workers(client, workers, _code_check(backends))
         if problems := [_refusal(*each) for each in errors.items() if each[1]]:
-            advice = f"Install the same code as here (version {VERSION}), and restart the worker."
-            raise ConfigError([*problems, advice])
+            raise ConfigError(problems)
         yield client
     finally:
         with suppress(TimeoutError):
@@ -130,7 +129,10 @@ def _unreachable(worker: str, error: OSError) -> str:
 def _refusal(worker: str, error: Exception) -> str:
     if isinstance(error, ConfigError):
         return f"the Dask worker {worker} is refused: {error}"
-    return f"the Dask worker {worker} is refused: it lacks this version of replication ({error})"
+    return (
+        f"the Dask worker {worker} is refused: it lacks this version of replication ({error}); "
+        f"install version {VERSION}, and restart the worker"
+    )
 
 
 @contextmanager
@@ -142,7 +144,7 @@ def dask_executor(
         from distributed import KilledWorker
         from distributed.client import ClosedClientError
 
-        with closing(_DaskExecutor(client, code_digests(backends))) as executor:
+        with closing(_DaskExecutor(client, _code_check(backends))) as executor:
             try:
                 yield executor, lambda: executor.thread_count
             except KilledWorker as error:
@@ -160,12 +162,12 @@ class _DaskExecutor(Executor):
     the scheduler misses its deadline, ``failure`` names it, and all jobs raise CancelledError.
     """
 
-    def __init__(self, client: Any, code: dict[str, str]) -> None:
+    def __init__(self, client: Any, check_code: Callable[[], None]) -> None:
         self.failure = ""
         self.thread_count = _count_threads(list_workers(client))
         self._client = client
         self._executor: Executor = client.get_executor(pure=False)
-        self._code = code
+        self._check_code = check_code
         self._unfinished: set[Future[Any]] = set()
         self._lock = Lock()  # no job is added to ``_unfinished`` after a failure
         self._is_closed = Event()
@@ -178,7 +180,8 @@ class _DaskExecutor(Executor):
             if self.failure:
                 raise CancelledError
             self._unfinished.add(result)
-        job = self._executor.submit(_run_verified_job, self._code, partial(fn, *args, **kwargs))
+        work = partial(fn, *args, **kwargs)
+        job = self._executor.submit(_run_verified_job, self._check_code, work)
         job.add_done_callback(partial(_copy_outcome, result))
         result.add_done_callback(self._unfinished.discard)
         result.add_done_callback(lambda _: result.cancelled() and job.cancel())
@@ -231,14 +234,36 @@ def _copy_outcome(result: "Future[R]", job: "Future[R]") -> None:
             result.set_result(job.result())
 
 
-def _run_verified_job(code: dict[str, str], work: Callable[[], R]) -> R:
-    _require_same_code(code)
+def _run_verified_job(check_code: Callable[[], None], work: Callable[[], R]) -> R:
+    check_code()
     return work()
 
 
-def _require_same_code(code: dict[str, str]) -> None:
-    """Raise ConfigError if this worker's code differs from the Dask client's."""
-    for name, digest in code.items():
+def _code_check(backends: Iterable[str]) -> Callable[[], None]:
+    """Return a function with which a worker compares its code with this machine's."""
+    return partial(_require_same_code, code_digests(backends), os.environ.get(HASH_SEED, ""))
+
+
+def _require_same_code(digests: dict[str, str], hash_seed: str) -> None:
+    """Raise ConfigError if this worker's code or hash seed differs from the Dask client's."""
+    for name, digest in digests.items():
         if code_digest(name) != digest:
-            where = f"{node()} (process {os.getpid()}, version {VERSION})"
-            raise ConfigError([f"{name} differs between this machine and {where}"])
+            raise ConfigError([_describe_difference(name, hash_seed)])
+
+
+def _describe_difference(name: str, hash_seed: str) -> str:
+    """Say how this worker's module or setting ``name`` differs, and what to do about it."""
+    where = f"{node()} (process {os.getpid()}, version {VERSION})"
+    if name == HASH_SEED:
+        if not hash_seed.isdecimal():
+            return f"{name} is random on this machine; set the same number here and on {where}"
+        return f"{name} is not {hash_seed} on {where}; restart the worker with {name}={hash_seed}"
+    if not code_digest(name):
+        return (
+            f"the module {name} is missing on {where}; copy it to a folder on the worker's "
+            "PYTHONPATH, and restart the worker"
+        )
+    return (
+        f"{name} differs between this machine and {where}; install the same code as here, and "
+        "restart the worker"
+    )

@@ -169,6 +169,20 @@ def test_jobs_are_submitted_a_few_ahead_and_results_come_in_order() -> None:
                 break
 
 
+@pytest.mark.parametrize(
+    ("name", "hash_seed", "message"),
+    [
+        ("PYTHONHASHSEED", "6640", "restart the worker with PYTHONHASHSEED=6640$"),
+        ("PYTHONHASHSEED", "random", "set the same number here and on"),
+        ("only_on_the_client", "6640", "the module only_on_the_client is missing .* PYTHONPATH"),
+        ("leader", "6640", "leader differs .* install the same code"),
+    ],
+)
+def test_a_refused_worker_is_told_what_to_change(name: str, hash_seed: str, message: str) -> None:
+    with pytest.raises(ConfigError, match=message):
+        dask_cluster._require_same_code({name: "of the client"}, hash_seed)
+
+
 def test_the_code_digest_covers_imported_modules(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

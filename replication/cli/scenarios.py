@@ -360,8 +360,8 @@ def settings_command(part: str | None, output: str) -> None:
 
     Settings are printed in scenario file syntax, each with its default and meaning. PART limits the
     list to one table, system, key or metric; "measures" lists all metrics. For a model, such as
-    like:rds, the source of each value is shown. --format md prints the whole page
-    scenarios/README.md.
+    like:rds, the source of each value is shown. --format md prints a page with all built-in
+    scenarios, the syntax of values and every key.
 
     \b
     $ replication settings workload.arrival

@@ -123,7 +123,7 @@ class FaultKind(StrEnum):
         if spec is None:
             raise NotImplementedError(
                 f'fault kind "{name}" has no FaultSpec after its name in '
-                "replication/plan/fault_kinds.py; see docs/contributing/extend.md"
+                "replication/plan/fault_kinds.py"
             )
         member = str.__new__(cls, name)
         member._value_, member.spec = name, spec

@@ -44,8 +44,7 @@ def handles(kind: FaultKind) -> Callable[[HandlerFunction], HandlerFunction]:
         assert kind not in HANDLERS, f'fault kind "{kind}" has two handlers'
         if iscoroutinefunction(handler):
             raise NotImplementedError(
-                f'fault kind "{kind}" has no `yield` in its handler, between injecting and '
-                "healing; see docs/contributing/extend.md"
+                f'fault kind "{kind}" has no `yield` in its handler, between injecting and healing'
             )
         HANDLERS[kind] = handler
         return handler

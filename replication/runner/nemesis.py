@@ -43,13 +43,12 @@ VIEW_TIMEOUT_S_MAX = 2.0
 for _kind in FaultKind:
     if _kind.is_command and _kind not in COMMANDS:
         raise NotImplementedError(
-            f'fault kind "{_kind}" has no method in COMMANDS of replication/runner/operator.py; '
-            "see docs/contributing/extend.md"
+            f'fault kind "{_kind}" has no method in COMMANDS of replication/runner/operator.py'
         )
     if _kind.spec.scope is FaultScope.NODES and _kind not in HANDLERS:
         raise NotImplementedError(
             f'fault kind "{_kind}" has no handler in replication/runner/faults.py; add one with '
-            f"@handles(FaultKind.{_kind.name}), see docs/contributing/extend.md"
+            f"@handles(FaultKind.{_kind.name})"
         )
 
 

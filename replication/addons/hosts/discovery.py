@@ -17,9 +17,8 @@ def require_built_in(backends: Iterable[str]) -> None:
     for backend in map(load_backend, backends):
         if backend.engine is not None or backend.system is not None:
             problem = f"--hosts runs only built-in protocols and models, not {backend.title}"
-            raise ConfigError(
-                [f"{problem}; for a cluster of your own, see docs/add-ons/your-own-cluster.md"]
-            )
+            advice = "to test a cluster of your own, see --attach in `replication new --help`"
+            raise ConfigError([f"{problem}; {advice}"])
 
 
 def find_hosts(scheduler: str, plans: Sequence[tuple[Plan, Sequence[Family]]]) -> list[str]:

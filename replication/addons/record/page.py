@@ -54,7 +54,7 @@ FAILOVER = """\
 - **Partition.** The leader and its clients are isolated for the detection timeout plus 9 to 15 s,
   so a database with a longer timeout gets a longer partition.
 - **Power loss.** All nodes lose power at once, and their
-  [simulated disks](real-databases.md#power-loss-and-disk-faults) discard unsynced writes.
+  simulated disks discard unsynced writes.
 - **Second check.** Every write has its own key. Losses are counted from the clients' final reads,
   and again by separate code that looks for each acknowledged write in the nodes' own final
   contents. If the counts differ, the cell says "not confirmed". The other tables have no second

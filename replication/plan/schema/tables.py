@@ -471,7 +471,7 @@ for _kind in FaultKind:
     if _unknown := [key for key in _kind.spec.keys if key not in FaultTable.model_fields]:
         raise NotImplementedError(
             f'fault kind "{_kind}" declares the key "{_unknown[0]}", which is not a field of '
-            "FaultTable in replication/plan/schema/tables.py; see docs/contributing/extend.md"
+            "FaultTable in replication/plan/schema/tables.py"
         )
 
 

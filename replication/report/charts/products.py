@@ -55,7 +55,7 @@ def products_chart(title: str) -> Chart | None:
     ]
     data = Table(["", "Worst run"], [[bar.label, bar.text] for bar in bars], content="numbers")
     caption = (
-        "The worst run in the manual's database results, measured with default timeouts. "
+        "The worst of this project's recorded runs of each database, with default timeouts. "
         "Single requests may fail without an outage."
     )
     return Chart(title or _TITLE, plot.draw_bars(bars), data, caption) if bars else None

@@ -83,8 +83,8 @@ _DESIGNS_NOTE = (
     "reads assume accurate clocks. The order of the columns is not a ranking."
 )
 _SHORTER_TIMEOUTS = (
-    "These miss your outage limit only with their default timeout. A shorter one meets it, but "
-    "makes needless failovers more likely:"
+    "Other products miss your outage limit only with their default timeout. A shorter one meets "
+    "it, but makes needless failovers more likely:"
 )
 _METHOD = (
     "Latencies were measured without faults, with enough clients that no operation had to queue. "

@@ -2,6 +2,7 @@
 
     search ──Schedule──▶ scheduler ──Action──▶ stepped_cluster ──RawEvent──▶ the lab's invariants
                        network, clients
+                       or partial_writes
 
 ``search`` runs in the grader, and the other modules in the sandbox with the student's code.
 """

@@ -30,9 +30,9 @@ class Clients:
         self._reads: dict[str, list[tuple[int, str]]] = {key: [] for key in names}  # (id, replica)
         self._writes: list[int] = []
 
-    def read(self, action_id: int, node: str) -> tuple[RequestKind, dict[str, Any]]:
-        """Return the kind and the fields of the action for a read on ``node``."""
-        key = self._choose_key()
+    def read(self, action_id: int, node: str, key: str = "") -> tuple[RequestKind, dict[str, Any]]:
+        """Return the kind and the fields of the action for a read of ``key``, or of any key."""
+        key = key or self._choose_key()
         self._reads[key].append((action_id, node))
         return "read", {"key": key}
 

@@ -19,6 +19,7 @@ import msgspec
 
 from replication.lab.scheduling.clients import Clients
 from replication.lab.scheduling.network import Network
+from replication.lab.scheduling.partial_writes import PartialWrites
 from replication.lab.scheduling.rates import Rates
 from replication.lab.scheduling.stepped_cluster import (
     START_NS,
@@ -66,7 +67,8 @@ def run_schedule(cluster: SteppedCluster, schedule: Schedule) -> ScheduleOutput:
     """Start ``cluster``, and apply the actions until they end or a replica raises an exception."""
     actions: Iterable[Action] | None = schedule.actions
     if actions is None:
-        actions = Scheduler(cluster, schedule).actions()
+        scheduler = PartialWrites if schedule.has_partial_writes else Scheduler
+        actions = scheduler(cluster, schedule).actions()
     applied, error = [], ""
     try:
         cluster.start()

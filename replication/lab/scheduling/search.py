@@ -3,10 +3,13 @@
 As in the fuzzer, a state is rare if few schedules have reached it. A branch repeats a schedule up
 to such a state, and continues with other random choices. States are summaries of single steps that
 need no knowledge of the protocol, so they work for any lab.
+
+A few short schedules of ``partial_writes`` come last, so they change none of the others.
 """
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator
+from math import ceil
 from random import Random
 
 import msgspec
@@ -16,10 +19,12 @@ from replication.lab.events import Run
 from replication.lab.scheduling.constants import find_constants
 from replication.lab.scheduling.scheduler import ScheduleOutput
 from replication.lab.scheduling.stepped_cluster import Schedule
-from replication.lab.system_model import DEFAULT_SIZE
+from replication.lab.system_model import DEFAULT_SIZE, Freedom
 
 State = tuple[object, ...]
 BRANCH_FRACTION = 0.5  # of the schedules after the first third, which shows what is rare
+PARTIAL_WRITES_FRACTION = 1 / 8  # of the schedules are added, each with at most half their actions
+PARTIAL_WRITES_SINCE = 10  # the first lock format that has them
 DEFAULT_BURST = 40
 LONG_ROUNDS = 2  # for each seed, if a solution has size limits
 BURST_NODES_MAX = 7  # in a larger cluster, the record of a burst needs too much memory
@@ -53,6 +58,8 @@ class Search:
                 if may_branch and self._rng.random() < BRANCH_FRACTION
                 else self._new()
             )
+        if self._lab.lock_format >= PARTIAL_WRITES_SINCE:
+            yield from self._partial_writes()
 
     def record(self, schedule: Schedule, output: ScheduleOutput, run: Run) -> None:
         """Note the states that ``schedule`` has reached after its last branch."""
@@ -72,8 +79,30 @@ class Search:
                 self._prefixes[state] = schedule, position
 
     def _new(self) -> Schedule:
+        freedoms = self._lab.model.draw_freedoms(self._lab.side == "leader", self._rng)
+        return self._draw_schedule(freedoms)
+
+    def _partial_writes(self) -> Iterator[Schedule]:
+        """Yield the schedules with partial writes; none if the lab's model excludes them."""
+        model, has_leader = self._lab.model, self._lab.side == "leader"
+        allowed = {rule.name for rule, is_allowed in model.rules(has_leader) if is_allowed}
+        needed: tuple[Freedom, ...] = (
+            "concurrent-requests",
+            "delay" if "delay" in allowed else "loss",
+        )
+        if not allowed.issuperset(needed):
+            return
+        for _ in range(ceil(self._options.count * PARTIAL_WRITES_FRACTION)):
+            drawn = {*model.draw_freedoms(has_leader, self._rng), *needed}
+            freedoms = tuple(sorted(drawn - {"bursts", "long-outages"}))
+            yield msgspec.structs.replace(
+                self._draw_schedule(freedoms),
+                length=self._options.actions // 2,
+                has_partial_writes=True,
+            )
+
+    def _draw_schedule(self, freedoms: tuple[Freedom, ...]) -> Schedule:
         rng, model, has_leader = self._rng, self._lab.model, self._lab.side == "leader"
-        freedoms = model.draw_freedoms(has_leader, rng)
         key_count = rng.choice(model.keys) if "many-keys" in freedoms else min(1, len(model.keys))
         size = rng.choice(model.nodes) if "cluster-sizes" in freedoms else DEFAULT_SIZE
         burst = long_round = 0

@@ -74,6 +74,7 @@ class Schedule(msgspec.Struct, frozen=True):
     has_contexts: bool = False
     has_leader: bool = False
     is_brief: bool = False  # the faults must end within ``BRIEF_MS``
+    has_partial_writes: bool = False  # ``partial_writes`` draws the actions, not ``scheduler``
     heal_ms: int = 0  # at the end, run without faults for at most this long
     # After this many actions, the scheduler continues with that seed.
     branches: tuple[tuple[int, int], ...] = ()
@@ -153,6 +154,7 @@ class SteppedCluster:
         self.healed_from: int | None = None  # index of the first event after healing
         self.crash_count = 0  # within steps
         self.contexts: dict[int, bytes] = {}  # of each successful read, by request id
+        self.requests: dict[int, SubmittedRequest] = {}  # by id
         self._messages: dict[MessageId, tuple[int, bytes]] = {}
         self._disks = {node: Disk(DiskSettings(), Random(0)) for node in self.members}
         self._randoms = {node: Random(f"{schedule.seed} {node}") for node in self.members}
@@ -161,7 +163,6 @@ class SteppedCluster:
         self._action_id = 0
         self._crash_point = 0
         self._write_count = 0
-        self._requests: dict[int, SubmittedRequest] = {}
         self._numbers: dict[str, int] = {}  # of each writer's latest write
         self._timestamps: set[tuple[str, int]] = set()  # (writer, time of one of its writes)
         self._unacknowledged: dict[str, SubmittedRequest] = {}  # by writer
@@ -239,7 +240,7 @@ class SteppedCluster:
     def _submit(self, action: Action, kind: RequestKind) -> None:
         if not action.is_early:
             self._fire_due_timers(action.node)
-        request = self._requests[action.id] = self._make_request(action, kind)
+        request = self.requests[action.id] = self._make_request(action, kind)
         write_id = storage_pb2.WriteId(client_id=request.writer, sequence=request.number)
         context = self.contexts.get(request.after, b"")
         body: seam.RequestBody
@@ -263,8 +264,8 @@ class SteppedCluster:
         """
         if kind == "read":
             return SubmittedRequest(action.id, kind, action.key)
-        if action.repeats in self._requests:
-            return msgspec.structs.replace(self._requests[action.repeats], id=action.id)
+        if action.repeats in self.requests:
+            return msgspec.structs.replace(self.requests[action.repeats], id=action.id)
         writer, wall_ns = f"c{action.client}", self.clocks.wall_ns(action.node, self.clocks.step_ns)
         is_waiting = writer in self._unacknowledged
         if is_waiting and "retries" in self._schedule.freedoms:
@@ -315,7 +316,7 @@ class SteppedCluster:
             if needs_write and servers and clocks.true_ns >= write_at_ns:
                 write_at_ns = clocks.true_ns + FINAL_RETRY_NS
                 self._submit(Action(request_id, "write", servers[0], key=FINAL_KEY), "write")
-                final_writers.append(self._requests[request_id].writer)
+                final_writers.append(self.requests[request_id].writer)
                 continue
             timer = min(self.timers(), default=None)
             if timer is None or clocks.true_ns + timer[0] > until_ns:
@@ -363,7 +364,7 @@ class SteppedCluster:
             elif isinstance(effect, seam.Persist):
                 persists.append(effect)
             elif isinstance(effect, seam.Reply):
-                self._respond(event, self._requests[effect.request_id], effect.result)
+                self._respond(event, self.requests[effect.request_id], effect.result)
         if persists:
             self._disks[node].begin_sync(persists)
             self._disks[node].end_sync()

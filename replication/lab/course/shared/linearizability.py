@@ -6,9 +6,36 @@ linearizable unless two clusters must each come before the other (Gibbons and Ko
 
 from collections import defaultdict
 
-from replication.lab.events import Violation, describe
+from replication.lab.events import Event, Operation, Run, Violation, describe
+from replication.replica import Value
 
 NEVER = float("inf")
+INVERSION_HINT = (
+    "This is a read inversion. A read may return a value only if every later read will find it, "
+    "or a newer one. "
+)
+WRITE_BACK_HINT = (
+    "Does a read write its value back to the replicas, and answer only when a write quorum has "
+    "acknowledged that?"
+)
+COMMIT_HINT = "Was the write committed when the first read returned it? Can it be lost after that?"
+
+
+def _stale_read(run: Run, event: Event, read: Operation, newer: Value, seen_at: int) -> Violation:
+    """Return the violation of a read that missed ``newer``, first seen in event ``seen_at``."""
+    message = f"A read of {read.key} on {event.node} returned {describe(read.returned)}, although "
+    earlier = run.events[: read.index]
+    if any(write.value == newer for step in earlier for write in step.answered):
+        return Violation(
+            event, f"{message}a client had already seen the later write {describe(newer)}"
+        )
+    has_leader = any(step.role == "leader" for step in earlier)
+    return Violation(
+        event,
+        f"{message}an earlier read on {run.events[seen_at].node} had returned the later write "
+        f"{describe(newer)}, which was not acknowledged yet",
+        INVERSION_HINT + (COMMIT_HINT if has_leader else WRITE_BACK_HINT),
+    )
 
 
 def history_is_linearizable(run, lab):
@@ -37,11 +64,7 @@ def history_is_linearizable(run, lab):
             cluster[1] = max(cluster[1], operation.index)
             for other, (responded, invoked) in known.items():
                 if other != value and responded < cluster[1] and cluster[0] < invoked:
-                    raise Violation(
-                        event,
-                        f"A read of {operation.key} on {event.node} returned {describe(value)}, "
-                        f"although a client had already seen the later write {describe(other)}",
-                    )
+                    raise _stale_read(run, event, operation, other, responded)
 
 
 def refused_write_has_no_effect(run, lab):

@@ -39,10 +39,14 @@ def stops_nodes(window: FaultWindow) -> bool:
 
 
 def first_return_ns(view: View, window: FaultWindow) -> int:
-    """Return when the first of a fault's nodes could work again."""
+    """Return when the first of a fault's nodes was back for good.
+
+    A node in a crash loop starts several times, and only its last start ends the fault.
+    """
     if not stops_nodes(window):
         return min(window.fault.healing_ns or window.end_ns, window.end_ns)
+    last_starts_ns = {}
     for event in view.events_named("node_started"):
-        if event.node in window.fault.nodes and event.time_ns > window.start_ns:
-            return min(event.time_ns, window.end_ns)
-    return window.end_ns
+        if event.node in window.fault.nodes and window.start_ns < event.time_ns <= window.end_ns:
+            last_starts_ns[event.node] = event.time_ns
+    return min(last_starts_ns.values(), default=window.end_ns)

@@ -192,6 +192,16 @@ def crash_script():
     return script
 
 
+def test_a_crash_loop_is_healed_by_its_last_restart():
+    script = crash_script()
+    script.event(700, "n1", "node_started")
+    script.event(700, "n2", "node_started")
+    script.write("c3", "k", 600, 650, outcome=FAIL)
+    for due in (800, 900, 1_000):
+        script.write("c3", f"k{due}", due, due + 2)
+    assert metric_value(analyse(script.history), "fault-writes-acknowledged") == 0.75
+
+
 def test_a_write_that_meets_a_restarting_node_is_not_a_failure():
     script = crash_script()
     for due in range(600, 1_400, 100):

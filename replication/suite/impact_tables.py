@@ -58,8 +58,8 @@ _PART_OF_LOST_WRITES = "deletes-undone"
 _ISOLATED_WRITES = "windows.during_minority_side.writes.ok_share"
 _UP_TO_SIGN = "≤"
 _LEGENDS = {
-    "impact": '"9 (50 %, 2 s)" means 9 requests, which were 50 % of those due in 2 s. After "≥", '
-    "the run ended first. The median is that during the fault.",
+    "impact": '"9 (50 %, 2 s)": 9 requests, 50 % of those due in 2 s. "≥": the run ended first. '
+    "Medians are those during the fault.",
     "remedies": "The isolated node keeps its clients. A sibling set is a conflict that clients "
     "must merge.",
 }

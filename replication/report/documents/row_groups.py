@@ -10,6 +10,7 @@ from replication.report.documents.grouped_columns import INDENT, cell_text, wrap
 from replication.report.documents.model import Cell, Line, Span, Table
 
 _GAP = 2
+_HEADING_LINES_MAX = 2  # if there is room
 _LABEL_WIDTH_MIN = 16  # a longer label may get a line of its own
 
 
@@ -25,7 +26,7 @@ def lay_out_row_groups(table: Table, width: int) -> tuple[list[Line], list[Line]
     label_width = max(map(cell_len, labels), default=0)
     fitting = (form for form in forms if label_width + sum(_column_widths(form)) <= width)
     table = next(fitting, forms[-1])
-    widths = _column_widths(table)
+    widths = _widen_for_headings(table, _column_widths(table), width - label_width)
     blocks: list[list[int]] = []
     room = width - min(label_width, _LABEL_WIDTH_MIN)
     for index, needed in enumerate(widths):
@@ -55,6 +56,19 @@ def _column_widths(table: Table) -> list[int]:
         values = [cell_text(row[index]) for row in table.rows]
         widths.append(_GAP + max(map(cell_len, [*words, *values])))
     return widths
+
+
+def _widen_for_headings(table: Table, widths: Sequence[int], room: int) -> list[int]:
+    """Return the widths with which the headings take the fewest lines within ``room``."""
+    headings = [join_units(cell_text(head)) for head in table.columns[1:]]
+    for height in range(1, _HEADING_LINES_MAX + 1):
+        wider = [*widths]
+        for index, heading in enumerate(headings):
+            while len(wrap_cells(heading, wider[index] - _GAP)) > height:
+                wider[index] += 1
+        if sum(wider) <= room:
+            return wider
+    return [*widths]
 
 
 def _heading_lines(table: Table, widths: dict[int, int], room: int) -> Iterator[Line]:

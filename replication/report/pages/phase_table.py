@@ -61,17 +61,26 @@ def _note(
     if any(str(cell).startswith(_CENSORED) for row in rows for cell in row[1:]):
         sentences.append(f"{_CENSORED}: a request waited this long, and was not served.")
     blocked, refused_shares = [], [0.0]
+    blocked_by_lasting_faults = 0  # these have no end of their own
     for side in sides:
         phases = [phase for phase in side.phases if _find(shown, phase)]
         blocked.append(sum(phase.writes.blocked + phase.reads.blocked for phase in phases))
         for phase in phases:
             refused_shares += _refused_shares(phase)
+            if _ends_with_workload(phase, side):
+                blocked_by_lasting_faults += phase.writes.blocked + phase.reads.blocked
     if max(refused_shares) >= _REFUSED_SHARE_MIN:
         sentences.append("Medians leave out refused requests.")
     if any(blocked):
         counts = ", ".join(f"{s.title} {count:,}" for s, count in zip(sides, blocked, strict=True))
-        sentences.append(f"Answered only after the healing (not served, not failed): {counts}.")
+        end = "the workload ended" if blocked_by_lasting_faults == sum(blocked) else "the healing"
+        sentences.append(f"Answered only after {end} (not served, not failed): {counts}.")
     return " ".join(sentences)
+
+
+def _ends_with_workload(phase: RunPhase, side: SideFindings) -> bool:
+    workload_end_ns = max(end_ns for each in side.phases for _, end_ns in each.intervals_ns)
+    return all(end_ns == workload_end_ns for _, end_ns in phase.intervals_ns)
 
 
 def _refused_shares(phase: RunPhase) -> Iterator[float]:

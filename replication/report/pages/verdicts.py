@@ -64,7 +64,8 @@ def _count_met(runs: Sequence[RunFindings]) -> str:
 def conclusion(runs: Sequence[RunFindings]) -> str:
     """Return the closing sentence: the overall verdict, and why the worst run did not pass.
 
-    It is "" if it would only repeat the headlines.
+    It is "" if it would only repeat the headlines. The unmet expectations of a single run are left
+    to ``name_expectations``.
     """
     verdict = worst_verdict(run.verdict for run in runs)
     worst = next(run for run in runs if run.verdict is verdict)
@@ -72,7 +73,9 @@ def conclusion(runs: Sequence[RunFindings]) -> str:
     counted = f" ({_count_met(runs)})" if any(run.expectations for run in runs) else ""
     if verdict is Verdict.VALID and counted:
         return f"{_OUTCOMES[verdict]}{counted}."
-    if len(runs) == 1 and not unmet:
+    if len(runs) == 1 and unmet:
+        return f"{_OUTCOMES[verdict]}{counted}."
+    if len(runs) == 1:
         return describe_verdict(worst) if worst.answer else ""
     if verdict is Verdict.VALID:
         return ""
@@ -80,8 +83,7 @@ def conclusion(runs: Sequence[RunFindings]) -> str:
     for result in unmet[:1]:
         observed = result.observed or "nothing"
         reason = f"{result.side}: expected: {result.words}; observed: {observed}."
-    variant = f"{variant_name(worst)}: " if len(runs) > 1 else ""
-    return f"{_OUTCOMES[verdict]}{counted}: {variant}{reason}"
+    return f"{_OUTCOMES[verdict]}{counted}: {variant_name(worst)}: {reason}"
 
 
 def variant_name(run: RunFindings) -> str:
@@ -105,7 +107,8 @@ def name_expectations(runs: Sequence[RunFindings]) -> list[tuple[Verdict, str]]:
     systems: dict[tuple[Verdict, str], list[str]] = {}
     for (expected, system), group in results.items():
         verdict = worst_verdict(result.verdict for result in group)
-        systems.setdefault((verdict, expected + _describe_outcome(group)), []).append(system)
+        text = expected if verdict is Verdict.VALID else f"expected that {expected}"
+        systems.setdefault((verdict, text + _describe_outcome(group)), []).append(system)
     lines = [
         (verdict, sanitize_prose(f"{SYMBOLS[verdict]} {', '.join(names)}: {text}"))
         for (verdict, text), names in systems.items()
@@ -114,12 +117,11 @@ def name_expectations(runs: Sequence[RunFindings]) -> list[tuple[Verdict, str]]:
 
 
 def _describe_outcome(group: Sequence[ExpectationResult]) -> str:
-    """Return how often an expectation was met, or its metric's value if there was one run."""
+    """Return how often an expectation was met, or what a single run observed."""
     if len(group) > 1:
         met = sum(result.verdict is Verdict.VALID for result in group)
         return "" if met == len(group) else f" (met in {met} of {len(group)} runs)"
     (result,) = group
-    is_news = (
-        result.measure and result.observed and not result.words.endswith(f" {result.observed}")
-    )
+    has_detail = result.measure or result.verdict is not Verdict.VALID
+    is_news = has_detail and result.observed and not result.words.endswith(f" {result.observed}")
     return f" (observed: {result.observed})" if is_news else ""

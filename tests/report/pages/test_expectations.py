@@ -32,14 +32,17 @@ def printed(run: RunFindings) -> list[str]:
 
 def test_systems_share_a_line_and_unmet_expectations_come_first() -> None:
     assert [text for _, text in name_expectations([run_with(Verdict.VIOLATED)])] == [
-        "✘ Raft: outage is below 1s (observed: 2 s)",
+        "✘ Raft: expected that outage is below 1s (observed: 2 s)",
         "✔ Raft, Dynamo-style: durability is valid",
     ]
 
 
 def test_several_runs_say_how_often_an_expectation_was_met() -> None:
     lines = name_expectations([run_with(Verdict.VIOLATED), run_with(Verdict.VALID)])
-    assert lines[0] == (Verdict.VIOLATED, "✘ Raft: outage is below 1s (met in 1 of 2 runs)")
+    assert lines[0] == (
+        Verdict.VIOLATED,
+        "✘ Raft: expected that outage is below 1s (met in 1 of 2 runs)",
+    )
 
 
 @pytest.mark.long
@@ -74,7 +77,7 @@ def test_a_busy_machine_gets_a_warning_the_table_and_the_simulate_command() -> N
     ]
     assert command in reports.html(run)
     run.verdict = run.expectations[2].verdict = Verdict.VIOLATED
-    assert "  ✘ Raft: outage is below 1s (observed: 2 s)" in printed(run), (
+    assert "  ✘ Raft: expected that outage is below 1s (observed: 2 s)" in printed(run), (
         "a failure is never hidden"
     )
 

@@ -184,6 +184,13 @@ def test_the_note_counts_the_unserved_requests_that_got_an_answer():
     assert [*map(int, re.findall(r"\d+", phase_table(run).note))] == counts
 
 
+@pytest.mark.long
+@pytest.mark.parametrize(("for_ms", "end"), [(600, "the healing"), (None, "the workload ended")])
+def test_the_note_names_a_healing_only_if_the_fault_has_one(for_ms, end):
+    plan = make_plan(fault("pause", "all", 400, for_ms), duration="1500ms")
+    assert f"Answered only after {end} " in phase_table(run_plan(plan)[0]).note
+
+
 def test_the_table_of_one_fault_has_its_neighbouring_phases():
     table = phase_table(crash_then_partition()[0], faults=[1])
     assert [row[0] for row in table.rows[:3]] == ["no fault", "1 n2 killed", "after 1"]

@@ -11,6 +11,7 @@ import pytest
 from click.testing import CliRunner, Result
 
 from replication.cli import main
+from tests.support.harness.own_setup import plan_main_table
 from tests.support.paths import ROOT
 from tests.support.published_failover import (
     FAILOVER_PICTURE,
@@ -60,6 +61,17 @@ def test_the_picture_shows_the_run_of_its_command() -> None:
     assert command(f"simulate {SCENARIO}").split()[2:] == [SCENARIO]
     is_current = FAILOVER_PICTURE.read_text(encoding="utf-8") == failover_svg(simulate_failover())
     assert is_current, "draw it again: uv run python -m tests.support.published_failover"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("report", ["failover", "conflicts"])
+def test_the_scenario_means_the_same_alone_and_in_a_report(report: str, tmp_path: Path) -> None:
+    assert command(f"compare {report} mine.toml")
+    results, _ = plan_main_table(tmp_path, report, example("toml"))
+    remedies = "yours.cas", "yours.paxos"
+    own = [case for name, case in results.cases.items() if case.setup and name not in remedies]
+    assert {case.family for case in own} == {"leader", "leaderless"}
+    assert [(case.added, case.replaced) for case in own] == [({}, {})] * len(own)
 
 
 def test_the_source_map_names_folders_that_exist() -> None:

@@ -193,7 +193,14 @@ def render_pages(stored):
 
     def verdict_row(claim, verdict):
         simulated = stored["simulated_verdicts"].get(claim, "")
-        return [claim, verdict, "the same" if simulated == verdict else simulated]
+        return [claim, as_list(verdict), "the same" if simulated == verdict else as_list(simulated)]
+
+    def as_list(verdict):
+        """Give each of several conditions its own line."""
+        conditions = verdict.removeprefix("**Only if** ").removesuffix(".").split("; ")
+        if len(conditions) == 1:
+            return verdict
+        return "<br>• ".join(["**Only if** all of these hold:", *conditions])
 
     rows = [[label, *(cell(f"{c}.{metric}") for c in cases)] for label, metric, *cases in ROWS]
     scaling = [[label, *(cell(case + end) for end in SCALING_COLUMNS)] for label, case in SCALING]

@@ -143,9 +143,9 @@ CHOICES = (
         when=("{raft} > 50%", "{dynamo} < 10%"),
     ),
     Choice(
-        need="… with a plain client, which keeps sending to every node",
-        design="neither",
-        why="A slow leader delays all requests, and a Dynamo node its own.",
+        need="… if your client keeps sending to every node",
+        design="Dynamo, but it helps only in part",
+        why="A slow Dynamo node delayed {dynamo} of the requests, and a slow leader {raft}.",
         label="the same, if the client keeps sending to every node",
         metric=LASTING_COST,
         cases=("slow.leader-plain", "slow.leaderless-plain"),

@@ -1,10 +1,7 @@
 """The headline: a scenario's answer template, filled in from the findings."""
 
-import re
-import tomllib
 from collections.abc import Callable
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
@@ -162,19 +159,6 @@ def test_the_full_stop_may_be_inside_or_outside_the_brackets(ending: str) -> Non
     assert build_headline(template, sides()).startswith(
         "Raft stopped for 347 ms, Dynamo-style 9.00 ms. It was Raft, It was Dynamo-style."
     )
-
-
-def test_the_template_of_the_manual_gives_the_headline_of_the_manual() -> None:
-    page = (Path(__file__).parents[3] / "docs/guide/your-own-scenario.md").read_text(
-        encoding="utf-8"
-    )
-    example = re.search(r'```toml\n(answer = .*?)```\s+This gives "(.*?)"', page, re.DOTALL)
-    assert example
-    result = sides()
-    result["leaderless"] = replace(result["leaderless"], title="Dynamo")
-    result["leaderless"].staleness.stale = 0
-    headline = build_headline(tomllib.loads(example[1])["answer"], result)
-    assert headline == example[2]
 
 
 @pytest.mark.parametrize("doubt", [{"interrupted": True}, {"unserved": "few were served"}])

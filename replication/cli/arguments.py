@@ -45,6 +45,7 @@ class CommandOptions(RunOptions):
     side: str | None = None  # ``resolve_arguments`` turns it into ``sides``
     output: str = TEXT
     full: bool = False
+    brief: bool = False
     quiet: bool = False
     # The remaining fields are for the fuzzer.
     vary: int = 0

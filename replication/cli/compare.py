@@ -225,6 +225,7 @@ def print_findings(
     interrupted: bool = False,
     quiet: bool = False,
     announced: Collection[str] = (),
+    brief: bool = False,
 ) -> NoReturn:
     """Print the reports of one or more runs in the format ``output``, then exit.
 
@@ -247,7 +248,9 @@ def print_findings(
     elif output == MARKDOWN:
         sys.stdout.write(outputs.markdown(runs, full=full))
     else:
-        outputs.print_runs(runs, Console(), comparison, full=full, quiet=quiet, announced=announced)
+        outputs.print_runs(
+            runs, Console(), comparison, full=full, quiet=quiet, announced=announced, brief=brief
+        )
     if output in (JSON, CSV):
         for note in collect_notes(runs):
             if note.is_warning and note.kind not in announced:
@@ -305,4 +308,4 @@ def run_and_report(planned: Sequence[PlannedRun], options: CommandOptions) -> No
         runs, page, interrupted = execute_scenario(options, planned, progress)
     open_if_requested(page or Path(runs[0].folder or "", PAGE))
     output, full, quiet = options.output, options.full, options.quiet
-    print_findings(runs, output, full, page, interrupted, quiet, announced=[UNUSED_SETTING])
+    print_findings(runs, output, full, page, interrupted, quiet, [UNUSED_SETTING], options.brief)

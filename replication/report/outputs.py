@@ -12,7 +12,7 @@ from replication.report.documents.terminal import WIDTH_MAX, print_blocks
 from replication.report.pages import summary
 from replication.report.pages.notes import collect_notes
 from replication.report.pages.run_report import all_results, for_display, run_report
-from replication.report.pages.terminal_summary import short_summary
+from replication.report.pages.terminal_summary import brief_summary, short_summary
 from replication.report.pages.topic_reports import topic_report_paths
 from replication.report.storage.run_directory import PAGE
 
@@ -25,11 +25,13 @@ def print_runs(
     full: bool = False,
     quiet: bool = False,
     announced: Collection[str] = (),
+    brief: bool = False,
 ) -> None:
     """Print the summary of ``runs``, whose report is ``page`` if there are several.
 
     With ``full``, print every metric, verdict and note of each run. With ``quiet``, print only the
     warnings among the notes. ``announced`` has the kinds of notes that were printed before the run.
+    With ``brief``, the table has only the scenario's own metrics, and there is no timeline.
     """
     blocks: list[Block] = []
     for run in map(for_display, runs if full else ()):
@@ -37,7 +39,7 @@ def print_runs(
         blocks += [*all_results(run), *_next_steps([run], None)]
     if len(runs) > 1 or not full:
         width = min(console.width, WIDTH_MAX)
-        blocks += summary_blocks(runs, page, width, quiet=quiet, announced=announced)
+        blocks += summary_blocks(runs, page, width, quiet=quiet, announced=announced, brief=brief)
     print_blocks(blocks, console)
 
 
@@ -48,13 +50,15 @@ def summary_blocks(
     *,
     quiet: bool = False,
     announced: Collection[str] = (),
+    brief: bool = False,
 ) -> list[Block]:
     """Return the short summary of ``runs``, which ends with the paths of their reports."""
     runs = _displayed(runs)
     notes = [note for note in collect_notes(runs) if note.kind not in announced]
     if quiet:
         notes = [note for note in notes if note.is_warning]
-    return [*short_summary(runs, notes, width), *_next_steps(runs, page)]
+    summarize = brief_summary if brief else short_summary
+    return [*summarize(runs, notes, width), *_next_steps(runs, page)]
 
 
 def _next_steps(runs: Sequence[RunFindings], page: Path | None) -> Iterator[Block]:

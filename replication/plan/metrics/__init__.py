@@ -75,6 +75,7 @@ _BY_PATH = {metric.path: metric for metric in METRICS}
 _NUMBERED_FAULT = re.compile(r"fault([1-9][0-9]{0,3})-(.+)")  # "fault2-write-p50"
 _WINDOW = re.compile(r"^windows\.(?:before|during|after)[^.]*")
 _POSITION = re.compile(r"(?<=\.)(-1|[0-9]{1,9})(?=\.)")
+_VIOLATIONS = re.compile(r"^findings\.([^.]+)\.violations$")
 
 
 @lru_cache(maxsize=4096)
@@ -158,7 +159,7 @@ def metric_label(name: str, thresholds_ns: Iterable[int] = ()) -> str:
     """
     metric = find_metric(name)
     if metric is None:
-        return name
+        return _VIOLATIONS.sub(r"\1 violations", name)
     metric = metric.with_thresholds(thresholds_ns)
     position = _POSITION.search(name)
     if position is None:

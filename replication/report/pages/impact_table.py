@@ -30,14 +30,14 @@ from replication.analysis.metrics.lookup import (
     with_companions,
 )
 from replication.analysis.worst_run import WORST_RUN_NOTE
-from replication.plan.metrics import Metric, find_metric
+from replication.plan.metrics import Metric, find_metric, metric_label, metric_unit
 from replication.plan.quantity import BelowRange, LowerBound
 from replication.report.documents.model import Span, Table
 from replication.report.documents.tables import UNKNOWN_OUTAGE, UNKNOWN_OUTAGE_REASON
 from replication.report.pages import rows
 from replication.report.pages.rows import SIMULATED_DISK, Columns, Row
 from replication.wording.amounts import DASH, format_exact_duration, format_number
-from replication.wording.phrases import join_names, lower_first
+from replication.wording.phrases import join_names, lower_first, upper_first
 
 OUTAGE_LABELS = {
     "write-outage": "Longest total write outage",
@@ -86,11 +86,7 @@ def impact_rows(columns: Columns, named: Sequence[str]) -> list[Row]:
     result: list[Row] = []
     if len(rows.sides_of(columns)) > 2:
         result += rows.unreliable_timing_rows(columns)
-    for name in named:
-        if name in OUTAGE_LABELS or name in WRONG_DATA:
-            result.append(_standard_row(name, columns))
-        else:
-            result += map(_abbreviate_bounds, rows.metric_rows(columns, name))
+    result += named_rows(columns, named)
     if any(side.closed_loop and side.slices is None for side in sides):
         for name in ("throughput", "update-throughput"):
             if name not in named and _is_measured(name, sides):
@@ -103,6 +99,27 @@ def impact_rows(columns: Columns, named: Sequence[str]) -> list[Row]:
             row = _standard_row(name, columns)
             result.append(row if "lost-writes" in named else as_part_of_lost_writes(row))
     return result
+
+
+def named_rows(columns: Columns, named: Sequence[str]) -> list[Row]:
+    """Return the rows of these metrics, each given by its name or by any path."""
+    result: list[Row] = []
+    for name in named:
+        metric = find_metric(name)
+        if name in OUTAGE_LABELS or name in WRONG_DATA:
+            result.append(_standard_row(name, columns))
+        elif metric is not None and metric.name == name:
+            result += map(_abbreviate_bounds, rows.metric_rows(columns, name))
+        else:
+            metric = Metric(name, metric_label(name), name, unit=metric_unit(name))
+            result.append(rows.metric_row(metric, columns))
+    return result
+
+
+def row_label(name: str, slow_request_ns: int) -> str:
+    """Return the label that the row of a named metric has."""
+    label = upper_first(metric_label(name, [slow_request_ns]))
+    return OUTAGE_LABELS.get(name) or WRONG_DATA.get(name) or label
 
 
 def _abbreviate_bounds(row: Row) -> Row:

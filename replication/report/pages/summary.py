@@ -28,7 +28,7 @@ from replication.report.pages import rows
 from replication.report.pages.commands import reproduce_commands, simulate_command
 from replication.report.pages.database_check import database_commands
 from replication.report.pages.differences import difference_blocks
-from replication.report.pages.impact_table import impact_rows, impact_table
+from replication.report.pages.impact_table import impact_rows, impact_table, named_rows
 from replication.report.pages.notes import collect_notes, note_paragraphs
 from replication.report.pages.phase_table import phase_table
 from replication.report.pages.run_setup import describe_setup
@@ -111,6 +111,14 @@ def main_table(runs: Sequence[RunFindings]) -> Table:
     if len(group_by_variant(split_controls(runs)[0])) == 1:
         return table
     return replace(table, note=f"{table.note} {_describe_settings(columns)}".strip())
+
+
+def named_table(runs: Sequence[RunFindings]) -> Table:
+    """Return only the first rows of ``main_table``: those of the scenario's own metrics."""
+    columns = _compared_columns(runs)
+    return rows.metrics_table(
+        columns, named_rows(columns, named_metrics(runs[0])) if columns else []
+    )
 
 
 def impact_tables(runs: Sequence[RunFindings]) -> Iterator[Table]:

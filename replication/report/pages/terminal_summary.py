@@ -50,6 +50,22 @@ def short_summary(runs: Sequence[RunFindings], notes: Sequence[Note], width: int
     ]
 
 
+def brief_summary(runs: Sequence[RunFindings], notes: Sequence[Note], width: int) -> list[Block]:
+    """Return the warnings, the scenario's own metrics and the verdict.
+
+    A scenario that names no metric gets the short summary.
+    """
+    table = summary.named_table(runs)
+    if not table.rows:
+        return short_summary(runs, notes, width)
+    return [
+        Paragraph(Span(sanitize_prose(runs[0].question or runs[0].title), "strong")),
+        *note_paragraphs([*_select_warnings(notes)], Priority.WARNING),
+        replace(table, title=describe_setup(*runs)),
+        *_verdict_blocks(runs),
+    ]
+
+
 def _impact_blocks(runs: Sequence[RunFindings]) -> Iterator[Block]:
     """Yield the impact table, whose title is the setup."""
     table, setup = summary.main_table(runs), describe_setup(*runs)

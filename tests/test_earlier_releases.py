@@ -34,7 +34,9 @@ from replication.host.store_format import MAGIC, recover_log
 from replication.lab.answers import check_answer
 from replication.lab.catalogue import Task, read_task
 from replication.lab.courses import find_lab
+from replication.lab.experiments import with_scenario_path
 from replication.lab.grader import Grade, write_grades
+from replication.lab.legacy.experiments import question_as_released
 from replication.lab.legacy.metrics import value_by_earlier_definition
 from replication.plan.load import read_plan
 from replication.protocol import Family
@@ -305,7 +307,7 @@ def answer_problems(folder: Path, task: Task | None = None) -> Iterator[str]:
     answers = tomllib.loads((folder / "answers.toml").read_text(encoding="utf-8"))
     for part in task.parts(lab):
         for question in part.question:
-            if question.since <= task.format and (
+            if question.is_asked(task.format) and (
                 problem := check_answer(question, answers, lab, task.experiment_seed, task.format)
             ):
                 yield problem
@@ -418,8 +420,11 @@ def test_the_earlier_count_of_stale_reads_is_accepted_only_for_an_earlier_lock()
         answers = {question.name: count}
         return not check_answer(question, answers, lab, task.experiment_seed, lock_format)
 
-    # Its student may have upgraded, so every lock accepts 0.6.0's 51, 0.7.0's 52 and today's.
-    today = {int(correct_answer(question, lab, task.experiment_seed))}
+    # Its student may have upgraded, so every lock accepts 0.6.0's 51, 0.7.0's 52 and today's, both
+    # with the student's scenario file and with today's.
+    asked = with_scenario_path(question, lab)
+    released = question_as_released(asked, task.format)
+    today = {int(correct_answer(each, lab, task.experiment_seed)) for each in (asked, released)}
     counts = {*range(50, 58), *today}
     assert {count for count in counts if is_accepted(count, 3)} == {51, 52, 53, 56} | today
     assert {count for count in counts if is_accepted(count, 4)} == {51, 52, 56} | today

@@ -67,7 +67,8 @@ def verify_command(folder: Path, wanted: tuple[str, ...]) -> None:
     """Verify the labs of the course in FOLDER.
 
     Each lab's solution.py must get full points, with the private checks and hidden seeds, and its
-    starter must not. A built-in lab needs a solution only if you have changed its checks.
+    starter must not. A built-in lab needs a solution only if you have changed its checks. The
+    commands on a sheet must print every figure that a question asks for.
 
     \b
     $ replication lab verify autumn26
@@ -110,6 +111,8 @@ def _print_verification(verified: "Verification") -> None:
                 echo_wrapped(line, INDENT + "  ")
         elif unsolved.score:
             echo_wrapped(f"The starter meets the checks of {part}.")
+    for line in verified.unprinted:
+        echo_wrapped(f"{line}.")
     if verified.problem:
         echo_wrapped(f"Error: {verified.problem}.")
 

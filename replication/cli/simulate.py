@@ -1,10 +1,13 @@
 """The ``simulate`` command, which runs a scenario in the deterministic simulator."""
 
 from dataclasses import replace
+from os.path import isfile
+from pathlib import Path
 from typing import Any
 
 import click
 
+from replication.batch.runs import PlannedRun
 from replication.cli.arguments import CommandOptions, refuse_databases, resolve_arguments
 from replication.cli.compare import (
     RUNS_MAX,
@@ -13,7 +16,7 @@ from replication.cli.compare import (
     run_if_suite,
     run_options,
 )
-from replication.cli.options import WorkersType, combine_options, workers_option
+from replication.cli.options import TEXT, WorkersType, combine_options, workers_option
 
 MANY_NODES = 500  # memory is quadratic: each node tracks every other
 fuzz_options = combine_options(  # hidden options of ``fuzz``, accepted for compatibility
@@ -27,6 +30,9 @@ fuzz_options = combine_options(  # hidden options of ``fuzz``, accepted for comp
 @run_options
 @click.option(
     "--medians", is_flag=True, help="With --seeds: repeat the scenario instead of fuzzing it."
+)
+@click.option(
+    "--brief", is_flag=True, help="Print only the scenario's own measures, and the verdict."
 )
 @workers_option
 @click.option("--jobs", type=WorkersType(), hidden=True)  # alias of --workers, for compatibility
@@ -54,6 +60,9 @@ def simulate_command(medians: bool, jobs: int | str | None, **parameters: Any) -
     """
     options = resolve_arguments(CommandOptions(command="simulate", **parameters))
     options = replace(options, workers=jobs or options.workers)
+
+    if options.brief and (options.is_suite or options.full or options.output != TEXT):
+        raise click.UsageError("--brief needs one scenario, and neither --full nor --format")
 
     def print_note(text: str) -> None:
         if not options.quiet:
@@ -97,7 +106,7 @@ def simulate_command(medians: bool, jobs: int | str | None, **parameters: Any) -
 
     from replication.simulation.sides import uses_external_program
 
-    planned = plan_requested_runs(options)
+    planned = _with_metrics_of_lab(plan_requested_runs(options))
     plans = [(run.scenario.plan, run.scenario.plan.sides(run.families)) for run in planned]
     refuse_databases(options, [*dict.fromkeys(side for _, sides in plans for side in sides)])
     nodes = max(len(plan.nodes) for plan, _ in plans)
@@ -109,6 +118,16 @@ def simulate_command(medians: bool, jobs: int | str | None, **parameters: Any) -
     if real_s := real_ns / 1e9:
         print_note(f"external programs run in real time, so this takes at least {real_s:g} s")
     run_and_report(planned, options)
+
+
+def _with_metrics_of_lab(planned: list[PlannedRun]) -> list[PlannedRun]:
+    """Add the metrics that a lab asks for, if one is next to the scenario or in this folder."""
+    for folder in (Path(planned[0].scenario.source).parent, Path()):
+        if isfile(folder / "lab.lock"):
+            from replication.lab.asked_metrics import with_asked_metrics
+
+            return with_asked_metrics(planned, folder)
+    return planned
 
 
 def _is_fuzzing_requested(options: CommandOptions) -> bool:

@@ -1,28 +1,25 @@
 """Grading of experiments: a student runs the two built-in clusters and reports the results.
 
-Each student has their own seed, so students get different numbers. Answers are compared as the
-reports format them, so a number copied from a report needs no rounding rule.
+Each student has their own seed, so students get different numbers. Answers are compared with the
+figures as the reports round them, so a number copied from a report needs no tolerance.
 """
 
 import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from math import isfinite
 from typing import Any, NamedTuple
 
 from replication.analysis.analyse import judge, known_checks
 from replication.analysis.findings import SideFindings, Verdict
 from replication.analysis.metrics.lookup import (
-    AT_LEAST,
-    NO_OUTAGE,
     format_metric,
-    is_request_latency,
     measure_problem,
     metric_value,
     path_segment,
 )
 from replication.errors import ConfigError
 from replication.history import History
+from replication.lab.asked_metrics import row_metric
 from replication.lab.catalogue import FORMAT, Lab, Question
 from replication.lab.experiments import (
     AnalysedSide,
@@ -32,6 +29,7 @@ from replication.lab.experiments import (
     with_scenario_path,
 )
 from replication.lab.legacy.coverage import is_reproduced_question
+from replication.lab.legacy.experiments import question_as_released
 from replication.lab.legacy.metrics import (
     LAST_FORMAT_WITH_TOLERANCE,
     metric_range_in_earlier_release,
@@ -44,22 +42,14 @@ from replication.lab.legacy.releases import (
     earlier_releases,
     equivalent_release,
 )
+from replication.lab.notation import matches_figure, parse_figure
 from replication.plan.load import load_scenario, split_variant
-from replication.plan.metrics import find_metric, is_fraction, metric_label, unit_ns
 from replication.plan.plan import Plan
-from replication.plan.quantity import BelowRange, with_refused_share
-from replication.plan.units import (
-    NUMBER,
-    format_for_message,
-    parse_duration_ns,
-    parse_number,
-    toml_value,
-)
+from replication.plan.units import format_for_message, toml_value
 from replication.protocol import Family
+from replication.report.pages.impact_table import row_label
 from replication.wording.amounts import DIGITS
-from replication.wording.phrases import upper_first
 
-_NO_OUTAGE = ("nooutage", "none", "0", "0.0", "0ms", "0s")  # as ``_normalize_number`` returns them
 _PREDICTION_FORMAT = 1  # of ``lab.lock``
 _PREDICTION_KEYS = ("above", "below", "equals", "verdict")
 
@@ -99,6 +89,11 @@ def check_answer(
         return f"{question.name} has no answer yet{_typo_hint(question.name, answers)}"
     suggested, *others = accepted_commands(question, lab)
     question = with_scenario_path(question, lab)
+    if released := question_as_released(question, lock_format):
+        # The student may also have today's file, which a site hands out for earlier work too.
+        problem = _check_against_releases(released, answer, seed, lock_format, suggested)
+        run = _Run(seed, FORMAT, suggested)
+        return problem if problem and _check_against_run(question, answer, run, FORMAT) else None
     problem = _check_against_releases(question, answer, seed, lock_format, suggested)
     for command in others if problem else ():
         # Another variant or the other side may be unable to run.
@@ -146,7 +141,7 @@ def _is_blank(answer: object) -> bool:
 def read_answer(question: Question, side: SideFindings, history: History) -> str | list[str]:
     """Return the answer to a question about a metric or a violation, as a run reports it."""
     if not question.write:
-        name = metric_name(question)
+        name = question.metric
         return format_metric(name, metric_value(side, name))
     write_ids = {operation.index: operation.write_id for operation in history.operations}
     witnesses = side.findings[question.check].witnesses
@@ -167,87 +162,50 @@ def _check_against_run(
     return _check_measurement(question, answer, run)
 
 
-def metric_name(question: Question) -> str:
-    return question.measure or f"findings.{question.check}.violations"
-
-
 def _earlier_range(question: Question, run: _Run, lock_format: int) -> tuple[float, float] | None:
     """Return the (min, max) that the release with ``lock_format`` could have shown."""
     release = equivalent_release(question.scenario, lock_format)
     side, history = run._replace(release=release).analyse(question)
-    return metric_range_in_earlier_release(metric_name(question), side, history)
+    return metric_range_in_earlier_release(question.metric, side, history)
 
 
 def _matches_earlier_release(
     question: Question, answer: object, run: _Run, lock_format: int
 ) -> bool:
     """Return whether an earlier release could have reported ``answer`` for this seed."""
-    name, text = metric_name(question), _normalize_number(answer)
-    bounds = _earlier_range(question, run, lock_format)
+    name = question.metric
     try:
-        if unit := unit_ns(name):
-            value = parse_duration_ns(answer) / unit
-        elif is_fraction(name):
-            value = float(text.removesuffix("%")) / 100
-        else:
-            value = float(int(text))
-    except (ValueError, OverflowError):
+        values = parse_figure(answer, name).readings
+    except ValueError:
         return False
-    if bounds is None or not isfinite(value):
+    if (bounds := _earlier_range(question, run, lock_format)) is None:
         return False
     low, high = bounds
-    return low <= value <= high or format_metric(name, value) == format_metric(name, low)
+    lowest = format_metric(name, low)
+    return any(low <= value <= high or format_metric(name, value) == lowest for value in values)
 
 
 def _check_measurement(question: Question, answer: object, run: _Run) -> str | None:
     """Compare a measured answer with the run; return an error, or None if it matches."""
-    name = metric_name(question)
+    name = question.metric
     side, history = run.analyse(question)
-    value = metric_value(side, name)
-    reported = format_metric(name, value)
-    accepted = [reported]
-    if value is not None and is_request_latency(side, name):
-        # The remarks on timeouts and refused requests are optional.
-        accepted += (format_metric(name, v) for v in (with_refused_share(value, 0), float(value)))
-    if isinstance(value, BelowRange):
-        # The words before the length of an unproven outage are optional.
-        accepted.append(format_metric(name, value.limit))
+    accepted = [format_metric(name, metric_value(side, name))]
     if run.release <= UNBOUNDED_TURNS_RELEASE:
         # Those releases gave the downtime three digits, like every other duration.
         earlier = value_without_timeouts(name, side, history)
         accepted += (format_metric(name, earlier), format_metric(name, earlier, DIGITS))
     if run.release == UNFITTED_RELEASE:
         accepted.append(format_metric(name, value_by_earlier_definition(name, side, history)))
-    if _normalize_number(answer) in map(_normalize_number, accepted):
-        return None
-    metric = find_metric(name)
-    if metric is not None and metric.is_outage and _normalize_number(answer) in _NO_OUTAGE:
-        if reported == NO_OUTAGE:
+    try:
+        if any(matches_figure(answer, printed, name) for printed in accepted):
             return None
-    elif unit := unit_ns(name):
-        try:
-            if format_metric(name, parse_duration_ns(answer) / unit) in accepted:
-                return None
-        except ValueError as error:
-            return f"{question.name}: {error}"
-    elif not isinstance(answer, int | float | str):
-        given = format_for_message(answer)
-        return f'{question.name} is {given}, expected one value, such as 12 or "345 ms"'
-    row = metric_label(name, [side.slow_request_ns])
+    except ValueError as error:
+        return f"{question.name}: {error}"
+    row = row_label(row_metric(question), side.slow_request_ns)
     variant = split_variant(question.scenario)[1]
-    where = ", ".join(filter(None, (f'"{upper_first(row)}"', variant, side.title)))
+    where = ", ".join(filter(None, (f'"{row}"', variant, side.title)))
     mismatch = f"Your run with seed {run.seed} shows another value: {where}"
     return f"{question.name} is {format_for_message(answer)}. {mismatch}"
-
-
-def _normalize_number(value: object) -> str:
-    """Return an answer without spaces and thousands separators, and with a decimal point."""
-    text = re.sub(r"[\s_]", "", str(value)).casefold()
-    text = re.sub("^(≥|>=?)", AT_LEAST.replace(" ", ""), text)
-    if match := re.fullmatch(rf"(\D*)({NUMBER})(\D*)", text):
-        with suppress(ValueError):
-            return f"{match[1]}{parse_number(match[2], is_small_unit=True)}{match[3]}"
-    return text
 
 
 def _check_prediction(question: Question, answer: Mapping[str, Any], run: _Run) -> str | None:
@@ -306,7 +264,7 @@ def _plan_with_expectations(scenario: str, expect: Sequence[Mapping[str, Any]]) 
 
 def _check_chosen_side(question: Question, answer: object, run: _Run) -> str | None:
     """Return an error unless the answer, "leader" or "leaderless", meets the question's needs."""
-    family = str(answer.get("side") if isinstance(answer, dict) else answer)
+    family = str(answer.get("side") if isinstance(answer, dict) else answer).casefold()
     if family not in [*Family]:
         return f'{question.name} is {format_for_message(family)}, expected "leader" or "leaderless"'
     needs = [{**need, "side": family} for need in question.needs]
@@ -324,7 +282,8 @@ def _check_violation_writes(
 ) -> str | None:
     """Return an error unless the answer names ``min_writes`` or more writes of one violation."""
     given = answer.get("write") if isinstance(answer, dict) else answer
-    named = {str(write_id) for write_id in (given if isinstance(given, list) else [given])}
+    texts = map(str, given if isinstance(given, list) else [given])
+    named = {name for text in texts for name in re.split(r"[\s,;]+", text)} - {"", "and"}
     if len(named) < min_writes:
         return (
             f"{question.name} is {format_for_message(given)}, "

@@ -53,6 +53,16 @@ class Question(_Table, frozen=True):
     write: bool = False  # the answer names writes that prove a violation of the check
     needs: tuple[dict[str, Any], ...] = ()  # the answer names the side that meets all of these
     since: int = 1  # the first lock format that includes this question
+    until: int = 0  # the last one; 0 if there is none
+
+    def is_asked(self, lock_format: int = FORMAT) -> bool:
+        """Return whether a lab that was started with ``lock_format`` has this question."""
+        return self.since <= lock_format <= (self.until or lock_format)
+
+    @property
+    def metric(self) -> str:
+        """The name or path of the metric that answers the question."""
+        return self.measure or f"findings.{self.check}.violations"
 
 
 class Schedules(_Table, frozen=True):

@@ -222,7 +222,7 @@ def read_source(path: Path) -> tuple[Source, list[str]]:
 def _check_answers(lab: Lab, result: PartResult, source: Source, task: Task, seed: int) -> None:
     answers, result.seed = parse_student_toml(source.text, source.name), seed
     errors, is_uncertain = [], True
-    for question in (each for each in result.part.question if each.since <= task.format):
+    for question in (each for each in result.part.question if each.is_asked(task.format)):
         if error := check_answer(question, answers, lab, seed, task.format):
             errors.append(error)
             is_uncertain &= not is_certainly_wrong(question, answers, lab, task.format)

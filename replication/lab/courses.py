@@ -27,7 +27,7 @@ from replication.lab.catalogue import (
     constant_pattern,
 )
 from replication.lab.system_model import Freedom, Model
-from replication.plan.files import read_toml
+from replication.plan.files import read_text, read_toml
 from replication.plan.validation.problems import did_you_mean
 from replication.wording.suggestions import same_name
 
@@ -186,7 +186,10 @@ def _read_lab(course: Path, name: str, next_number: int) -> Lab:
             base = find_lab(str(base_name))
         except UnknownName as error:
             raise ConfigError([f"{path}: extends: {error.problems[0]}"]) from None
-        tables = _extend(path, read_toml(base.folder / LAB_FILE), tables)
+        inherited = read_toml(base.folder / LAB_FILE)
+        if (folder / ANSWERS).is_file():
+            _keep_questions_of(inherited, read_text(folder / ANSWERS))
+        tables = _extend(path, inherited, tables)
         folders.insert(1, base.folder)
     if type(tables.get("hours")) in (int, float):
         tables["hours"] = str(tables["hours"])
@@ -209,6 +212,14 @@ def _read_tables(path: Path) -> dict[str, Any]:
         short, full = f"{path.name}: ", f"{path}: "
         named = [full + p.removeprefix(short) if p.startswith(short) else p for p in error.problems]
         raise ConfigError(named) from None
+
+
+def _keep_questions_of(tables: dict[str, Any], answers: str) -> None:
+    """Undo the changes to a built-in lab's questions that a course's own ``answers`` lack."""
+    names = re.findall(r"[\w-]+", answers)
+    for part in (part for part in tables["part"] if "question" in part):
+        kept = [each for each in part["question"] if "since" not in each or each["name"] in names]
+        part["question"] = [each | {"until": 0} if each["name"] in names else each for each in kept]
 
 
 def _extend(path: Path, base: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:

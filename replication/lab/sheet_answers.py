@@ -7,53 +7,113 @@ import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import NamedTuple
 
-from replication.analysis.findings import SideFindings
-from replication.analysis.metrics.lookup import measure_problem
+import click
+from msgspec.structs import replace
+
+from replication.analysis.findings import RunFindings, SideFindings
+from replication.analysis.metrics.lookup import measure_problem, metric_value
 from replication.errors import ConfigError
 from replication.history.files import read_history
-from replication.lab.answers import metric_name, read_answer
-from replication.lab.catalogue import Lab, Part, Question
+from replication.lab.answers import read_answer
+from replication.lab.asked_metrics import row_metric
+from replication.lab.catalogue import Lab, Part, Question, Task
+from replication.lab.courses import Course
 from replication.lab.experiments import graded_runs, shared_variant, with_scenario_path
+from replication.lab.handout import student_files
 from replication.lab.sheets import SEED, render_sheet
 from replication.module_path import child_environment
 from replication.plan.load import load_scenario, split_variant
+from replication.plan.metrics import find_metric, metric_label
 from replication.protocol import Family
+from replication.report.documents.terminal import WIDTH_MAX
+from replication.report.pages.impact_table import named_rows
+from replication.report.pages.variants import series_of
 from replication.report.storage.run_directory import read_findings
+from replication.wording.amounts import DASH
 
 _COMMAND = re.compile(r"replication simulate ((?:\\\n|[^`\n])*)")
 _RUNS = "runs"
 _EXIT_CODES_WITH_RESULTS = (0, 1, 3)  # valid, violated and unknown
 
 
-def answers_from_sheet(lab: Lab, seed: int) -> dict[str, str | list[str]]:
-    """Return the answer to each question. Raises ConfigError if its command gives no such result.
+class SheetAnswers(NamedTuple):
+    """What a student can copy from the commands of a sheet."""
+
+    answers: dict[str, str | list[str]]
+    problems: list[str]  # one for each figure that its command does not print
+
+
+def answers_from_sheet(course: Course, lab: Lab, task: Task) -> SheetAnswers:
+    """Answer each question. Raises ConfigError if its command gives no such result.
 
     That command is the first with the question's scenario and side and the student's seed. If the
     sheet has none, it is the one that ``lab check`` suggests.
     """
-    answers: dict[str, str | list[str]] = {}
+    result, seed = SheetAnswers({}, []), str(task.experiment_seed)
     with TemporaryDirectory() as temporary:
-        folders: dict[tuple[str, ...], Path] = {}
+        outputs: dict[tuple[str, ...], tuple[Path, str]] = {}
         for question in (question for part in lab.part for question in part.question):
-            if question.needs:
-                answers[question.name] = question.side
+            if not question.is_asked():
                 continue
-            place = f'{lab.name}: the question "{question.name}"'
-            if problem := measure_problem(metric_name(question)):
-                raise ConfigError([f"{place}: {problem}"])
-            arguments = tuple(word.replace(SEED, str(seed)) for word in _command_of(question, lab))
-            if arguments not in folders:
-                folders[arguments] = Path(temporary, str(len(folders)))
-                _simulate(lab, arguments, folders[arguments])
-            found = _find_side(with_scenario_path(question, lab), folders[arguments] / _RUNS)
-            if found is None:
-                command = f"replication simulate {shlex.join(arguments)}"
-                problem = f"`{command}` has no {question.side} side of {question.scenario}"
-                raise ConfigError([f"{place}: {problem}"])
-            side, folder = found
-            answers[question.name] = read_answer(question, side, read_history(folder))
-    return answers
+            if question.needs:
+                result.answers[question.name] = question.side
+                continue
+            place = f'the question "{question.name}"'
+            if problem := measure_problem(question.metric):
+                raise ConfigError([f"{lab.name}: {place}: {problem}"])
+            arguments = tuple(word.replace(SEED, seed) for word in _command_of(question, lab))
+            command = f"`replication simulate {shlex.join(arguments)}`"
+            if arguments not in outputs:
+                folder = Path(temporary, str(len(outputs)))
+                _start_lab(course, lab, task, folder)
+                outputs[arguments] = folder, _simulate(lab, arguments, folder)
+            folder, output = outputs[arguments]
+            run = _find_run(with_scenario_path(question, lab), folder / _RUNS)
+            if run is None:
+                problem = f"{command} has no {question.side} side of {question.scenario}"
+                raise ConfigError([f"{lab.name}: {place}: {problem}"])
+            findings = read_findings(run)
+            side, history = findings.sides[question.side], read_history(run / question.side)
+            result.answers[question.name] = read_answer(question, side, history)
+            if not (question.write or _is_printed(question, findings, output)):
+                problem = f"{command} does not print {row_metric(question)}, which {place} asks for"
+                result.problems.append(f"{problem}; {_advice(question, side, arguments)}")
+    return result
+
+
+def _is_printed(question: Question, run: RunFindings, output: str) -> bool:
+    """Return whether a line of ``output`` has the label and the figure of the question's row."""
+    for row in named_rows([series_of([run], question.side)], [row_metric(question)]):
+        figure = _pattern("".join(span.text for span in row.cells[0]))
+        if figure == _pattern(DASH):
+            continue
+        # An indented row begins in lower case, and --full has the catalogue's labels.
+        labels = "|".join(map(_pattern, (row.label, metric_label(row.name))))
+        start = rf"^[| ]*(?:{labels})(?: \([^)]*\))?(?:  | \| )"
+        if re.search(rf"{start}(?:.* )?{figure}(?: |$)", output, re.MULTILINE | re.IGNORECASE):
+            return True
+    return False
+
+
+def _pattern(text: str) -> str:
+    """Return a pattern for ``text``, in which a line may end after any word."""
+    return r"\s+".join(map(re.escape, text.split()))
+
+
+def _advice(question: Question, side: SideFindings, arguments: Sequence[str]) -> str:
+    """Return how to make the command print the figure."""
+    name, scenario = row_metric(question), split_variant(question.scenario)[0]
+    if metric_value(side, name) is None:
+        return f"{side.title} has no value for it in this run, so ask for another metric"
+    if any(word.startswith("--format") for word in arguments):
+        return "remove --format from the sheet's command"
+    if find_metric(name) is None:
+        return "make its part public, or ask for one that `replication settings measures` lists"
+    if scenario.endswith(".toml"):
+        return f'add "{name}" to `measures = [...]` at the top of {scenario}'
+    return f"add --set 'measures=[\"{name}\"]' to the sheet's command"
 
 
 def _command_of(question: Question, lab: Lab) -> Sequence[str]:
@@ -81,16 +141,25 @@ def _sheet_commands(lab: Lab) -> Iterator[list[str]]:
             yield words
 
 
-def _simulate(lab: Lab, arguments: Sequence[str], folder: Path) -> None:
-    """Run the command in a new ``folder``, which gets the lab's scenario files."""
-    folder.mkdir()
+def _start_lab(course: Course, lab: Lab, task: Task, folder: Path) -> None:
+    """Write what ``lab start`` gives a student with this twist, and all scenario files."""
+    task = replace(task, course_folder=not course.is_built_in)
+    files = student_files(replace(course, labs=(lab,)), task)
     for question in (question for part in lab.part for question in part.question):
         if path := lab.find(split_variant(question.scenario)[0]):
-            (folder / path.name).write_bytes(path.read_bytes())
+            files[path.name] = path.read_bytes()
+    for name, content in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_bytes(content)
+
+
+def _simulate(lab: Lab, arguments: Sequence[str], folder: Path) -> str:
+    """Run the command in ``folder``, and return what it prints."""
+    environment = child_environment() | {"COLUMNS": str(WIDTH_MAX), "PYTHONIOENCODING": "utf-8"}
     done = subprocess.run(
         [sys.executable, "-m", "replication", "simulate", *arguments, "--out", _RUNS],
         cwd=folder,
-        env=child_environment(),
+        env=environment,
         capture_output=True,
         encoding="utf-8",
         errors="replace",
@@ -99,14 +168,13 @@ def _simulate(lab: Lab, arguments: Sequence[str], folder: Path) -> None:
     if done.returncode not in _EXIT_CODES_WITH_RESULTS or not (folder / _RUNS).is_dir():
         command = f"replication simulate {shlex.join(arguments)}"
         raise ConfigError([f"{lab.name}: `{command}` failed: {' '.join(done.stderr.split())}"])
+    return click.unstyle(done.stdout)
 
 
-def _find_side(question: Question, runs: Path) -> tuple[SideFindings, Path] | None:
-    """Return the findings of the question's side, and the folder of its history."""
-    by_name = {}
-    for folder in runs.glob(f"*/{question.side}"):
-        findings = read_findings(folder.parent)
-        by_name[findings.name] = findings.sides[question.side], folder
+def _find_run(question: Question, runs: Path) -> Path | None:
+    """Return the folder of the run that has the question's side."""
+    folders = (side.parent for side in runs.glob(f"*/{question.side}"))
+    by_name = {read_findings(folder).name: folder for folder in folders}
     name = load_scenario(question.scenario).name
     if name not in by_name:
         name = shared_variant(question.scenario, Family(question.side)).scenario.name

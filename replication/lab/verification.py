@@ -26,6 +26,7 @@ class Verification(msgspec.Struct, frozen=True):
     solution: list[PartResult] = []
     starter: list[PartResult] = []
     problem: str = ""  # "" if the lab is as it should be
+    unprinted: list[str] = []  # for each figure that the sheet's command lacks, how to add it
 
     @property
     def starter_score(self) -> int:
@@ -47,10 +48,10 @@ def verify_lab(course: Course, lab: Lab) -> Iterator[Verification]:
     for variant in variants:
         for browser in (False, True):
             render_sheet(variant, browser=browser)
-        yield _verify(variant, task)
+        yield _verify(course, variant, task)
 
 
-def _verify(lab: Lab, task: Task) -> Verification:
+def _verify(course: Course, lab: Lab, task: Task) -> Verification:
     solution = lab.find(SOLUTION)
     if solution is None and not _has_own_checks(lab):
         return Verification(lab)
@@ -60,7 +61,7 @@ def _verify(lab: Lab, task: Task) -> Verification:
     if withheld := [part.name for part in lab.part if part.is_withheld]:
         problem = f'the private part "{withheld[0]}" has no checks; is this a student\'s copy?'
         return Verification(lab, problem=problem)
-    answers = answers_from_sheet(lab, task.experiment_seed)
+    answers, unprinted = answers_from_sheet(course, lab, task)
     with TemporaryDirectory() as temporary:
         folder = Path(temporary)
         (folder / ANSWERS).write_text(to_toml(answers), encoding="utf-8")
@@ -75,7 +76,9 @@ def _verify(lab: Lab, task: Task) -> Verification:
         problem = "the solution does not get full points"
     elif all(result.score for result in started):
         problem = "the starter already gets full points"
-    return Verification(lab, solved, started, problem)
+    elif unprinted:
+        problem = "students cannot find every answer in the output"
+    return Verification(lab, solved, started, problem, unprinted)
 
 
 def _check_each_part(lab: Lab, task: Task, folder: Path, key: str | None) -> list[PartResult]:

@@ -146,23 +146,8 @@ def test_ctrl_c_during_a_simulation_ends_the_check(monkeypatch: pytest.MonkeyPat
         analyse_side("steady", "leader", 1)
 
 
-@pytest.mark.parametrize(
-    ("typed", "reported", "is_equal"),
-    [
-        ("97,5 %", "97.5 %", True),
-        ("1,5 %", "15 %", False),
-        ("0,125", "125", False),
-        ("0,412 ms", "0.412 ms", True),
-        ("1 204", "1,204", True),
-    ],
-)
-def test_a_decimal_comma_is_not_a_thousands_separator(
-    typed: str, reported: str, is_equal: bool
-) -> None:
-    assert (answers._normalize_number(typed) == answers._normalize_number(reported)) is is_equal
-
-
 @pytest.mark.long
+@pytest.mark.core_cases(str(FORMAT))
 @pytest.mark.parametrize("lock_format", [1, FORMAT])
 def test_no_message_contains_the_correct_answer(lock_format: int, monkeypatch) -> None:
     # Each earlier release costs two simulations, and no message comes from its runs.

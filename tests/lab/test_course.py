@@ -239,7 +239,7 @@ def test_answers_copied_from_the_output_are_accepted(
 
     command("lab", "start", "1", ".", "--student", "ada")
     sheet, answers = Path("README.md").read_text(), Path("answers.toml")
-    run, _ = re.findall(r"replication (simulate .*)", sheet)
+    run, *_ = re.findall(r"replication (simulate .*)", sheet)
     output = " ".join(command(*run.split()).split())
     for name, pattern in {
         "raft-outage": r"Longest total write outage (\S+ ms)",
@@ -256,16 +256,6 @@ def test_answers_copied_from_the_output_are_accepted(
         assert match, output
         answers.write_text(answers.read_text().replace(f'{name} = ""', f'{name} = "{match[1]}"'))
     assert command("lab", "check").startswith("4 of 5 points")
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("answer", ["no outage", "No outage", "none", "0", 0, "0 ms", "0s"])
-def test_no_outage_has_several_spellings_and_is_wrong_for_raft(answer: str | int) -> None:
-    lab = LABS[0]
-    raft, dynamo = (part.question[0] for part in lab.part[:2])
-    seed = Task(lab.name, "ada").experiment_seed
-    assert check_answer(dynamo, {dynamo.name: answer}, lab, seed) is None
-    assert "shows another value" in (check_answer(raft, {raft.name: answer}, lab, seed) or "")
 
 
 @pytest.mark.long
@@ -307,7 +297,7 @@ CHOICES = [
     for lab in LABS
     for twist in lab.twist
     for question in twist.part.question
-    if question.needs
+    if question.needs and question.is_asked()
 ]
 
 

@@ -4,12 +4,15 @@ from pathlib import Path
 from shutil import copy
 
 import pytest
+from msgspec.structs import replace
 
 from replication.errors import ConfigError
+from replication.lab import legacy
 from replication.lab.answers import check_answer
 from replication.lab.catalogue import FORMAT, LOCK, Task, read_task
-from replication.lab.courses import find_lab
+from replication.lab.courses import find_lab, read_course
 from replication.lab.experiments import Command, analyse_side
+from replication.lab.legacy.experiments import question_as_released
 from replication.plan.load import load_scenario
 from tests.support.released_runs import DIGESTS, digest
 
@@ -35,7 +38,7 @@ from tests.support.released_runs import DIGESTS, digest
 def test_the_run_of_a_question_has_its_released_history(run: str) -> None:
     scenario, side, release, seed = run.split()
     if scenario.startswith("table.toml"):
-        scenario = str(find_lab("06-table").folder / scenario)
+        scenario = str(Path(legacy.__file__).parent / scenario)
     _, history = analyse_side(scenario, side, int(seed), int(release))
     assert digest(history) == DIGESTS["labs"][run]
 
@@ -53,6 +56,39 @@ def test_the_outage_of_the_staggered_crashes_counts_only_for_an_earlier_lock() -
     answers = {"raft-down": "2.58 s"}  # as format 7 reported it
     assert check_answer(question, answers, lab, 11, lock_format=7) is None
     assert check_answer(question, answers, lab, 11, lock_format=FORMAT)
+
+
+@pytest.mark.long
+def test_the_earlier_table_counts_only_for_an_earlier_lock() -> None:
+    lab = find_lab("06-table")
+    [question] = (each for each in lab.part[1].question if each.name == "writes-n5-w3-r3")
+    answers = {question.name: "84.2"}  # 0.7.0 printed "84.2 %"
+    assert check_answer(question, answers, lab, 570708, lock_format=9) is None
+    assert check_answer(question, answers, lab, 570708, lock_format=FORMAT)
+
+
+def test_a_copy_of_the_table_has_an_earlier_form_and_a_lecturers_own_has_none(tmp_path) -> None:
+    lab = find_lab("06-table")
+    path = Path(copy(lab.path("table.toml"), tmp_path))
+    question = replace(lab.part[0].question[0], scenario=f"{path}:n3-w1-r1")
+    assert "legacy" in question_as_released(question, 9).scenario
+    path.write_text("title = 'Mine'")
+    assert question_as_released(question, 9) is None
+
+
+@pytest.mark.parametrize(
+    ("answers", "asked"),
+    [
+        ('raft-down = ""\ndynamo-down = ""', ["raft-down", "dynamo-down"]),
+        ('raft-down = ""\nsloppy-down-writes = ""', ["raft-down", "sloppy-down-writes"]),
+    ],
+)
+def test_a_course_with_its_own_answers_file_keeps_its_questions(answers, asked, tmp_path) -> None:
+    (tmp_path / "course.toml").write_text('code = "c"\nlabs = ["10-choose"]')
+    (tmp_path / "10-choose").mkdir()
+    (tmp_path / "10-choose/answers.toml").write_text(answers)
+    [lab] = read_course(tmp_path).labs
+    assert [each.name for each in lab.part[1].question if each.is_asked()] == asked
 
 
 @pytest.mark.parametrize("setting", ["workload.route=token-aware", "workload.transactions=0.5"])

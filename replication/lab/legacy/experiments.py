@@ -1,0 +1,28 @@
+"""The scenario files of the built-in experiments, as earlier releases handed them out."""
+
+from pathlib import Path
+
+import msgspec
+
+from replication.lab.catalogue import Question
+from replication.lab.courses import BUILT_IN
+from replication.lab.legacy.releases import UNSEEN_CRASHES_RELEASE
+from replication.plan.load import split_variant
+
+_TABLE = BUILT_IN / "06-table/table.toml"
+_EARLIER_TABLE = Path(__file__).with_name("table.toml")
+
+
+def question_as_released(question: Question, lock_format: int) -> Question | None:
+    """Return ``question`` with the file that its student got, or None if that is today's.
+
+    The question's scenario is a path. A course may have a copy of the built-in file.
+    """
+    name, variant = split_variant(question.scenario)
+    path = Path(name)
+    if lock_format > UNSEEN_CRASHES_RELEASE or path.name != _TABLE.name:
+        return None
+    if not (path.is_file() and _TABLE.is_file() and path.read_bytes() == _TABLE.read_bytes()):
+        return None
+    scenario = f"{_EARLIER_TABLE}:{variant}" if variant else str(_EARLIER_TABLE)
+    return msgspec.structs.replace(question, scenario=scenario)

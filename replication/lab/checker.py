@@ -30,6 +30,7 @@ from replication.lab.check_files import (
 )
 from replication.lab.crash_points import CRASH_HINT
 from replication.lab.diagnosis import PartFailure, diagnose_history
+from replication.lab.legacy.experiments import earlier_handout_format
 from replication.lab.legacy.releases import (
     EARLIER_SLOW_REQUEST,
     INFERRED_LOSSES_RELEASE,
@@ -221,17 +222,26 @@ def read_source(path: Path) -> tuple[Source, list[str]]:
 
 def _check_answers(lab: Lab, result: PartResult, source: Source, task: Task, seed: int) -> None:
     answers, result.seed = parse_student_toml(source.text, source.name), seed
+    failure = _find_wrong_answers(lab, result.part, answers, seed, task.format)
+    earlier_format = earlier_handout_format(lab, task) if failure else None
+    if earlier_format and not _find_wrong_answers(lab, result.part, answers, seed, earlier_format):
+        failure = None
+    result.failure = failure
+    if failure is None:
+        result.score = result.part.points
+
+
+def _find_wrong_answers(
+    lab: Lab, part: Part, answers: Mapping[str, Any], seed: int, lock_format: int
+) -> PartFailure | None:
     errors, is_uncertain = [], True
-    for question in (each for each in result.part.question if each.is_asked(task.format)):
-        if error := check_answer(question, answers, lab, seed, task.format):
+    for question in (each for each in part.question if each.is_asked(lock_format)):
+        if error := check_answer(question, answers, lab, seed, lock_format):
             errors.append(error)
-            is_uncertain &= not is_certainly_wrong(question, answers, lab, task.format)
+            is_uncertain &= not is_certainly_wrong(question, answers, lab, lock_format)
             if question.needs:  # the next questions are about the right side, and would name it
                 break
-    if errors:
-        result.failure = PartFailure(errors[0], errors[1:], is_uncertain=is_uncertain)
-    else:
-        result.score = result.part.points
+    return PartFailure(errors[0], errors[1:], is_uncertain=is_uncertain) if errors else None
 
 
 def _check_part(

@@ -10,10 +10,13 @@ from replication.errors import ConfigError
 from replication.lab import legacy
 from replication.lab.answers import check_answer
 from replication.lab.catalogue import FORMAT, LOCK, Task, read_task
+from replication.lab.checker import check_lab
 from replication.lab.courses import find_lab, read_course
-from replication.lab.experiments import Command, analyse_side
+from replication.lab.experiments import Command, analyse_side, with_scenario_path
 from replication.lab.legacy.experiments import question_as_released
 from replication.plan.load import load_scenario
+from replication.plan.units import to_toml
+from tests.support.labs import correct_answer
 from tests.support.released_runs import DIGESTS, digest
 
 
@@ -65,6 +68,19 @@ def test_the_earlier_table_counts_only_for_an_earlier_lock() -> None:
     answers = {question.name: "84.2"}  # 0.7.0 printed "84.2 %"
     assert check_answer(question, answers, lab, 570708, lock_format=9) is None
     assert check_answer(question, answers, lab, 570708, lock_format=FORMAT)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("name", ["06-table", "10-choose"])
+def test_answers_to_an_earlier_course_zip_count_with_todays_lock(name, tmp_path) -> None:
+    lab, task = find_lab(name), Task(name, "ada", "c", course_folder=True)
+    answers = {}
+    for question in (each for each in lab.part[1].question if each.is_asked(9)):
+        question = question_as_released(with_scenario_path(question, lab), 9) or question
+        answers[question.name] = correct_answer(question, lab, task.experiment_seed)
+    (tmp_path / "answers.toml").write_text(to_toml(answers), encoding="utf-8")
+    assert check_lab(lab, task, tmp_path, only=2)[1].score == lab.part[1].points
+    assert check_lab(lab, replace(task, course_folder=False), tmp_path, only=2)[1].score == 0
 
 
 def test_a_copy_of_the_table_has_an_earlier_form_and_a_lecturers_own_has_none(tmp_path) -> None:

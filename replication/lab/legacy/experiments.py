@@ -1,16 +1,28 @@
-"""The scenario files of the built-in experiments, as earlier releases handed them out."""
+"""The built-in experiments, as earlier releases handed them out."""
 
 from pathlib import Path
 
 import msgspec
 
-from replication.lab.catalogue import Question
+from replication.lab.catalogue import Lab, Question, Task
 from replication.lab.courses import BUILT_IN
 from replication.lab.legacy.releases import UNSEEN_CRASHES_RELEASE
 from replication.plan.load import split_variant
 
 _TABLE = BUILT_IN / "06-table/table.toml"
 _EARLIER_TABLE = Path(__file__).with_name("table.toml")
+_CHANGED_LABS = (_TABLE.parent, BUILT_IN / "10-choose")
+
+
+def earlier_handout_format(lab: Lab, task: Task) -> int | None:
+    """Return the lock format whose sheet the student may have got despite a later lock, if any.
+
+    A ``course.zip`` has copies of the built-in labs, and does not say which release wrote it.
+    """
+    is_changed = any(folder in _CHANGED_LABS for folder in lab.folders)
+    if task.course_folder and is_changed and task.format > UNSEEN_CRASHES_RELEASE:
+        return UNSEEN_CRASHES_RELEASE
+    return None
 
 
 def question_as_released(question: Question, lock_format: int) -> Question | None:

@@ -130,11 +130,9 @@ class _DiskLossPhase:
 
     async def _wait_for_delayed_messages(self) -> None:
         """Wait for what the faults and the network hold back, such as a forwarded write."""
-        delays_ns = [each.delay_ns + each.jitter_ns + each.hold_ns for each in self._plan.faults]
-        network = self._cluster.world.settings.network
-        reordered_ns = network.reorder_hold_ns if network.reorder else 0
-        replayed_ns = REPLAY_NS if network.replay else 0
-        wait_ns = max(max(delays_ns, default=0) + reordered_ns, replayed_ns)
+        world = self._cluster.world
+        replayed_ns = REPLAY_NS if world.settings.network.replay else 0
+        wait_ns = max(world.network.longest_delay_ns(), replayed_ns)
         await self._cluster.clock.sleep_until(self._history.heal_ns + wait_ns)
 
     def _choose_node(self, contents: ContentsByNode) -> NodeId | None:

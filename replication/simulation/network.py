@@ -46,6 +46,7 @@ class NetworkRoute:
         is_constant = isinstance(delay, ConstantDelay)
         self.draw_delay_ns = _constant_sampler(delay) if is_constant else delay.sampler(self.rng)
         self.gate: LinkFaultInjector | None = None  # while a fault is active
+        self.longest_delay_ns = 0  # of a message that was held back
         # The active faults that affect only one kind of message.
         self.kind_gates: tuple[tuple[MessageTest, LinkFaultInjector], ...] = ()
 
@@ -78,7 +79,10 @@ class NetworkRoute:
         if self.gate is None:
             return self.draw_delay_ns()
         extra_ns = self.gate.delay_ns()
-        return None if extra_ns is None else self.draw_delay_ns() + extra_ns
+        if extra_ns is None:
+            return None
+        self.longest_delay_ns = max(self.longest_delay_ns, extra_ns)
+        return self.draw_delay_ns() + extra_ns
 
 
 class VirtualLink(NetworkRoute):
@@ -273,6 +277,7 @@ class VirtualLink(NetworkRoute):
 
     def _deliver_separately(self, message: Message, arrival_ns: int) -> None:
         alone = [message]
+        self.longest_delay_ns = max(self.longest_delay_ns, arrival_ns - self._timeline.now_ns)
         if self.on_send is not None:
             self.on_send(alone, arrival_ns)
         self._timeline.schedule_at(arrival_ns, self._deliver, (self._sender, alone))
@@ -320,6 +325,10 @@ class Network:
         self._routes[sender, receiver] = link
         self._apply_link_fault(sender, receiver)
         return link
+
+    def longest_delay_ns(self) -> int:
+        """Return the longest time for which a fault, or reordering, has held back a message."""
+        return max((route.longest_delay_ns for route in self._routes.values()), default=0)
 
     def totals(self) -> LinkTotals:
         links = [way for way in self._routes.values() if isinstance(way, VirtualLink)]

@@ -66,8 +66,21 @@ def test_the_phase_is_not_part_of_the_history():
     assert run("restore").history == run("off").history
 
 
-@pytest.mark.parametrize("network", [{"replay": 1.0}, {"reorder": 0.02, "reorder_hold": "500ms"}])
-def test_the_disk_is_lost_only_after_the_network_has_delivered_old_messages(network, monkeypatch):
+RESTART = {"kind": "kill", "target": "n1", "at": "400ms", "for": "150ms"}
+DELAY = {"kind": "delay", "target": "all", "at": "450ms", "delay": "600ms"}
+
+
+@pytest.mark.parametrize(
+    ("faults", "network", "wait_ms"),
+    [
+        ([RESTART], {"replay": 1.0}, 500),
+        ([], {"reorder": 0.2, "reorder_hold": "900ms"}, 500),
+        ([DELAY] * 5, {}, 2_500),  # the delays of overlapping faults add up
+    ],
+)
+def test_the_disk_is_lost_only_after_old_messages_have_arrived(
+    faults, network, wait_ms, monkeypatch
+):
     """One may be a forwarded write, which would change a key during the phase."""
     wiped_ns, wipe = [], VirtualCluster.wipe
 
@@ -76,10 +89,9 @@ def test_the_disk_is_lost_only_after_the_network_has_delivered_old_messages(netw
         await wipe(cluster, node)
 
     monkeypatch.setattr(VirtualCluster, "wipe", note_and_wipe)
-    faults = [{"kind": "kill", "target": "n1", "at": "400ms", "for": "150ms"}]
     simulated = run("wipe", "multi_leader", faults=faults, network=network)
     assert find_failure(simulated) is None
-    assert wiped_ns[0] >= simulated.history.heal_ns + 500 * MILLISECOND_NS
+    assert wiped_ns[0] >= simulated.history.heal_ns + wait_ms * MILLISECOND_NS
 
 
 @pytest.mark.long

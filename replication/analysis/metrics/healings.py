@@ -41,12 +41,17 @@ def stops_nodes(window: FaultWindow) -> bool:
 def first_return_ns(view: View, window: FaultWindow) -> int:
     """Return when the first of a fault's nodes was back for good.
 
-    A node in a crash loop starts several times, and only its last start ends the fault.
+    A node in a crash loop starts several times, and only its last start ends the fault. If another
+    fault stops nodes meanwhile, the starts cannot be attributed, and the first one counts.
     """
     if not stops_nodes(window):
         return min(window.fault.healing_ns or window.end_ns, window.end_ns)
-    last_starts_ns = {}
+    overlapping = [each for each in view.faults if each.overlaps(window.start_ns, window.end_ns)]
+    is_alone = sum(map(stops_nodes, overlapping)) <= 1
+    starts_ns: dict[str, int] = {}
     for event in view.events_named("node_started"):
-        if event.node in window.fault.nodes and window.start_ns < event.time_ns <= window.end_ns:
-            last_starts_ns[event.node] = event.time_ns
-    return min(last_starts_ns.values(), default=window.end_ns)
+        is_within = window.start_ns < event.time_ns <= window.end_ns
+        is_counted = is_alone or event.node not in starts_ns
+        if event.node in window.fault.nodes and is_within and is_counted:
+            starts_ns[event.node] = event.time_ns
+    return min(starts_ns.values(), default=window.end_ns)

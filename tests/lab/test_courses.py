@@ -295,7 +295,7 @@ def test_examples_of_the_guide_form_a_course_that_verifies(course: Path, monkeyp
     skip_hidden_seeds(monkeypatch)
     listing, changes, *tables = re.findall(r"```toml\n(.*?)```", render_guide(), re.DOTALL)
     script, invariants = re.findall(r"```python\n(.*?)```", render_guide(), re.DOTALL)
-    schedules, model, twist, question = tables
+    schedules, model, twist, question, _measures = tables
     solution = read_solution(find_lab("5"))
     files = {"lab.toml": changes, "late_store.py": script, "solution.py": solution}
     write(course / "05-quorums", files)

@@ -208,7 +208,8 @@ def test_twist_may_say_which_replicas_form_a_quorum(tmp_path: Path) -> None:
 def test_suggested_runs_are_those_of_the_sheet(lab: Lab) -> None:
     for student in ("ada", "bob", "cy"):
         assigned = Task(lab.name, student).assigned(lab)
-        commands = re.findall(r"replication simulate (.*) --seed {seed}\n", render_sheet(assigned))
+        sheet = render_sheet(assigned)
+        commands = re.findall(r"replication simulate (.*) --seed {seed}(?: --brief)?\n", sheet)
         for part in assigned.part:
             assert {*map(shlex.join, graded_runs(assigned, part, Path()))} <= {*commands}
 

@@ -351,8 +351,10 @@ def test_numbers_copied_from_an_earlier_run_keep_their_points(folder: Path) -> N
         ("01-one-crash-bob", 3, "dynamo-outage", "35.8 ms", False),
         ("10-choose-bob", 1, "raft-far", {"above": "160ms", "below": "168ms"}, True),
         ("10-choose-bob", 1, "raft-far", {"above": "153ms", "below": "160ms"}, False),
-        ("06-table-ada", 2, "stale-n3-w2-r1", 0, False),
-        ("06-table-ada", 2, "writes-n3-w3-r1", "100 %", False),
+        pytest.param("06-table-ada", 2, "stale-n3-w2-r1", 0, False, marks=pytest.mark.extended),
+        pytest.param(
+            "06-table-ada", 2, "writes-n3-w3-r1", "100 %", False, marks=pytest.mark.extended
+        ),
     ],
 )
 def test_the_tolerance_for_earlier_runs_accepts_only_plausible_answers(
@@ -365,8 +367,7 @@ def test_the_tolerance_for_earlier_runs_accepts_only_plausible_answers(
     assert (problem is None) is accepted, problem
 
 
-@pytest.mark.long
-@pytest.mark.core_cases("01-one-crash-ada")
+@pytest.mark.extended
 @pytest.mark.parametrize("submission", ["01-one-crash-ada", "06-table-cy", "10-choose-dee"])
 def test_answers_of_format_3_are_accepted_only_for_their_own_seed_and_format(
     submission: str,
@@ -410,7 +411,7 @@ def test_labs_can_count_stale_reads_as_release_3f521462_did(release: Path, count
     assert value_by_earlier_definition("stale-reads", side, history) == count < side.staleness.stale
 
 
-@pytest.mark.long
+@pytest.mark.extended
 def test_the_earlier_count_of_stale_reads_is_accepted_only_for_an_earlier_lock() -> None:
     task = read_task(UNFITTED / "labs/06-table-omar")
     lab = find_lab(task.lab)

@@ -178,7 +178,9 @@ def test_jobs_are_submitted_a_few_ahead_and_results_come_in_order() -> None:
         ("leader", "6640", "leader differs .* install the same code"),
     ],
 )
-def test_the_error_for_a_refused_worker_names_what_to_change(name: str, hash_seed: str, message: str) -> None:
+def test_the_error_for_a_refused_worker_names_what_to_change(
+    name: str, hash_seed: str, message: str
+) -> None:
     with pytest.raises(ConfigError, match=message):
         dask_cluster._require_same_code({name: "of the client"}, hash_seed)
 

@@ -128,6 +128,10 @@ def count_writes_before_the_restart(history):
     return sum(op.complete_ns < restart_ns for op in acknowledged(history))
 
 
+@pytest.mark.core_cases(
+    *(f"power loss-{protocol}" for protocol in SETTINGS),
+    *(f"{case}-primary_backup" for case in LOSSES),
+)
 @PROTOCOLS
 @pytest.mark.parametrize("case", LOSSES)
 def test_few_keys_lose_as_many_writes_as_a_key_for_each_write(case, protocol):

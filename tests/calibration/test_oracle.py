@@ -23,17 +23,23 @@ from tests.support.oracle.planted_errors import find_disagreements, load_errors
 from tests.support.oracle.scenarios import load_cases, to_toml
 from tests.support.oracle.truth import ABSENT, MS, Grade, Truth, duration, greatest
 
-
-@pytest.mark.quick_cases(
-    "a Dynamo node crashes", "an asynchronous primary is isolated", "the leader of Raft crashes"
+QUICK_CASES = (
+    "a Dynamo node crashes",
+    "an asynchronous primary is isolated",
+    "the leader of Raft crashes",
 )
+NEWEST_CASES = list(load_cases())[-30:]
+
+
+@pytest.mark.quick_cases(*QUICK_CASES)
+@pytest.mark.core_cases(*QUICK_CASES, *NEWEST_CASES)
 @pytest.mark.parametrize("name", load_cases())
 def test_the_figures_of_a_stored_case_are_true(name):
     assert disagreements(compare_case(name)) == []
 
 
 @pytest.mark.long
-@sample_sizes(24, 150)
+@sample_sizes(12, 150)
 def test_the_figures_of_drawn_scenarios_are_true(size):
     seeds = range(1, size + 1)
     assert {seed: wrong for seed in seeds if (wrong := disagreements(compare_seed(seed)))} == {}

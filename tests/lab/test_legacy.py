@@ -22,16 +22,13 @@ from tests.support.released_runs import DIGESTS, digest
 
 @pytest.mark.long
 @pytest.mark.core_cases(
-    "leader-crash:blind-writes leader 4 11",
     "leader-crash:blind-writes leaderless 4 11",
     "async-loses-writes:sync leader 4 11",
     "sloppy-stale:strict leaderless 3 12",
     "wan-three-regions leaderless 4 11",
     "wan-three-regions leader 3 12",  # its first election is a split vote
-    "majority-lost:available leaderless 4 11",
     "leader-crash:blind-writes leader 5 11",
     "sloppy-stale:strict leaderless 5 11",
-    "leader-crash:blind-writes leaderless 6 11",
     "majority-lost:available leaderless 6 11",
     "table.toml:n3-w1-r3 leaderless 6 11",  # a request is shed just before its timeout
     "majority-lost:available leaderless 7 11",

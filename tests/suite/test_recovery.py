@@ -69,6 +69,7 @@ def test_each_case_uses_its_mechanism_within_the_bandwidth(variant):
     assert report.sent_bytes <= BYTES_PER_S * (report.duration_ns + pause_ns) / 1e9
 
 
+@pytest.mark.core_cases("log", "hints", "merkle")
 @pytest.mark.parametrize("variant", MECHANISMS)
 def test_the_figures_agree_with_the_oracle(variant):
     run, traffic, side = observed(variant)

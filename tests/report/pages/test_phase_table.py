@@ -19,7 +19,6 @@ from replication.report.pages.phase_table import phase_table
 from replication.report.storage.run_file import make_header
 from replication.simulation import simulate
 from replication.wording.amounts import DASH, format_duration_ns
-from tests.support.levels import quick_and_long
 from tests.support.oracle.scenarios import draw_scenario
 from tests.support.recount import healed_ns, recount, sides_of
 
@@ -142,7 +141,9 @@ def check_seed(seed):
         assert printed == expected, f"{kind} of seed {seed}"
 
 
-@quick_and_long(2, 40)
+@pytest.mark.quick_cases("2")
+@pytest.mark.core_cases("2", "10")
+@pytest.mark.parametrize("size", [2, 10, 40])
 def test_the_printed_numbers_of_drawn_scenarios_equal_a_recount(size):
     for seed in range(1, size + 1):
         check_seed(seed)

@@ -44,6 +44,7 @@ def matching_length(line, columns, peak_ns):
 
 
 @pytest.mark.quick_cases("4", "5")
+@pytest.mark.core_cases("4", "5", *map(str, range(11, 400, 68)))
 @pytest.mark.parametrize("seed", [4, 5, *range(11, 400, 17)])
 def test_the_timeline_equals_a_recount_of_all_requests(seed, monkeypatch):
     # The points are then a small sample, as in a long run.

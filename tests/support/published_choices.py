@@ -80,7 +80,7 @@ CHOICES = (
         metric="ratio.throughput",
         cases=("scaling.sharded7", "scaling.leaderless7"),
         command=BOTTLENECK,
-        when=("{raft} >= 1.5",),
+        when=("{raft} > 1.1", "{raft} > 1.1 * scaling.leader7.ratio.throughput"),
     ),
     Choice(
         need="writes on both sides of a partition",

@@ -378,7 +378,7 @@ def test_answers_of_format_3_are_accepted_only_for_their_own_seed_and_format(
     assert any(answer_problems(folder, replace(task, format=4)))
 
 
-@pytest.mark.long
+@pytest.mark.extended
 def test_answers_of_format_4_are_accepted_only_for_their_own_seed_and_format() -> None:
     folder = FITTED / "labs/01-one-crash-eve"
     task = read_task(folder)
@@ -386,7 +386,7 @@ def test_answers_of_format_4_are_accepted_only_for_their_own_seed_and_format() -
     assert any(answer_problems(folder, replace(task, format=5)))
 
 
-@pytest.mark.long
+@pytest.mark.extended
 def test_answers_of_format_3_get_no_tolerance() -> None:
     folder = UNFITTED / "labs/01-one-crash-ada"
     task = read_task(folder)

@@ -16,7 +16,7 @@ from tests.support.harness.catch_up import (
 
 pytestmark = pytest.mark.long
 
-SEEDS = [1, 2, *(pytest.param(seed, marks=pytest.mark.extended) for seed in range(3, 11))]
+SEEDS = [1, *(pytest.param(seed, marks=pytest.mark.extended) for seed in range(2, 11))]
 
 
 @pytest.mark.parametrize("seed", SEEDS)

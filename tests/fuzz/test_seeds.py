@@ -339,6 +339,7 @@ def test_regression_seeds_of_the_extended_storm_pass(seed: int) -> None:
 
 
 @pytest.mark.long
+@pytest.mark.core_cases("leader-31001383", "leaderless-50000444", "leaderless-50002060")
 @pytest.mark.parametrize(
     ("family", "seed"),
     [

@@ -45,6 +45,7 @@ SLOW_LABS = ("04-primary", "06-table", "10-choose")
 LABS_CHECKED_ELSEWHERE = ("05-quorums", "07-siblings")
 SLOW_BUGS = {
     "04-primary-answers_alone",
+    "04-primary-forgets_its_epoch",
     "04-primary-only_the_primary_knows_its_epoch",
     "04-primary-reads_without_lease",
     "06-table-all_replicas_are_safest",

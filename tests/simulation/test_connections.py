@@ -80,6 +80,7 @@ def test_a_crash_behind_a_partition_is_noticed_when_that_heals(observed: Observe
 
 
 @pytest.mark.long
+@pytest.mark.core_cases("5-returns", "9-stays down")
 @pytest.mark.parametrize("restart", [{}, {"for": "150ms"}], ids=["stays down", "returns"])
 @pytest.mark.parametrize("nodes", [5, 9])
 def test_a_crash_fails_only_the_writes_that_were_under_way(

@@ -150,7 +150,7 @@ def test_only_nodes_and_regions_that_differ_get_further_runs(tmp_path, text, var
     assert sum(case.runs for case in cases) == variants
 
 
-@pytest.mark.parametrize("name", ["quick", "failover"])
+@pytest.mark.parametrize("name", [pytest.param("quick", marks=pytest.mark.extended), "failover"])
 @pytest.mark.parametrize(
     ("text", "seconds"),
     [

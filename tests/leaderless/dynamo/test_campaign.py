@@ -41,6 +41,7 @@ FAILED = (
 )
 
 
+@pytest.mark.core_cases("1000004", "1001274", "1010042", "1030001", "1060458")
 @pytest.mark.parametrize("seed", FAILED)
 def test_regression_seed_passes(seed: int) -> None:
     simulated = run_seed(seed)

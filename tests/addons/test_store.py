@@ -16,7 +16,7 @@ import pytest
 
 import replication
 from replication.addons.service.state import list_states
-from replication.errors import InvalidRequest
+from replication.errors import Indefinite, InvalidRequest
 from replication.store import Conflict, OperationError, Siblings
 from replication.testing import Cluster
 from replication.v1 import storage_pb2, storage_pb2_grpc
@@ -146,7 +146,19 @@ class Application:
             assert self.progress.wait_for(lambda: min(self.rounds) >= 8, 60)
 
 
-def inject_faults(shell, application):
+def assert_stop_was_graceful(errors, system):
+    """gRPC fails a call that arrives just as the port closes (grpc-api.md, "Graceful stop").
+
+    The client resends it, unless it is a write to Dynamo. Each thread has one call in flight.
+    `host/test_stop.py` requires that no other call fails.
+    """
+    assert len(errors) <= (THREADS if system == "dynamo" else 0), errors
+    for error in errors:
+        assert isinstance(error, Indefinite)
+        assert error.code in ("CANCELLED", "UNAVAILABLE")
+
+
+def inject_faults(shell, application, system):
     for fault in "stop", "kill", "pause", "partition":
         application.wait_until_every_thread_is_served()
         status = json.loads(shell.output("status --format json"))["cluster"]
@@ -160,7 +172,7 @@ def inject_faults(shell, application):
             shell.output(f"fault {fault} {node}")
         application.wait_until_every_thread_is_served()
         if fault == "stop":
-            assert application.errors == []
+            assert_stop_was_graceful(application.errors, system)
         shell.output("fault heal")
 
 
@@ -173,7 +185,7 @@ def test_outcomes_are_true_through_four_faults(tmp_path, system):
             application = Application(store)
             threads = pool.map(application.run, range(THREADS))
             try:
-                inject_faults(shell, application)
+                inject_faults(shell, application, system)
             finally:
                 application.stopped.set()
                 list(threads)

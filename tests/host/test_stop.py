@@ -2,23 +2,27 @@
 
 import asyncio
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import grpc
 import pytest
 from grpc.aio._server import Server
 
+import replication
 from replication.client.attempts import Attempt
 from replication.client.grpc_client import Pipeline
 from replication.errors import Overloaded, TryAgain
 from replication.host import process
 from replication.host.config import DRAIN_METADATA
+from replication.store import AsyncStore
 from replication.v1 import storage_pb2
 from tests.support.harness.host_cluster import (
     TIMEOUT_SECONDS,
     Client,
     Nodes,
     eventually,
+    nodes_in_process,
     pipeline_request,
     run_on_one_node,
 )
@@ -113,6 +117,58 @@ def test_busy_stream_has_no_indefinite_result_across_restarts(
     run_on_one_node(tmp_path, scenario)
     # On a busy machine, the node also sheds some.
     assert set(map(type, results)) - {Overloaded} == {storage_pb2.PutResponse, TryAgain}
+
+
+@pytest.mark.long
+def test_application_has_no_error_while_a_dynamo_node_drains(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The client never resends a write to Dynamo, so it would raise any unknown outcome.
+
+    An open stream keeps the port open, so the result does not depend on the machine's speed.
+    """
+    counts = dict.fromkeys(map(str, range(16)), 0)
+    is_done = asyncio.Event()
+
+    async def count(store: AsyncStore, key: str) -> None:
+        while not is_done.is_set():
+            await store.increment(key)
+            counts[key] += 1
+
+    async def wait_until_every_key_is_served() -> None:
+        before = counts.copy()
+        await eventually(lambda: all(counts[key] > before[key] + 1 for key in counts), "served")
+
+    async def scenario(nodes: Nodes, store: AsyncStore, patch: pytest.MonkeyPatch) -> None:
+        patch.setattr(process, "STOP_GRACE_SECONDS", TIMEOUT_SECONDS)
+        client, host = nodes.clients["n1"], nodes.processes.pop("n1")
+        peer = nodes.processes["n2"].node.core
+        stream = client.storage.Pipeline(metadata=[(DRAIN_METADATA, "1")])
+        await stream.write(pipeline_request([client.put_request("k")]))
+        await stream.read()
+        async with asyncio.TaskGroup() as application:
+            for key in counts:
+                application.create_task(count(store, key))
+            await wait_until_every_key_is_served()
+            stop = asyncio.create_task(host.stop("test"))
+            await eventually(lambda: host.node.inbox_refused, "the node refuses a request")
+            await eventually(lambda: not peer._node.is_alive("n1"), "its peers avoid it")
+            await wait_until_every_key_is_served()
+            is_done.set()
+        assert not stop.done()
+        await stream.done_writing()
+        await stop
+        assert {key: (await store.get(key)).count for key in counts} == counts
+
+    async def run() -> None:
+        async with nodes_in_process(tmp_path, 5, backend="leaderless.dynamo:backend") as nodes:
+            addresses = {name: host._config.address for name, host in nodes.processes.items()}
+            cluster = SimpleNamespace(nodes=[*addresses], url_of=addresses.get)
+            async with replication.connect_async(cluster, timeout_s=TIMEOUT_SECONDS) as store:
+                with monkeypatch.context() as patch:
+                    await scenario(nodes, store, patch)
+
+    asyncio.run(run())
 
 
 def test_client_that_probes_for_the_restart_does_not_delay_the_stop(tmp_path: Path) -> None:

@@ -202,7 +202,7 @@ class _OutageDetector:
         order = order[np.argsort(columns.intended[order], kind="stable")]
         self._view, self._order = view, order
         self._faults = view.faults if definitions >= 7 else []
-        self._omits_idle_time = definitions >= 9
+        self._definitions = definitions
         self._start_ns, self._end_ns = start_ns, end_ns
         self._due = columns.intended[order]
         self._normal_ns = view.cached(normal_latency_ns)[order]
@@ -259,8 +259,12 @@ class _OutageDetector:
             inside = slice(*np.searchsorted(self._due, (start_ns, end_ns)))
             in_time = self._complete[inside] <= end_ns
             # A normal latency across the end shows service, unless others waited for that end.
-            if not any(gap.start_ns < end_ns <= gap.end_ns for gap in unproven):
-                in_time |= self._complete[inside] <= self._deadline[inside]
+            is_normal = self._complete[inside] <= self._deadline[inside]
+            others_waited = any(gap.start_ns < end_ns <= gap.end_ns for gap in unproven)
+            if self._definitions >= 9:
+                others_waited |= bool((~is_normal & ~in_time).any())
+            if not others_waited:
+                in_time |= is_normal
             # A fault can take effect late, as a full disk does, so early service shows nothing.
             middle_ns = (start_ns + end_ns) // 2
             if self._faults and any(g.start_ns <= middle_ns < end_ns <= g.end_ns for g in unproven):
@@ -311,7 +315,7 @@ class _OutageDetector:
         """Return the parts of a gap that are outages. Long idle times separate them."""
         if not self._is_outage(gap, waiting, unserved, total):
             return []
-        parts = self._without_idle_time(gap, waiting, total) if self._omits_idle_time else [gap]
+        parts = self._without_idle_time(gap, waiting, total) if self._definitions >= 9 else [gap]
         if parts == [gap]:
             return parts
         proven = []

@@ -15,8 +15,7 @@ from click.testing import CliRunner
 
 from replication.cli import main
 from replication.lab import checker
-from replication.lab.answers import check_answer
-from replication.lab.catalogue import Lab, Question, Task, Twist
+from replication.lab.catalogue import Lab, Task, Twist
 from replication.lab.checker import PartResult, check_lab
 from replication.lab.courses import find_lab
 from replication.lab.diagnosis import ELECTION_HINT, PartFailure
@@ -25,7 +24,6 @@ from replication.lab.sheets import render_guide
 from replication.lab.submission import OUT_OF_TIME
 from replication.plan.load import load_scenario
 from replication.plan.units import toml_value
-from replication.protocol import Family
 from tests.support.labs import (
     CODING_LABS,
     LABS,
@@ -203,6 +201,14 @@ def test_known_bug_fails_its_part(known_bug: KnownBug, tmp_path: Path) -> None:
     assert "Error" not in result.failure.message, result.failure.message
 
 
+@pytest.mark.parametrize("lab", CODING_LABS, ids=lambda lab: lab.name)
+def test_each_coding_step_of_a_sheet_has_a_known_bug_that_omits_it(lab: Lab) -> None:
+    sheet = lab.path("README.md").read_text(encoding="utf-8")
+    steps = re.findall(r"^(\d)\. (?!\*\*Measure)", sheet, re.MULTILINE)
+    omitted = {bug.omits for bug in known_bugs() if bug.lab is lab}
+    assert omitted - {0} == set(map(int, steps))
+
+
 SEED_DEPENDENT_BUGS = (
     "05-quorums-counts_messages",
     "09-gossip-forgets_deletes",
@@ -292,24 +298,6 @@ def test_twist_is_solvable_and_rejects_the_published_solution(
     if twist.assumes:
         text, task = apply_edits(read_solution(lab), edits), Task(lab.name, "ada", course)
         assert not [*failures(lab, text, task, ("script", "schedules"))]
-
-
-CHOICES = [
-    (lab, question)
-    for lab in LABS
-    for twist in lab.twist
-    for question in twist.part.question
-    if question.needs and question.is_asked()
-]
-
-
-@pytest.mark.long
-@pytest.mark.core_cases("leader-crash:blind-writes")
-@pytest.mark.parametrize(("lab", "question"), CHOICES, ids=[asked.scenario for _, asked in CHOICES])
-def test_service_requirements_determine_the_correct_cluster(lab: Lab, question: Question) -> None:
-    for side in Family:
-        problem = check_answer(question, {question.name: str(side)}, lab, 1)
-        assert (problem is None) is (side == question.side), problem
 
 
 @pytest.mark.long

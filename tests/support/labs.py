@@ -36,6 +36,7 @@ class KnownBug:
     reason: str = ""  # part of the failure reason that the student sees
     hint: str = ""
     freedom: str = ""  # of the system model, without which the edited solution is safe
+    omits: int = 0  # the step of the sheet that it leaves out, wholly or in part
 
     def __str__(self) -> str:
         return f"{self.lab.name}-{self.name}"
@@ -61,6 +62,7 @@ def known_bugs() -> list[KnownBug]:
             record.get("reason", ""),
             record.get("hint", ""),
             record.get("freedom", ""),
+            record.get("omits", 0),
         )
         for lab in LABS
         for name, record in tomllib.loads((SOLUTIONS / lab.name / "bad.toml").read_text()).items()

@@ -6,7 +6,10 @@ from replication.lab.elections import (
     vote_never_expires,
     vote_survives_every_crash,
 )
-from replication.lab.scripted import message_step, require, wait_step
+from replication.lab.scripted import MEMBERS, message_step, require, since, wait_step
+
+PEERS = set(MEMBERS[1:])
+TICK_MS = 25  # the tolerance for a solution that checks its deadlines with one periodic timer
 
 
 def _has_vote(sent):
@@ -161,3 +164,42 @@ def vote_is_on_disk_before_it_is_sent(node, lab):
 def vote_lasts_as_long_as_its_term(node, lab):
     """Only a later term allows a new vote. Neither a heartbeat nor the passing of time does."""
     vote_never_expires(node, lab.Ask, lab.Heartbeat)
+
+
+@since(11)
+def new_leader_sends_heartbeats_at_once(node, lab):
+    """The other replicas' election timers are running until they hear of the winner."""
+    term = start_election(node)
+    sent = [each for voter in ("n2", "n3") for each in node.deliver(voter, lab.Vote(term))]
+    assert _heartbeat_receivers(sent + node.advance_time(TICK_MS), lab) == PEERS, (
+        f"n1 became leader, and did not send every peer a heartbeat within {TICK_MS} ms"
+    )
+
+
+@since(11)
+def leader_sends_heartbeats_every_50_ms(node, lab):
+    """A follower should miss several heartbeats before it starts an election."""
+    _win_election(node, lab)
+    for _ in range(10):
+        assert _heartbeat_receivers(node.advance_time(50 + TICK_MS), lab) == PEERS, (
+            f"The leader n1 did not send every peer a heartbeat for {50 + TICK_MS} ms"
+        )
+
+
+@since(11)
+def election_timeout_is_300_to_600_ms(node, lab):
+    """A short timeout deposes a leader whose heartbeats are late. A long one delays failover."""
+    for term in range(10, 400, 10):
+        node.deliver("n2", lab.Heartbeat(term))
+        early = node.advance_time(300 - TICK_MS)
+        assert not any(isinstance(message, lab.Ask) for _, message in early), (
+            f"n1 started an election within {300 - TICK_MS} ms of its leader's heartbeat"
+        )
+        later = node.advance_time(300 + 50 + TICK_MS)
+        assert any(isinstance(message, lab.Ask) for _, message in later), (
+            "n1 heard nothing from its leader for 650 ms, and did not start an election"
+        )
+
+
+def _heartbeat_receivers(sent, lab):
+    return {to for to, message in sent if isinstance(message, lab.Heartbeat)}

@@ -5,7 +5,7 @@ before those that rely on them.
 """
 
 from replication.lab.elections import start_election
-from replication.lab.scripted import HintedFailure, require
+from replication.lab.scripted import HintedFailure, require, since
 from replication.lab.system_model import OUTAGE_MS, REACTION_MS
 from replication.replica import MS, Value
 
@@ -292,3 +292,18 @@ def silent_followers_still_count(node, lab):
         assert not has_committed, (
             f"The leader n1 {outage}, and committed or answered a request without a majority"
         )
+
+
+@since(11)
+def new_leader_commits_earlier_entries_without_a_client(node, lab):
+    """A leader commits only entries of its own term by counting. Which one does it append first?"""
+    node.deliver("n2", lab.Append(2, 0, 0, [_make_entry(lab, 2, b"a")], 0))
+    term = _elect_n1(node, lab)
+    for _ in range(5):
+        for to, sent in node.advance_time(REACTION_MS):
+            if isinstance(sent, lab.Append):
+                node.deliver(to, lab.Appended(term, sent.previous_index + len(sent.entries)))
+    assert _applies(node, b"a"), (
+        "n1 became leader with an uncommitted entry of an earlier term. Its followers confirmed "
+        f"every Append for {5 * REACTION_MS} ms, and n1 has not applied that entry"
+    )

@@ -5,6 +5,7 @@ from itertools import combinations
 from replication.lab.events import join_names
 from replication.lab.quorums import reply_to
 from replication.lab.scripted import MEMBERS, require, since
+from replication.lab.system_model import REACTION_MS
 from replication.replica import Value
 
 DEADLINE_MS = 10_000  # of a script's requests
@@ -77,3 +78,18 @@ def stored_value_never_expires(node, lab):
             assert not node.has_succeeded(request), (
                 f"n1 {outage}, and answered a request without any reply from a peer"
             )
+
+
+@since(11)
+def request_goes_to_every_peer(node, lab):
+    """The coordinator does not know which peers are down."""
+    for kind, expected in (("write", lab.Store), ("read", lab.Ask)):
+        node.reset()
+        _, sent = node.put("k", b"new") if kind == "write" else node.get("k")
+        sent += node.advance_time(REACTION_MS)
+        asked = {to for to, message in sent if isinstance(message, expected)}
+        missing = [peer for peer in MEMBERS[1:] if peer not in asked]
+        assert not missing, (
+            f"n1 coordinated a {kind}, and sent no {expected.__name__} to {join_names(missing)} "
+            f"within {REACTION_MS} ms, although no other peer replied"
+        )

@@ -5,6 +5,7 @@ from replication.lab.scripted import (
     RESTART_STEP,
     message_step,
     require,
+    since,
     step_sequences,
     wait_step,
 )
@@ -222,4 +223,21 @@ def waiting_does_not_shrink_write_quorum(node, lab):
             not node.has_refused(request),
             "n1 sent a write to its peers, and later refused it. A read may still return it",
             "self.refuse means that the request had no effect. Leave it unanswered instead.",
+        )
+
+
+@since(11)
+def home_node_that_replies_in_time_gets_no_hint(node, lab):
+    """How long does a write wait for a home node before it uses a fallback node?"""
+    key = next(key for key in map(str, range(9)) if "n1" in lab.ring_order(key, MEMBERS)[: lab.N])
+    _, sent = node.put(key, b"v")
+    sent += node.advance_time(20)
+    for to, store in [*sent]:
+        if isinstance(store, lab.Store) and to == store.home:
+            sent += node.deliver(to, lab.Stored(store.request, to))
+    sent += node.advance_time(300)
+    for to, store in sent:
+        assert not isinstance(store, lab.Store) or to == store.home, (
+            f"All home nodes acknowledged a write after 20 ms, but n1 sent {to} a hint for "
+            f"{store.home}"
         )

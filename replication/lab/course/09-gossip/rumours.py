@@ -1,6 +1,7 @@
-"""Checks that n1 forwards a new rumour, and stops when it receives the same one repeatedly."""
+"""Checks that n1 gossips a new write or rumour, and stops when it receives the same one again."""
 
 from replication.lab.scripted import MEMBERS, message_step, since
+from replication.lab.system_model import REACTION_MS
 from replication.replica import Value
 
 
@@ -23,4 +24,16 @@ def new_rumour_is_forwarded(node, lab):
     assert any(isinstance(message, lab.Rumour) for _, message in sent), (
         "n1 received a rumour of a write that it did not know, and forwarded it to no peer for "
         "200 ms. Without forwarding, a write reaches only the peers that its first replica chose"
+    )
+
+
+@since(11)
+def write_is_gossiped_to_fanout_peers(node, lab):
+    """The first replica gossips like every other. It does not broadcast."""
+    _, sent = node.put("k", b"v")
+    sent += node.advance_time(REACTION_MS)
+    receivers = {to for to, message in sent if isinstance(message, lab.Rumour)}
+    assert len(receivers) == min(lab.FANOUT, len(MEMBERS) - 1), (
+        f"A client wrote to n1, which sent a rumour to {len(receivers)} of its "
+        f"{len(MEMBERS) - 1} peers. FANOUT is {lab.FANOUT}"
     )

@@ -2,7 +2,7 @@
 
 from itertools import permutations
 
-from replication.lab.scripted import RESTART_STEP, message_step, require, since
+from replication.lab.scripted import MEMBERS, RESTART_STEP, message_step, require, since
 from replication.replica import Value
 
 
@@ -148,3 +148,13 @@ def peer_with_an_older_value_gets_the_newer_one(node, lab):
     assert any("k" in getattr(message, "values", {}) for message in replies), (
         "n2 sent all its values of a leaf. n1 has a newer value of one key, but did not send it"
     )
+
+
+@since(11)
+def anti_entropy_reaches_every_peer(node, lab):
+    """If a replica always compares with the same peer, what happens while that peer is down?"""
+    _store_keys(node, lab, [0])
+    sent = node.advance_time(10_000)
+    compared = {to for to, message in sent if isinstance(message, lab.Digest)}
+    for peer in MEMBERS[1:]:
+        assert peer in compared, f"n1 did not send {peer} its root digest once in 10 s"

@@ -11,6 +11,8 @@ jobs:
     timeout-minutes: 240
     steps:
       - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # a test installs an earlier release from the history
       - uses: ./.github/actions/linux
         with:
           steps: extended

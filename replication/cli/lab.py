@@ -8,6 +8,7 @@ from secrets import token_hex
 from typing import TYPE_CHECKING
 
 import click
+import msgspec
 
 from replication.backends.registry import has_addons, load_addon
 from replication.cli import lab_teaching
@@ -286,6 +287,7 @@ def check_command(
     more = f", and {private} more for private checks" if private else ""
     click.echo(f"{score} of {score_max} points{more}")
     option = f" --course {shell_quote(course)}" if course else ""
+    lab = msgspec.structs.replace(lab, lock_format=task.within_rules_of(lab).format)
     for result in shown:
         _print_result(result, folder, lab, node, option, graded=key is not None)
     # A part that was left out is no failure, but zero points is no pass.

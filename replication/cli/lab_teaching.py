@@ -1,6 +1,6 @@
 """The ``replication lab`` commands for lecturers, who set up a course and grade it."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from shutil import get_terminal_size
 from textwrap import fill
@@ -16,6 +16,7 @@ from replication.wording.phrases import join_names
 
 if TYPE_CHECKING:
     from replication.lab.grade_sheets import GradeSheet
+    from replication.lab.grader import Grade
     from replication.lab.upload import Upload
     from replication.lab.verification import Verification
 
@@ -202,8 +203,22 @@ def grade_command(
     if sheet is not None:
         lab = lab or lab_of_column(sheet, grades, chosen)
         _print_upload(write_upload(sheet, grades, out, lab), sheet)
+    _print_regrading(grades, submissions, course, out)
     if ungraded := sum(result.broke for result in grades):
         exit_with_error(f"{ungraded} not graded: their rows give the reason.", ExitCode.BROKEN)
+
+
+def _print_regrading(
+    grades: "Sequence[Grade]", submissions: Path, course: str | None, out: Path
+) -> None:
+    """Print a command for each earlier release that some of the submissions need."""
+    from replication.lab.legacy.regrading import regrading_command, release_of
+
+    formats = {grade.earlier_format for grade in grades if grade.earlier_format is not None}
+    for release in sorted({release_of(lock_format) for lock_format in formats}):
+        command = regrading_command(release, submissions, course, out)
+        click.echo(f"To grade with {release.version}, install uv and git, and run:")
+        click.echo(INDENT + " ".join(map(shell_quote, command)))
 
 
 def _print_upload(upload: "Upload", sheet: "GradeSheet") -> None:

@@ -21,6 +21,7 @@ from replication.errors import ConfigError
 from replication.history import History
 from replication.lab.asked_metrics import row_metric
 from replication.lab.catalogue import FORMAT, Lab, Question
+from replication.lab.choices import chosen_side
 from replication.lab.experiments import (
     AnalysedSide,
     Command,
@@ -29,7 +30,7 @@ from replication.lab.experiments import (
     with_scenario_path,
 )
 from replication.lab.legacy.coverage import is_reproduced_question
-from replication.lab.legacy.experiments import question_as_released
+from replication.lab.legacy.experiments import LAST_FORMATS_OF_HANDOUTS, question_as_released
 from replication.lab.legacy.metrics import (
     LAST_FORMAT_WITH_TOLERANCE,
     metric_range_in_earlier_release,
@@ -89,11 +90,8 @@ def check_answer(
         return f"{question.name} has no answer yet{_typo_hint(question.name, answers)}"
     suggested, *others = accepted_commands(question, lab)
     question = with_scenario_path(question, lab)
-    if released := question_as_released(question, lock_format):
-        # The student may also have today's file, which a site hands out for earlier work too.
-        problem = _check_against_releases(released, answer, seed, lock_format, suggested)
-        run = _Run(seed, FORMAT, suggested)
-        return problem if problem and _check_against_run(question, answer, run, FORMAT) else None
+    if question_as_released(question, lock_format):
+        return _check_against_handouts(question, answer, seed, lock_format, suggested)
     problem = _check_against_releases(question, answer, seed, lock_format, suggested)
     for command in others if problem else ():
         # Another variant or the other side may be unable to run.
@@ -101,6 +99,23 @@ def check_answer(
             if not _check_against_releases(question, answer, seed, lock_format, command):
                 return None
     return problem
+
+
+def _check_against_handouts(
+    question: Question, answer: object, seed: int, lock_format: int, command: Command
+) -> str | None:
+    """Return an error unless the student's scenario file or a later one gave the answer.
+
+    A site hands out its current file for earlier work too.
+    """
+    later = [each for each in (*LAST_FORMATS_OF_HANDOUTS, FORMAT) if each >= lock_format]
+    problems = []
+    for handout in (lock_format, *later[1:]):
+        released = question_as_released(question, handout) or question
+        if not (problem := _check_against_releases(released, answer, seed, handout, command)):
+            return None
+        problems.append(problem)
+    return problems[0]
 
 
 def _check_against_releases(
@@ -263,7 +278,7 @@ def _plan_with_expectations(scenario: str, expect: Sequence[Mapping[str, Any]]) 
 
 def _check_chosen_side(question: Question, answer: object, run: _Run) -> str | None:
     """Return an error unless the answer, "leader" or "leaderless", meets the question's needs."""
-    family = str(answer.get("side") if isinstance(answer, dict) else answer).casefold()
+    family = chosen_side(answer)
     if family not in [*Family]:
         return f'{question.name} is {format_for_message(family)}, expected "leader" or "leaderless"'
     needs = [{**need, "side": family} for need in question.needs]

@@ -30,6 +30,8 @@ LOCK_COPY_KEY = "whose"  # copy of the lock inside the answers file, which may b
 # numbers its student saw.
 FORMAT = 11
 FIRST_COURSE_FORMAT = 5  # before it, there were only the built-in labs
+# A course that says that it was set in this format or later lets no lock select a rule or a seed.
+FIRST_STRICT_FORMAT = 11
 COMMON_SEED = 0
 
 Positive = Annotated[int, msgspec.Meta(ge=1, le=10_000)]
@@ -55,6 +57,8 @@ class Question(_Table, frozen=True):
     spread: float = 0  # largest allowed ratio of a prediction's upper to lower bound; 0: no range
     write: bool = False  # the answer names writes that prove a violation of the check
     needs: tuple[dict[str, Any], ...] = ()  # the answer names the side that meets all of these
+    variant_answer: str = ""  # with ``needs``: the key of the answer that names the variant
+    of_choice: bool = False  # about the side and the variant that the student chose for ``needs``
     since: int = 1  # the first lock format that includes this question
     until: int = 0  # the last one; 0 if there is none
 
@@ -163,6 +167,11 @@ class Lab(LabDefinition, frozen=True, kw_only=True):
         return self.folders[0]
 
     @property
+    def is_strict(self) -> bool:
+        """Whether the course alone decides the rules, and the seeds on which code runs."""
+        return self.set_in_format >= FIRST_STRICT_FORMAT
+
+    @property
     def is_experiment(self) -> bool:
         """Whether the lab asks questions instead of asking for code."""
         return not self.side
@@ -249,6 +258,13 @@ class Task(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         )
         least = max(lab.set_in_format, FIRST_COURSE_FORMAT if is_own else 1)
         return msgspec.structs.replace(self, format=max(self.format, least))
+
+    def for_code(self, lab: Lab) -> "Task":
+        """Return the task whose seeds check the code of ``lab``.
+
+        In a strict course they are the same for all students, who could otherwise try other ids.
+        """
+        return Task(lab.name, "", self.course, self.format) if lab.is_strict else self
 
     def twist(self, lab: Lab) -> Twist | None:
         """Return the extra requirement that this student must meet in ``lab``, or None if none."""

@@ -28,9 +28,11 @@ from replication.lab.check_files import (
     reporting_errors,
     starter_backend,
 )
+from replication.lab.choices import as_chosen
 from replication.lab.crash_points import CRASH_HINT
 from replication.lab.diagnosis import PartFailure, diagnose_history
-from replication.lab.legacy.experiments import earlier_handout_format
+from replication.lab.legacy.coverage import is_reproduced_part
+from replication.lab.legacy.experiments import other_handout_formats
 from replication.lab.legacy.releases import (
     EARLIER_SLOW_REQUEST,
     INFERRED_LOSSES_RELEASE,
@@ -58,7 +60,7 @@ SCHEDULE_ACTIONS_PER_S = 1_000  # sets the CPU limit; a typical solution is ten 
 _LINE_OF_CODE = re.compile(r"\.py, line \d+")  # hints are about protocols, and not about Python
 UNCERTAIN_REASON = (
     "not graded: this lab was started with an earlier version, whose result this version cannot "
-    "reproduce; grade it with that version"
+    "reproduce"
 )
 GUESS = "A guess at the cause:"  # a simulated run shows only symptoms
 
@@ -166,8 +168,8 @@ def _check_parts(
         elif seed is not None:
             _check_part(lab, result, source, [seed], [seed])
         else:
-            seeds = task.seeds(result.number, result.part, key)
-            schedule_seeds = task.schedule_seeds(result.number, result.part, key)
+            seeds = task.for_code(lab).seeds(result.number, result.part, key)
+            schedule_seeds = task.for_code(lab).schedule_seeds(result.number, result.part, key)
             _check_part(lab, result, source, seeds, schedule_seeds)
         _refer_to_simpler_part(results)
         yield result
@@ -224,9 +226,9 @@ def read_source(path: Path) -> tuple[Source, list[str]]:
 def _check_answers(lab: Lab, result: PartResult, source: Source, task: Task, seed: int) -> None:
     answers, result.seed = parse_student_toml(source.text, source.name), seed
     failure = _find_wrong_answers(lab, result.part, answers, seed, task.format)
-    earlier_format = earlier_handout_format(lab, task) if failure else None
-    if earlier_format and not _find_wrong_answers(lab, result.part, answers, seed, earlier_format):
-        failure = None
+    for other_format in other_handout_formats(lab, task):
+        if failure and not _find_wrong_answers(lab, result.part, answers, seed, other_format):
+            failure = None
     result.failure = failure
     if failure is None:
         result.score = result.part.points
@@ -235,9 +237,14 @@ def _check_answers(lab: Lab, result: PartResult, source: Source, task: Task, see
 def _find_wrong_answers(
     lab: Lab, part: Part, answers: Mapping[str, Any], seed: int, lock_format: int
 ) -> PartFailure | None:
+    questions = [each for each in part.question if each.is_asked(lock_format)]
+    try:
+        chosen = as_chosen(questions, answers, lab)
+    except ValueError as problem:
+        return PartFailure(str(problem))
     errors, is_uncertain = [], True
-    for question in (each for each in part.question if each.is_asked(lock_format)):
-        if error := check_answer(question, answers, lab, seed, lock_format):
+    for question, asked in zip(questions, chosen, strict=True):
+        if error := check_answer(asked, answers, lab, seed, lock_format):
             errors.append(error)
             is_uncertain &= not is_certainly_wrong(question, answers, lab, lock_format)
             if question.needs:  # the next questions are about the right side, and would name it
@@ -324,7 +331,7 @@ def run_simulation(
     for release in earlier_releases(max(lab.lock_format, UNBOUNDED_TURNS_RELEASE)):
         if (earlier := _simulate(lab, part, source, tables, release)) is None:
             return None
-        if earlier.is_uncertain:
+        if earlier.is_uncertain and not is_reproduced_part(part, lab):
             failure = msgspec.structs.replace(failure, is_uncertain=True)
         if "lab_format" in tables["run"]:
             break
@@ -518,7 +525,7 @@ def failure_reasons(result: PartResult) -> Iterator[str]:
             yield result.skip_reason or "not run yet"
         return
     if result.failure.is_uncertain:
-        yield UNCERTAIN_REASON
+        yield f"{UNCERTAIN_REASON}; check it with that version"
     yield result.failure.message
     yield from result.failure.causes
     for warning in result.failure.warnings:

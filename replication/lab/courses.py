@@ -314,9 +314,13 @@ def _part_problems(lab: Lab, part: Part) -> Iterator[str]:
         yield "a rule needs a scenario or a swarm"
     if part.schedules is not None and not part.schedules.invariants:
         yield "schedules needs at least one file of invariants"
-    for question in part.question:
+    for index, question in enumerate(part.question):
         if not (question.measure or question.check or question.needs):
             yield f'the question "{question.name}" needs measure, check or needs'
+        if question.variant_answer and not (question.needs and ":" in question.scenario):
+            yield f'variant_answer of "{question.name}" requires needs and a NAME:VARIANT'
+        if question.of_choice and not any(each.needs for each in part.question[:index]):
+            yield f'of_choice of "{question.name}" requires an earlier question with needs'
     yield from _missing_files(lab, part.file_names)
 
 

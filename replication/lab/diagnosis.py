@@ -12,7 +12,7 @@ from replication.history import History, NodeEvent, Operation, Outcome, Phase
 from replication.lab.catalogue import FORMAT, Part
 from replication.lab.check_files import reporting_errors
 from replication.lab.legacy.convergence import with_earlier_convergence
-from replication.lab.legacy.coverage import is_reproduced_failure
+from replication.lab.legacy.coverage import is_proven_failure
 from replication.lab.legacy.metrics import (
     LAST_FORMAT_BEFORE_VERSION_6,
     LAST_FORMAT_BEFORE_VERSION_7,
@@ -140,7 +140,7 @@ def diagnose_history(
         worst = _with_resignation(worst, history.events)
     expected = {expectation.place: expectation for expectation in plan.expectations}
     is_uncertain = release != FORMAT and not any(
-        is_reproduced_failure(expected[result.place], findings.sides[side], history)
+        is_proven_failure(expected[result.place], findings.sides[side], history)
         for result in missed
     )
     return msgspec.structs.replace(

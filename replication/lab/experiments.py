@@ -65,7 +65,7 @@ def graded_runs(lab: Lab, part: Part, folder: Path) -> list[tuple[str, ...]]:
     """
     is_choice = any(question.needs for question in part.question)
     runs: list[tuple[str, ...]] = []
-    for question in part.question:
+    for question in (each for each in part.question if each.is_asked(lab.lock_format)):
         name, variant = split_variant(question.scenario)
         path = lab.find(name)
         source = (folder / path.name).as_posix() if path else name

@@ -19,17 +19,30 @@ from replication.batch.digests import code_digests
 from replication.batch.workers import open_workers, submit_in_order
 from replication.errors import ConfigError
 from replication.history.files import write_history
-from replication.lab.catalogue import FORMAT, LOCK, Lab, NewerLock, Task, find_task, read_task
+from replication.lab.catalogue import (
+    ANSWERS,
+    FORMAT,
+    LOCK,
+    Lab,
+    NewerLock,
+    Task,
+    find_task,
+    read_task,
+)
 from replication.lab.checker import (
     UNCERTAIN_REASON,
     PartResult,
     check_lab,
     encode_results,
     failure_reasons,
+    total_points,
 )
 from replication.lab.courses import Course, built_in_course, course_of_student
 from replication.lab.grade_sheets import GradeSheet
 from replication.lab.handout import course_files
+from replication.lab.legacy.experiments import other_handout_formats
+from replication.lab.legacy.metrics import LAST_FORMAT_WITH_TOLERANCE
+from replication.lab.legacy.regrading import release_of
 from replication.lab.outputs import (
     GRADE,
     GRADES,
@@ -56,6 +69,10 @@ from replication.ownership import require_own
 from replication.version import COMMIT_FILE, describe_version, installed_commit
 
 CELL_CHARACTERS_MAX = 500
+_UNOWNED_REASON = (
+    "not graded: several people claim the same run; grade only its owner's submission, or put the "
+    "student id into its name"
+)
 
 
 class Grade(msgspec.Struct, frozen=True):
@@ -72,6 +89,7 @@ class Grade(msgspec.Struct, frozen=True):
     maximum: int | None = None  # of the points; None if the lab is unknown
     person: Person | None = None  # known if the submission is from Moodle or Canvas
     current_points: int | None = None  # by today's rules, if the lock's earlier rules give others
+    earlier_format: int | None = None  # of the lock, if only its own release can grade it
 
 
 def submit(folder: Path) -> tuple[Path, list[str]]:
@@ -121,31 +139,42 @@ def grade(
     for name in people:
         record_earlier_submission(out / name, lab_file_names(course))
     errors, notes = {}, {}
+    rules_notes: dict[str, str] = {}
     for entry in entries:
         errors[entry.name], note = unpack_all(entry.paths, out / entry.name, course)
         notes[entry.name] = [entry.note, note]
     readable = [entry for entry in entries if not errors[entry.name]]
     _require_their_course([out / entry.name for entry in readable], course)
     key = _load_or_create_key(out / KEY)
-    borrowed, shared = find_shared_locks(readable, out, course)
+    shared = find_shared_locks(readable, out, course)
 
     def annotate(record: Grade) -> Grade:
-        note = _one_line("; ".join(filter(None, [_both_scores(record), *notes[record.name]])))
+        earlier_rules = "" if record.broke else rules_notes.get(record.name)
+        remarks = [_both_scores(record), earlier_rules, *notes[record.name]]
+        note = _one_line("; ".join(filter(None, remarks)))
         return msgspec.structs.replace(record, note=note, person=people[record.name])
 
     waiting = []
     for name, message in errors.items():
         task, note = (message, "") if message else infer_task(out / name, course)
-        task = borrowed.get(name, task)
+        task = shared.borrowed.get(name, task)
         if isinstance(task, str):
             # These are the results of an earlier submission with this name.
             open_work_folder(out / name).write({}, [out / name / GRADE, out / name / RESULTS])
             yield annotate(_rejected(out / name, task))
             continue
-        notes[name] += [note, shared.get(name, ""), _describe_course_mismatch(task, course.code)]
+        notes[name] += [
+            note,
+            shared.notes.get(name, ""),
+            _describe_course_mismatch(task, course.code),
+        ]
         task = task.with_course(course.code)
         lab = course.lab_of(task)
-        if (cached := _cached_grade(out / name, lab, task, key)) is not None:
+        rules_notes[name] = _describe_earlier_rules(lab, task)
+        if name in shared.unowned and lab.is_strict and ANSWERS in lab.files:
+            open_work_folder(out / name).write({}, [out / name / GRADE, out / name / RESULTS])
+            yield annotate(_ungraded(out / name, lab, task, _UNOWNED_REASON))
+        elif (cached := _cached_grade(out / name, lab, task, key)) is not None:
             yield annotate(cached)
         else:
             waiting.append((out / name, lab, task))
@@ -162,13 +191,20 @@ def grade(
             yield annotate(record)
 
 
+def _describe_earlier_rules(lab: Lab, task: Task) -> str:
+    if ANSWERS not in lab.files or task.format == FORMAT:
+        return ""
+    if task.accepts_predictions:
+        return "started with an earlier version, so predictions are accepted as answers"
+    if task.format <= LAST_FORMAT_WITH_TOLERANCE:
+        return "started with an earlier version, so its numbers are graded with a tolerance"
+    return "started with an earlier version, so that version's numbers are accepted too"
+
+
 def _both_scores(record: Grade) -> str:
     if record.current_points is None:
         return ""
-    return (
-        f"{sum(record.points)} points by the earlier rules that its {LOCK} selects, "
-        f"{record.current_points} by today's"
-    )
+    return f"{sum(record.points)} points by the earlier rules, {record.current_points} by today's"
 
 
 def _rejected(folder: Path, reason: str) -> Grade:
@@ -284,14 +320,12 @@ def grade_one(folder: Path, lab: Lab, task: Task, key: str) -> Grade:
     first_error = next((line for result in results for line in failure_reasons(result)), "")
     uncertain = [str(each.number) for each in results if each.failure and each.failure.is_uncertain]
     if uncertain:
-        first_error = f"part {', '.join(uncertain)} {UNCERTAIN_REASON}"
+        advice = f"grade it with {release_of(task.format).version}"
+        first_error = f"part {', '.join(uncertain)} {UNCERTAIN_REASON}; {advice}"
     points = tuple(result.score for result in results)
     current_points = None
-    if task.format < FORMAT and any(points) and not uncertain:
-        # Only the hand-in says that it is from an earlier release.
-        current = check_lab(lab, msgspec.structs.replace(task, format=FORMAT), folder, key=key)
-        if (total := sum(result.score for result in current)) < sum(points):
-            current_points = total
+    if any(points) and not uncertain:
+        current_points = _lower_current_points(folder, lab, task, key, sum(points))
     digest = _grading_digest(folder, lab, task, key)
     student, words = _one_line(task.student), _one_line(first_error)
     record = Grade(
@@ -304,10 +338,20 @@ def grade_one(folder: Path, lab: Lab, task: Task, key: str) -> Grade:
         bool(uncertain),
         maximum=_maximum(lab),
         current_points=current_points,
+        earlier_format=task.format if uncertain else None,
     )
     output.write({GRADE: msgspec.json.encode(record)})
     output.adopt([folder / GRADE])  # it is a cache, so a corrupt one is replaced
     return record
+
+
+def _lower_current_points(folder: Path, lab: Lab, task: Task, key: str, points: int) -> int | None:
+    """Return the points by today's rules, if earlier rules may apply and give more."""
+    if task.format == FORMAT and not other_handout_formats(lab, task):
+        return None
+    current = msgspec.structs.replace(task, format=FORMAT, course_folder=False)
+    total, _ = total_points(check_lab(lab, current, folder, key=key))
+    return total if total < points else None
 
 
 # Text that a spreadsheet would evaluate as a formula, or reformat as a number or a date.

@@ -52,7 +52,7 @@ def check_program(
         if result.skip_reason or only not in (None, result.number):
             continue
         result.ran = True
-        seeds = task.seeds(result.number, result.part) if seed is None else [seed]
+        seeds = task.for_code(lab).seeds(result.number, result.part) if seed is None else [seed]
         for part_seed in seeds:
             on_progress(f"{result.part.name}: seed {part_seed}, in real time")
             result.failure = _run_program(lab, result.part, program, part_seed)

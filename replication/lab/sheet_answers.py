@@ -60,6 +60,8 @@ def answers_from_sheet(course: Course, lab: Lab, task: Task) -> SheetAnswers:
                 continue
             if question.needs:
                 result.answers[question.name] = question.side
+                if question.variant_answer:
+                    result.answers[question.variant_answer] = split_variant(question.scenario)[1]
                 continue
             place = f'the question "{question.name}"'
             if problem := measure_problem(question.metric):

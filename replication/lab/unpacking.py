@@ -13,10 +13,9 @@ from pathlib import Path, PurePosixPath
 
 from replication.errors import ConfigError
 from replication.lab.archives import ARCHIVES, format_limit, list_files
-from replication.lab.catalogue import ANSWERS, FORMAT, LOCK, Lab, Task, find_task, task_in
+from replication.lab.catalogue import ANSWERS, LOCK, Lab, Task, find_task, task_in
 from replication.lab.courses import Course
 from replication.lab.grade_sheets import GradeSheet
-from replication.lab.legacy.metrics import LAST_FORMAT_WITH_TOLERANCE
 from replication.lab.platforms import (
     Person,
     identify_people,
@@ -48,6 +47,15 @@ class Submission:
     paths: tuple[Path, ...]  # files and folders; several only if they are of the same ``person``
     person: Person | None = None
     note: str = ""  # for the lecturer
+
+
+@dataclass(slots=True)
+class SharedLocks:
+    """The submissions that have the same lock as another one, by name."""
+
+    borrowed: dict[str, str] = field(default_factory=dict)  # errors: the owner submitted too
+    notes: dict[str, str] = field(default_factory=dict)  # for all others
+    unowned: set[str] = field(default_factory=set)  # those that may be another person's
 
 
 @dataclass(slots=True)
@@ -297,54 +305,50 @@ def infer_task(folder: Path, course: Course) -> tuple[Task | str, str]:
             task = Task(
                 lab.name, folder.name, format=1 if course.is_built_in else _FORMAT_WITHOUT_LOCK
             )
-        lab = course.lab_of(task)
-        task, asks = task.within_rules_of(lab), ANSWERS in lab.files
+        task = task.within_rules_of(course.lab_of(task))
     except ConfigError as error:
         return error.problems[0], ""
-    notes = []
     if not (folder / LOCK).is_file():
-        notes.append(f"no {LOCK}: assumed to be {task.lab} of {task.student}")
-    if asks and task.accepts_predictions:
-        notes.append("started with an earlier version, so predictions are accepted as answers")
-    elif asks and task.format <= LAST_FORMAT_WITH_TOLERANCE:
-        notes.append("started with an earlier version, so its numbers are graded with a tolerance")
-    elif asks and task.format < FORMAT:
-        notes.append("started with an earlier version, so that version's numbers are accepted too")
-    return task, "; ".join(notes)
+        return task, f"no {LOCK}: assumed to be {task.lab} of {task.student}"
+    return task, ""
 
 
-def find_shared_locks(
-    submissions: Sequence[Submission], out: Path, course: Course
-) -> tuple[dict[str, str], dict[str, str]]:
+def find_shared_locks(submissions: Sequence[Submission], out: Path, course: Course) -> SharedLocks:
     """Find submissions that have the same ``lab.lock``, and so claim the same student's assignment.
 
-    The submissions are unpacked in ``out``. Returns two mappings, both keyed by submission name.
-    The first has an error message for each submission that uses another student's lock. That is
-    known only if the lock's student id is in the name of another submitter. The second has a note
-    for each of the other submissions with a shared lock.
+    The submissions are unpacked in ``out``. A lock's owner is known only if its student id is in
+    the name of a submitter.
     """
     holders: dict[Task, list[Submission]] = {}
     for submission in submissions:
         task, _ = infer_task(out / submission.name, course)
-        if isinstance(task, Task) and task.student:
-            holders.setdefault(Task(task.lab, task.student, task.course), []).append(submission)
-    borrowed, notes = {}, {}
+        if isinstance(task, str):
+            continue
+        lab = course.lab_of(task)
+        if task.student or (lab.is_strict and ANSWERS in lab.files):
+            claimed = Task(task.lab, task.student, task.with_course(course.code).course)
+            holders.setdefault(claimed, []).append(submission)
+    shared = SharedLocks()
     for task, sharing in holders.items():
         submitters = {each.name: _submitter(each, task.student) for each in sharing}
-        has_owner = any(_mentions(_own_name(each), task.student) for each in sharing)
+        own_names = {each.name: _own_name(each) for each in sharing}
+        has_owner = any(_mentions(name, task.student) for name in own_names.values())
         for name, submitter in submitters.items():
             if has_owner and not _mentions(name, task.student):
-                borrowed[name] = f"its {LOCK} belongs to {task.student}, who also submitted"
+                shared.borrowed[name] = f"its {LOCK} belongs to {task.student}, who also submitted"
                 continue
             own = [other for other in submitters if submitters[other] == submitter]
             remarks = []
             if foreign := [other for other in submitters if other not in own]:
-                remarks.append(f"shares the {LOCK} of {task.student} with {', '.join(foreign)}")
+                owner = task.student or "a student without an id"
+                remarks.append(f"shares the {LOCK} of {owner} with {', '.join(foreign)}")
+                if not _mentions(own_names[name], task.student):
+                    shared.unowned.add(name)
             if repeated := [other for other in own if other != name]:
                 remarks.append(f"submitted more than once: see also {', '.join(repeated)}")
             if remarks:
-                notes[name] = "; ".join(remarks)
-    return borrowed, notes
+                shared.notes[name] = "; ".join(remarks)
+    return shared
 
 
 def _submitter(submission: Submission, student: str) -> Person | str | None:

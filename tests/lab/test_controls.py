@@ -62,10 +62,11 @@ LESSONS = {
     "stale-n3-w3-r1": Lesson(ZERO),
     "stale-n3-w1-r3": Lesson(ZERO),
     "stale-n5-w3-r3": Lesson(ZERO),
-    "writes-n3-w3-r1": Lesson((0.4, 0.9), NO_CRASH, ALL),
+    # n5 stores three keys in five, and is down for half of the run.
+    "writes-n3-w3-r1": Lesson((0.63, 0.77), NO_CRASH, ALL),
     "reads-n3-w3-r1": Lesson(NEARLY_ALL),
     "writes-n3-w1-r3": Lesson(NEARLY_ALL),
-    "reads-n3-w1-r3": Lesson((0.4, 0.9), NO_CRASH, ALL),
+    "reads-n3-w1-r3": Lesson((0.63, 0.77), NO_CRASH, ALL),
     "writes-n5-w3-r3": Lesson(NEARLY_ALL),
     "reads-n5-w3-r3": Lesson(NEARLY_ALL),
     "stale-sloppy": Lesson(SOME, NO_FAULTS),
@@ -87,7 +88,7 @@ LESSONS = {
 
 
 def measured_questions() -> Iterator[tuple[str, tuple[Lab, Question]]]:
-    """Yield the questions by name. ``test_course.py`` tests those that ask for a choice."""
+    """Yield the questions by name. ``test_choices.py`` tests those that ask for a choice."""
     for lab in LABS:
         parts = [("", part) for part in lab.part] + [(f"{t.name}-", t.part) for t in lab.twist]
         for prefix, part in parts:

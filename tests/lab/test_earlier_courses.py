@@ -5,6 +5,7 @@ The course and the hand-ins were made by their releases, which gave them full po
 
 import csv
 import re
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -19,8 +20,8 @@ from replication.lab.catalogue import FORMAT, Question, Task
 from replication.lab.checker import check_lab
 from replication.lab.courses import read_course
 from replication.lab.diagnosis import diagnose_history
-from replication.lab.legacy.coverage import is_reproduced_metric, is_reproduced_question
-from replication.plan.files import read_toml
+from replication.lab.legacy.coverage import is_reproduced_part, is_reproduced_question
+from replication.lab.legacy.regrading import release_of
 from replication.plan.load import load_scenario
 from tests.support.harness.small_suite import invoke
 from tests.support.labs import LABS, copy_with_code, correct_answer, skip_hidden_seeds
@@ -78,9 +79,7 @@ def test_everything_that_a_built_in_lab_asks_for_is_reproduced(lab):
     for part in lab.all_parts():
         for question in part.question:
             assert is_certainly_wrong(question, {question.name: "7"}, lab, 6), question
-        for name in filter(None, (part.scenario, part.swarm)):
-            for expectation in read_toml(lab.path(name)).get("expect", ()):
-                assert "check" in expectation or is_reproduced_metric(expectation["measure"]), name
+        assert not (part.scenario or part.swarm) or is_reproduced_part(part, lab)
 
 
 def test_no_question_on_a_scenario_of_a_lecturer_is_reproduced(course):
@@ -106,6 +105,8 @@ def test_changed_metric_keeps_its_points_or_is_not_graded(release, course):
     exit_code, row = grade(course)
     assert (exit_code, row["points"]) == (ExitCode.BROKEN, "")
     assert (row["part 1"], row["part 2"], row["part 3"]) == ("3", "4", "0")
+    assert row["why"].endswith(f"grade it with {release}")
+    assert row["note"] == ""
     edit(course / "12-measure/lab.toml", '"failover-write-outage"', '"write-outage"')
     exit_code, row = grade(course)
     assert (exit_code, row["points"]) == (0, "8")
@@ -140,13 +141,13 @@ def test_code_for_a_course_of_8971c842_keeps_its_points(course, monkeypatch):
     [
         ('measure = "write-outage"\nbelow = "10ms"', 6, 4, False),  # too few writes to tell
         ('measure = "write-outage"\nbelow = "10ms"', FORMAT, 0, False),
-        ('measure = "write-outage"\nabove = "1s"', 5, 0, False),
+        ('measure = "write-outage"\nabove = "1s"', 5, 0, True),
         ('measure = "write-outage-resolution"\nbelow = "1ms"', 6, 0, True),
-        ('measure = "write-outage"\nabove = "1s"', 8, 0, False),
+        ('check = "linearizability"\nverdict = "unknown"', 8, 0, False),
         ('measure = "lost-writes"\nequals = 0', 8, 4, False),
         ('measure = "lost-writes"\nabove = 5', 8, 0, True),
     ],
-    ids=["earlier", "today", "wrong", "uncertain", "wrong-8", "no-loss-8", "uncertain-8"],
+    ids=["earlier", "today", "uncertain-5", "uncertain", "wrong-8", "no-loss-8", "uncertain-8"],
 )
 def test_code_is_judged_by_the_metrics_of_its_release(
     course, tmp_path, bound, lock_format, score, is_uncertain
@@ -171,9 +172,10 @@ def test_a_loss_that_d32b3604_miscounted_is_not_graded_as_wrong(lock_format, poi
 
 
 @pytest.mark.long
-def test_answers_for_a_course_of_a057e501_keep_their_points(tmp_path):
-    course = copy_with_code(TICKETS / "course", tmp_path / "course")
-    copy_with_code(TICKETS / "course-labs/12-tickets-ida", tmp_path / "class/ida")
+@pytest.mark.parametrize("release", ["a057e501", "6a8e9a7d"])
+def test_answers_for_an_earlier_course_keep_their_points(release, tmp_path):
+    course = copy_with_code(EARLIER / release / "course", tmp_path / "course")
+    copy_with_code(EARLIER / release / "course-labs", tmp_path / "class")
     exit_code, row = grade(course)
     assert (exit_code, row["points"]) == (0, "10")
 
@@ -238,3 +240,21 @@ def test_a_lecturers_own_lab_never_accepts_predictions(tmp_path):
     edit(folder / "lab.lock", "format = 9", "format = 1")
     _, row = grade(course)
     assert (row["points"], row["part 1"]) == ("", "0")
+
+
+@pytest.mark.extended
+@pytest.mark.needs("git")
+def test_the_printed_command_grades_a_hand_in_with_its_own_release(course, tmp_path):
+    copy_with_code(MEASURED["0.5.0"], tmp_path / "class/student")
+    options = "--course", course, "--out", tmp_path / "grades"
+    output = invoke("lab", "grade", tmp_path / "class", *options).stdout
+    [command] = re.findall(r"^ +(uvx .*)", output, re.MULTILINE)
+    subprocess.run(command, shell=True, check=True, cwd=tmp_path)
+    grades = (tmp_path / "grades-0.5.0/grades.csv").read_text(encoding="utf-8-sig")
+    [row] = csv.DictReader(grades.splitlines())
+    assert row["points"] == row["maximum"] == "8"
+
+
+def test_every_earlier_lock_format_has_a_release_with_samples():
+    for lock_format in range(1, FORMAT):
+        assert (EARLIER / release_of(lock_format).commit).is_dir()

@@ -211,9 +211,9 @@ def test_resubmission_is_not_a_borrowed_lock(tmp_path: Path) -> None:
     for folder in folders:
         write_submission(folder, "ada", SOLUTION)
     submissions = [Submission(folder.name, (folder,)) for folder in folders]
-    borrowed, notes = find_shared_locks(submissions, tmp_path, built_in_course())
-    assert [*borrowed] == ["bob"]
-    shared, repeated = notes["Ada"].split("; ")
+    locks = find_shared_locks(submissions, tmp_path, built_in_course())
+    assert [*locks.borrowed] == ["bob"]
+    shared, repeated = locks.notes["Ada"].split("; ")
     assert shared == "shares the lab.lock of ada with bob"
     assert repeated == "submitted more than once: see also ada (late)"
 
@@ -295,7 +295,7 @@ def test_answers_without_a_lock_are_matched_to_their_lab(tmp_path: Path) -> None
     unpack(answers, tmp_path / "mia", built_in_course())
     task, note = infer_task(tmp_path / "mia", built_in_course())
     assert task == Task("06-table", "mia", format=1)
-    assert "earlier version" in note
+    assert note == "no lab.lock: assumed to be 06-table of mia"
 
 
 @pytest.mark.long

@@ -44,7 +44,8 @@ from tests.support.released_runs import DIGESTS, digest
 def test_the_run_of_a_question_has_its_released_history(run: str) -> None:
     scenario, side, release, seed = run.split()
     if scenario.startswith("table.toml"):
-        scenario = str(Path(legacy.__file__).parent / scenario)
+        earlier = scenario.replace("table", f"table-{max(9, int(release))}")
+        scenario = str(Path(legacy.__file__).parent / earlier)
     _, history = analyse_side(scenario, side, int(seed), int(release))
     assert digest(history) == DIGESTS["labs"][run]
 
@@ -83,23 +84,31 @@ def test_the_earlier_table_counts_only_for_an_earlier_lock() -> None:
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("name", ["06-table", "10-choose"])
-def test_answers_to_an_earlier_course_zip_count_with_todays_lock(name, tmp_path) -> None:
-    lab, task = find_lab(name), Task(name, "ada", "c", course_folder=True)
-    answers = {}
-    for question in (each for each in lab.part[1].question if each.is_asked(9)):
-        question = question_as_released(with_scenario_path(question, lab), 9) or question
+@pytest.mark.parametrize(
+    ("name", "handout", "part"),
+    [("06-table", 9, 2), ("06-table", 10, 2), ("10-choose", 9, 2), ("10-choose", 10, 3)],
+)
+def test_answers_to_an_earlier_course_zip_count_with_todays_lock(name, handout, part, tmp_path):
+    task = Task(name, "ada", "c", course_folder=True)
+    lab, answers = task.assigned(find_lab(name)), {}
+    for question in (each for each in lab.part[part - 1].question if each.is_asked(handout)):
+        question = question_as_released(with_scenario_path(question, lab), handout) or question
         answers[question.name] = correct_answer(question, lab, task.experiment_seed)
     (tmp_path / "answers.toml").write_text(to_toml(answers), encoding="utf-8")
-    assert check_lab(lab, task, tmp_path, only=2)[1].score == lab.part[1].points
-    assert check_lab(lab, replace(task, course_folder=False), tmp_path, only=2)[1].score == 0
+    assert check_lab(lab, task, tmp_path, only=part)[part - 1].failure is None
+    assert check_lab(lab, replace(task, course_folder=False), tmp_path, only=part)[part - 1].failure
+    assert check_lab(replace(lab, set_in_format=FORMAT), task, tmp_path, only=part)[
+        part - 1
+    ].failure
 
 
 def test_a_copy_of_the_table_has_an_earlier_form_and_a_lecturers_own_has_none(tmp_path) -> None:
     lab = find_lab("06-table")
     path = Path(copy(lab.path("table.toml"), tmp_path))
     question = replace(lab.part[0].question[0], scenario=f"{path}:n3-w1-r1")
-    assert "legacy" in question_as_released(question, 9).scenario
+    for lock_format, table in (6, "table-9.toml"), (9, "table-9.toml"), (10, "table-10.toml"):
+        assert table in question_as_released(question, lock_format).scenario
+    assert question_as_released(question, FORMAT) is None
     path.write_text("title = 'Mine'")
     assert question_as_released(question, 9) is None
 

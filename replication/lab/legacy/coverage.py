@@ -1,48 +1,36 @@
 """Says which results of earlier releases this package reproduces exactly.
 
-Those are the answers of the built-in labs, and the metrics by which code is graded. If a submission
-of an earlier release fails on any other result, the fault may be ours, so it is not graded.
+Those are the runs of the built-in labs. If a submission of an earlier release fails on any other
+result, the fault may be ours, so it is not graded.
 """
-
-import re
 
 from replication.analysis.checks.proven_losses import writes_newer_than_final_state
 from replication.analysis.findings import SideFindings
 from replication.checker.view import View
 from replication.history import History
-from replication.lab.catalogue import Lab, Question
+from replication.lab.catalogue import Lab, Part, Question
 from replication.lab.courses import all_labs
 from replication.plan.load import split_variant
-from replication.plan.metrics import metric_path
 from replication.plan.model import Expectation
 
-_LATENCY = r"(p50|p90|p99|p999|max|mean)_ms"
-_METRIC_PATHS = re.compile(
-    "|".join(
-        (
-            r"availability\.(reads|writes)\.(longest_outage_ns|ok_share|due)",
-            rf"(reads|writes)\.{_LATENCY}",
-            rf"windows\.during\.(reads|writes)\.(ok_share|late|latency\.{_LATENCY})",
-            r"windows\.during\.(client_downtime_ns|failed_or_slow_share)",
-            r"findings\.(linearizability|freshness)\.violations",
-            r"findings\.durability\.counts\.acknowledged",
-            r"conflicts\.sibling_count_max",
-            r"staleness\.stale|throughput_per_s",
-            *(re.escape(metric_path(name)) for name in ("messages", "terms")),
-        )
-    )
-)
+
+def is_reproduced_part(part: Part, lab: Lab) -> bool:
+    """Return whether a built-in lab runs code in the same scenario. A course may have a copy."""
+    wanted = lab.path(part.scenario or part.swarm).read_bytes()
+    for built_in in all_labs():
+        names = filter(None, (each.scenario or each.swarm for each in built_in.all_parts()))
+        if any(built_in.path(name).read_bytes() == wanted for name in names):
+            return True
+    return False
 
 
-def is_reproduced_metric(name: str) -> bool:
-    """Return whether ``analyse_as_released`` gives a metric the value that the releases gave it."""
-    return _METRIC_PATHS.fullmatch(metric_path(name)) is not None
+def is_proven_failure(missed: Expectation, side: SideFindings, history: History) -> bool:
+    """Return whether a missed expectation is a violation that the releases reported too.
 
-
-def is_reproduced_failure(missed: Expectation, side: SideFindings, history: History) -> bool:
-    """Return whether a student's code would have missed an expectation in the releases too."""
+    A bound on a metric is none, since another release's run has other figures.
+    """
     if missed.measure:
-        return is_reproduced_metric(missed.measure)
+        return False
     finding = side.findings.get("durability")
     if missed.check != "durability" or finding is None:
         return True

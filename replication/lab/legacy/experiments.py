@@ -4,38 +4,47 @@ from pathlib import Path
 
 import msgspec
 
-from replication.lab.catalogue import Lab, Question, Task
+from replication.lab.catalogue import FORMAT, Lab, Question, Task
 from replication.lab.courses import BUILT_IN
-from replication.lab.legacy.releases import UNSEEN_CRASHES_RELEASE
 from replication.plan.load import split_variant
 
 _TABLE = BUILT_IN / "06-table/table.toml"
-_EARLIER_TABLE = Path(__file__).with_name("table.toml")
-_CHANGED_LABS = (_TABLE.parent, BUILT_IN / "10-choose")
+_CHOOSE = BUILT_IN / "10-choose"
+# Labs 6 and 10 both changed after each of these lock formats.
+LAST_FORMATS_OF_HANDOUTS = (9, 10)
 
 
-def earlier_handout_format(lab: Lab, task: Task) -> int | None:
-    """Return the lock format whose sheet the student may have got despite a later lock, if any.
+def other_handout_formats(lab: Lab, task: Task) -> list[int]:
+    """Return the lock formats, besides the task's, whose sheet the student may have got.
 
-    A ``course.zip`` has copies of the built-in labs, and does not say which release wrote it.
+    A ``course.zip`` has copies of the built-in labs, and may not say which release wrote it. A site
+    shows today's sheet for earlier work too.
     """
-    is_changed = any(folder in _CHANGED_LABS for folder in lab.folders)
-    may_be_earlier = lab.set_in_format <= UNSEEN_CRASHES_RELEASE < task.format
-    if task.course_folder and is_changed and may_be_earlier:
-        return UNSEEN_CRASHES_RELEASE
-    return None
+    formats = []
+    if task.course_folder and (_TABLE.parent in lab.folders or _CHOOSE in lab.folders):
+        earlier = LAST_FORMATS_OF_HANDOUTS
+        formats += [each for each in earlier if lab.set_in_format <= each < task.format]
+    if _CHOOSE in lab.folders and task.format < FORMAT:
+        formats.append(FORMAT)
+    return formats
 
 
 def question_as_released(question: Question, lock_format: int) -> Question | None:
     """Return ``question`` with the file that its student got, or None if that is today's.
 
-    The question's scenario is a path. A course may have a copy of the built-in file.
+    The question's scenario is a path. A course may have a copy of a built-in file.
     """
     name, variant = split_variant(question.scenario)
     path = Path(name)
-    if lock_format > UNSEEN_CRASHES_RELEASE or path.name != _TABLE.name:
+    tables = [_earlier_table(each) for each in LAST_FORMATS_OF_HANDOUTS if lock_format <= each]
+    if not (tables and path.name == _TABLE.name and path.is_file()):
         return None
-    if not (path.is_file() and _TABLE.is_file() and path.read_bytes() == _TABLE.read_bytes()):
+    later = [table.read_bytes() for table in (*tables[1:], _TABLE) if table.is_file()]
+    if path.read_bytes() not in later:
         return None
-    scenario = f"{_EARLIER_TABLE}:{variant}" if variant else str(_EARLIER_TABLE)
+    scenario = f"{tables[0]}:{variant}" if variant else str(tables[0])
     return msgspec.structs.replace(question, scenario=scenario)
+
+
+def _earlier_table(last_format: int) -> Path:
+    return Path(__file__).with_name(f"table-{last_format}.toml")

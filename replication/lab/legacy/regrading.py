@@ -1,0 +1,54 @@
+"""The command that grades a hand-in with the release that it was started with."""
+
+import json
+from importlib.metadata import distribution
+from pathlib import Path
+from typing import NamedTuple
+
+UNKNOWN_REPOSITORY = "URL_OF_THE_REPOSITORY"
+
+
+class Release(NamedTuple):
+    version: str
+    commit: str
+
+
+# By lock format. Each release also grades the formats between the previous one's and its own.
+_RELEASES = {
+    3: Release("0.2.0", "3f521462"),
+    4: Release("0.3.0", "d679dd64"),
+    5: Release("0.4.0", "3887bec4"),
+    6: Release("0.5.0", "8971c842"),
+    8: Release("0.6.0", "d32b3604"),
+    9: Release("0.7.0", "a057e501"),
+    10: Release("0.8.0", "6a8e9a7d"),
+}
+
+
+def release_of(lock_format: int) -> Release:
+    """Return the release that grades hand-ins of an earlier lock format."""
+    return _RELEASES[min(number for number in _RELEASES if number >= lock_format)]
+
+
+def regrading_command(
+    release: Release, submissions: Path, course: str | None, out: Path
+) -> list[str]:
+    """Return the command that runs ``lab grade`` of ``release``, with a folder next to ``out``.
+
+    It has ``UNKNOWN_REPOSITORY`` in it if this installation does not know its repository.
+    """
+    source = f"git+{_repository_url()}@{release.commit}"
+    command = ["uvx", "--from", source, "replication", "lab", "grade", str(submissions)]
+    if course is not None:
+        command += ["--course", course]
+    return [*command, "--out", f"{out}-{release.version}"]
+
+
+def _repository_url() -> str:
+    root = Path(__file__).resolve().parents[3]
+    if (root / ".git").exists():
+        return root.as_uri()
+    # An installer records a source other than an index in this file (PEP 610).
+    origin = json.loads(distribution("replication").read_text("direct_url.json") or "{}")
+    is_repository = "vcs_info" in origin or "dir_info" in origin
+    return str(origin["url"]) if is_repository else UNKNOWN_REPOSITORY

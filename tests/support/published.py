@@ -75,7 +75,7 @@ SCALING = (
     ("Dynamo, one hot key", "limits.hot"),
     ("Dynamo, N = nodes", "limits.everywhere"),
 )
-SCALING_COLUMNS = "3.throughput", "7.throughput", "7.ratio.throughput", "3.write-p50", "7.write-p50"
+SCALING_COLUMNS = "7.ratio.throughput", "3.write-p50", "7.write-p50"
 
 
 def pool(executions):
@@ -216,7 +216,7 @@ def render_pages(stored):
             (verdict_row(*item) for item in stored["verdicts"].items()),
         ),
     }
-    headings = "system", "3 nodes", "7 nodes", "gain", "median latency, 3 nodes", "7 nodes"
+    headings = "system", "throughput of 7 nodes relative to 3", "median latency, 3 nodes", "7 nodes"
     pages = {
         README: readme,
         GUIDE / "getting-started.md": {"sentences": ["```text", sentences, "```"]},

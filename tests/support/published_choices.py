@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from decimal import ROUND_CEILING, ROUND_FLOOR, Context, Decimal
 from itertools import product
-from math import exp, log, sqrt
+from math import ceil, exp, floor, log, sqrt
 from statistics import mean, median, stdev
 
 from replication.plan.metrics import Unit, metric_unit, unit_ns
@@ -126,11 +126,14 @@ CHOICES = (
         need="no wait for a failover after a crash",
         design="Dynamo",
         why="The other replicas still form quorums, without an election.",
-        label="disruption per client if the leader or a Dynamo node crashes",
-        metric="fault-client-downtime",
+        label="writes slower than 50 ms if the leader or a Dynamo node crashes",
+        metric="slow-writes",
         cases=("crash.leader", "crash.leaderless"),
         command=f"{COMPARISON} --section Failover",
-        when=("{dynamo} < 0.5 * {raft}",),
+        when=(
+            "{dynamo} < 0.5 * {raft}",
+            "crash.leaderless.unserved-writes < 0.5 * {raft}",
+        ),
     ),
     Choice(
         need="low latency despite a slow node",
@@ -219,6 +222,8 @@ def format_figure(metric: str, executions: Sequence[Sequence[float]]) -> tuple[s
         scale, unit = 1.0, TIMES_SIGN
     elif metric_unit(metric) is Unit.SHARE:
         scale, unit, high = 100, " %", min(high, 1)
+    elif not unit_ns(metric):
+        return f"{typical:g}", _count_range(floor(low), ceil(high))
     else:
         scale, unit = unit_ns(metric) / MILLISECOND_NS, " ms"
         margin = TIME_MARGIN_MIN * typical
@@ -233,6 +238,10 @@ def format_figure(metric: str, executions: Sequence[Sequence[float]]) -> tuple[s
     middle = rounded(typical) + unit
     ends = rounded(low, ROUND_FLOOR), rounded(high, ROUND_CEILING)
     return middle, middle if ends[0] == ends[1] else f"{ends[0]} to {ends[1]}{unit}"
+
+
+def _count_range(low: int, high: int) -> str:
+    return str(low) if low == high else f"{low} to {high}"
 
 
 def _executions(values: Values, reference: Reference) -> list[list[float]]:

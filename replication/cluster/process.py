@@ -13,10 +13,11 @@ import socket
 import subprocess
 import sys
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
+from replication.cluster.pausing import pause_or_resume_processes
 from replication.errors import ReplicationError
 from replication.host.config import (
     EXIT_BUG,
@@ -247,7 +248,6 @@ LOG_FILE = "node.log"
 LOG_TAIL_LINES = 5
 FREE_BYTES_MIN = 1024 * 1024  # a disk with less space counts as full
 STATE_CHANGE_TIMEOUT_S = 0.5  # for the kernel to stop or continue all threads of a process
-STATE_POLL_INTERVAL_S = 0.001
 
 _EXIT_CODE_REASONS = {
     EXIT_CONFIG: "invalid configuration",
@@ -410,44 +410,6 @@ class NodeProcess:
             tail = []
         excerpt = "".join(f"\n    {line}" for line in tail)
         return f"node {self.node} exited with {describe_exit_code(code)}; see {self.log}{excerpt}"
-
-
-def is_stopped(pid: int) -> bool:
-    """Return whether a process is stopped by a signal."""
-    return process_state(pid) == "T"
-
-
-async def pause_or_resume_processes(
-    node: str,
-    number: signal.Signals,
-    list_pids: Callable[[], Sequence[int]],
-    send: Callable[[Sequence[int]], None],
-    timeout_s: float,
-) -> Evidence:
-    """Pause (SIGSTOP) or resume (SIGCONT) a node's processes, and confirm the change in /proc.
-
-    ``list_pids`` returns the processes, the main one first. ``send`` sends them the signal.
-    """
-    wanted, name = ("T", "paused") if number == signal.SIGSTOP else ("RSDI", "running")
-    pending = list_pids()
-    try:
-        async with asyncio.timeout(timeout_s):
-            # Repeat, since a process may have forked just before it stopped.
-            while pending:
-                send(pending)
-                pending = [pid for pid in list_pids() if process_state(pid) not in wanted + "XZ"]
-                if pending:
-                    await asyncio.sleep(STATE_POLL_INTERVAL_S)
-    except TimeoutError:
-        state = process_state(pending[0])
-        return Evidence(
-            f"{node} (pid {pending[0]}) is not {name}: its process state is {state}", False
-        )
-    pids = [pid for pid in list_pids() if not has_exited(pid)]
-    if not pids:
-        return Evidence(f"{node} was not running", False)
-    count = f", {len(pids)} processes" if len(pids) > 1 else ""
-    return Evidence(f"{node} (pid {pids[0]}{count}) is {name}", True)
 
 
 def has_no_free_space(folder: Path) -> bool:

@@ -84,5 +84,8 @@ def test_the_observations_show_a_fault_that_was_only_recorded(name):
     pairs(["kill", "restart", "pause", "stutter", "partition", "slow", "stall", "full", "power"]),
 )
 def test_both_faults_are_in_force_on_a_database(pair, tmp_path):
-    run = api.run(pair_scenario(pair, database="etcd", step_ms=500), ["leader"], runs=tmp_path)
+    # A full disk needs a write, which a node that was isolated gets only after further elections.
+    extra_ms = 8000 if pair == "partition full overlapping" else 0
+    scenario = pair_scenario(pair, database="etcd", step_ms=500, extra_ms=extra_ms)
+    run = api.run(scenario, ["leader"], runs=tmp_path)
     assert_in_force(pair, read_history(Path(run.folder, "leader")))

@@ -12,7 +12,8 @@ from replication.addons.service.state import read_spec, read_state
 from replication.backends.registry import load_backend
 from replication.client.attempts import Attempt
 from replication.cluster.launcher import not_ready_reason
-from replication.cluster.process import LOG_FILE, has_exited, is_stopped
+from replication.cluster.pausing import is_stopped
+from replication.cluster.process import LOG_FILE, has_exited
 from replication.cluster.processes import ProcessSystem
 from replication.errors import ConfigError, OperationError
 from replication.host.config import CONFIG_FILE

@@ -48,8 +48,11 @@ def pairs(names=FAULTS):
     ]
 
 
-def pair_scenario(pair, *, targets=(NODE, NODE), database=None, step_ms=200):
-    """Return the scenario of a pair, for Dynamo unless a fault needs a leader."""
+def pair_scenario(pair, *, targets=(NODE, NODE), database=None, step_ms=200, extra_ms=0):
+    """Return the scenario of a pair, for Dynamo unless a fault needs a leader.
+
+    The second fault and the run last ``extra_ms`` longer.
+    """
     *names, arrangement = pair.split()
     kinds = [_kind(name) for name in names]
     faults = []
@@ -57,7 +60,7 @@ def pair_scenario(pair, *, targets=(NODE, NODE), database=None, step_ms=200):
         kind = kinds[position]
         fault = {**FAULTS[names[position]], "at": f"{start * step_ms}ms"}
         if not kind.is_momentary:
-            fault["until"] = f"{end * step_ms}ms"
+            fault["until"] = f"{end * step_ms + position * extra_ms}ms"
         if kind is FaultKind.SPLIT:
             fault["key"] = f"k000{position + 1}"
         elif kind not in (FaultKind.JOIN, FaultKind.TRANSFER):
@@ -70,7 +73,7 @@ def pair_scenario(pair, *, targets=(NODE, NODE), database=None, step_ms=200):
         side, system = "leader", database or ("sharded" if "split" in names else "raft")
     tables = {
         "run": {
-            "duration": f"{8 * step_ms}ms",
+            "duration": f"{8 * step_ms + extra_ms}ms",
             "warmup": "0s",
             "operation_timeout": "500ms",
             "side": side,

@@ -23,7 +23,7 @@ from replication.addons.engines.sandbox.namespaces import supports_namespaces
 from replication.addons.engines.sandbox.shared_memory import remove_segments_created_by
 from replication.addons.engines.tasks import BackgroundTasks
 from replication.cluster.cpu_contention import process_cpu_s, process_tree
-from replication.cluster.process import pause_or_resume_processes
+from replication.cluster.pausing import pause_or_resume_processes
 from replication.ownership import is_real_folder
 from replication.system import Evidence, NodeFailed
 from replication.tasks import await_to_completion

@@ -38,7 +38,7 @@ class Election(Replica):
         self.set_timer("tick", self.random.randint(1, 50) * MS)
 
     def postpone(self):
-        self.deadline_ns = self.now_ns + self.random.randint(200, 400) * MS
+        self.deadline_ns = self.now_ns + self.random.randint(300, 550) * MS
 
     def record(self, role, term, voted_for):
         self.voted_for = voted_for

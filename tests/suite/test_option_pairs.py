@@ -139,7 +139,7 @@ def check_experiments(results, options):
             elif experiment in ISOLATING:
                 assert len(side.faults[0].nodes) == 1, case_id
             if results.suite.title == "Failover report" and series.label.startswith("follower"):
-                assert "a follower" in side.faults[0].words, case_id
+                assert re.search("(a|the nearest) follower", side.faults[0].words), case_id
 
 
 def check_grid(grid, options):

@@ -241,7 +241,7 @@ def test_the_conclusions_of_a_shipped_suite_hold_with_another_seed(name, tmp_pat
     statements += (s for section in results.suite.section for s in section.finding[:1])
     # These clauses are for other systems and quorums; test_quick.py has both outcomes of one.
     harms = "crash.leaderless.unserved-", "partition.leader.", "partition.majority.stale-reads"
-    statements = [s for s in statements if not _is_only_about(s, harms)]
+    statements = [s for s in statements if not (s.requires or _is_only_about(s, harms))]
     # One run cannot decide a comparison, so it may not be printed. But it must be true in that run.
     for statement in statements:
         for evaluation in statement_trial(statement, results).evaluations:

@@ -256,7 +256,9 @@ class Task(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         is_own = not any(
             folder.parent == BUILT_IN and folder.name != SHARED for folder in lab.folders
         )
-        least = max(lab.set_in_format, FIRST_COURSE_FORMAT if is_own else 1)
+        # No release wrote such a lock, so no earlier release must be asked to grade it.
+        is_edited = is_own and self.format < FIRST_COURSE_FORMAT
+        least = FORMAT if is_edited else lab.set_in_format
         return msgspec.structs.replace(self, format=max(self.format, least))
 
     def for_code(self, lab: Lab) -> "Task":

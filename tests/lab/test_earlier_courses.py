@@ -239,7 +239,7 @@ def test_a_lecturers_own_lab_never_accepts_predictions(tmp_path):
     (folder / "answers.toml").write_text("".join(f"{q.name}.below = 1e12\n" for q in questions))
     edit(folder / "lab.lock", "format = 9", "format = 1")
     _, row = grade(course)
-    assert (row["points"], row["part 1"]) == ("", "0")
+    assert (row["points"], row["part 1"]) == ("0", "0")
 
 
 @pytest.mark.extended

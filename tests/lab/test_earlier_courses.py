@@ -143,11 +143,11 @@ def test_code_for_a_course_of_8971c842_keeps_its_points(course, monkeypatch):
         ('measure = "write-outage"\nbelow = "10ms"', FORMAT, 0, False),
         ('measure = "write-outage"\nabove = "1s"', 5, 0, True),
         ('measure = "write-outage-resolution"\nbelow = "1ms"', 6, 0, True),
-        ('check = "linearizability"\nverdict = "unknown"', 8, 0, False),
+        ('check = "convergence"\nverdict = "violated"', 8, 0, True),
         ('measure = "lost-writes"\nequals = 0', 8, 4, False),
         ('measure = "lost-writes"\nabove = 5', 8, 0, True),
     ],
-    ids=["earlier", "today", "uncertain-5", "uncertain", "wrong-8", "no-loss-8", "uncertain-8"],
+    ids=["earlier", "today", "uncertain-5", "uncertain", "violated", "no-loss-8", "uncertain-8"],
 )
 def test_code_is_judged_by_the_metrics_of_its_release(
     course, tmp_path, bound, lock_format, score, is_uncertain
@@ -159,6 +159,15 @@ def test_code_is_judged_by_the_metrics_of_its_release(
     [result, *_] = check_lab(lab, Task(lab.name, "gus", format=lock_format), folder, only=1)
     assert result.score == score
     assert bool(result.failure and result.failure.is_uncertain) is is_uncertain
+
+
+@pytest.mark.long
+def test_earlier_code_that_violates_a_check_is_graded_as_wrong(course, tmp_path):
+    lab, folder = read_course(course).find("11"), copy_with_code(RESEND, tmp_path / "gus")
+    (folder / lab.file).write_text(lab.starter_text())
+    [result, *_] = check_lab(lab, Task(lab.name, "gus", format=8), folder, only=1)
+    assert (result.score, result.failure.failed_check) == (0, "convergence")
+    assert not result.failure.is_uncertain
 
 
 @pytest.mark.long

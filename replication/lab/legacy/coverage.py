@@ -27,9 +27,10 @@ def is_reproduced_part(part: Part, lab: Lab) -> bool:
 def is_proven_failure(missed: Expectation, side: SideFindings, history: History) -> bool:
     """Return whether a missed expectation is a violation that the releases reported too.
 
-    A bound on a metric is none, since another release's run has other figures.
+    A bound on a metric is none, since another release's run has other figures. Nor is an expected
+    violation, which that run may have had.
     """
-    if missed.measure:
+    if missed.measure or missed.verdict == "violated":
         return False
     finding = side.findings.get("durability")
     if missed.check != "durability" or finding is None:

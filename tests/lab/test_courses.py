@@ -302,7 +302,7 @@ def test_examples_of_the_guide_form_a_course_that_verifies(course: Path, monkeyp
     skip_hidden_seeds(monkeypatch)
     listing, changes, *tables = re.findall(r"```toml\n(.*?)```", render_guide(), re.DOTALL)
     script, invariants = re.findall(r"```python\n(.*?)```", render_guide(), re.DOTALL)
-    schedules, model, twist, question, _measures = tables
+    schedules, model, twist, question, choice, _measures = tables
     solution = read_solution(find_lab("5"))
     files = {"lab.toml": changes, "late_store.py": script, "solution.py": solution}
     write(course / "05-quorums", files)
@@ -311,13 +311,16 @@ def test_examples_of_the_guide_form_a_course_that_verifies(course: Path, monkeyp
     assert "The solution gets 12 of 12 points" in result.output
 
     part = '[[part]]\nname = "Mine"\npoints = 1\n'
+    questions = part.replace("Mine", "Q") + question + choice
+    seats = find_lab("10").path("seats.toml").read_text()
     write(
         course / "05-quorums",
-        {"lab.toml": model + part + schedules + part.replace("Mine", "Q") + question + twist},
+        {"lab.toml": model + part + schedules + questions + twist, "seats.toml": seats},
     )
     write(course / "05-quorums", {"invariants.py": invariants, "answers.toml": ""})
     lab = read_course(course).lab_of(Task("05-quorums"))
     assert [bool(part.schedules) for part in lab.part[3:]] == [True, False, False]
+    assert lab.part[4].question[-1].variant_answer == "choice-write"
     assert len(load_check_functions(lab.path("invariants.py"))) == 1
 
 

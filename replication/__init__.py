@@ -12,7 +12,8 @@ and findings are rendered into a report. Data flows only in that direction.
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from replication import compat, module_path
+from replication import compat
+from replication.util import module_path
 
 if TYPE_CHECKING:
     from replication.api import (

@@ -24,11 +24,10 @@ from replication.history.files import has_history, read_history
 from replication.plan.load import list_scenarios as list_scenarios
 from replication.plan.plan import parse_sides
 from replication.plan.scenario import Scenario
-from replication.portability import require_linux
 from replication.protocol import Family
 from replication.report.documents.model import Command
+from replication.report.labels.verdicts import variant_name
 from replication.report.outputs import summary_blocks
-from replication.report.pages.verdicts import variant_name
 from replication.report.storage import run_directory
 from replication.report.storage.jobs import using_run
 from replication.report.storage.run_file import RUN_FORMAT as RUN_FORMAT
@@ -36,7 +35,8 @@ from replication.report.storage.run_file import read_header
 from replication.results import DisplayedFindings
 from replication.results import Report as Report
 from replication.runner.execute import ProgressCallback
-from replication.tasks import running_loop_suspended
+from replication.util.portability import require_linux
+from replication.util.tasks import running_loop_suspended
 
 SimulationRequest = PlannedRun
 P = ParamSpec("P")
@@ -246,7 +246,8 @@ def _report_of_variants(finished: Sequence[RunFindings], page: Path, interrupted
 
 
 def _execute_suite(options: RunOptions) -> Report:
-    from replication.suite import pipeline, terminal
+    from replication.suite import pipeline
+    from replication.suite.report import terminal
 
     request = pipeline.make_request(options)
     folder, results, cases = pipeline.start_suite(options, request, pipeline.require_chosen_systems)

@@ -7,7 +7,7 @@ import signal
 import pytest
 from hypothesis import settings
 
-from replication.module_path import SINGLE_THREADED_LIBRARIES
+from replication.util.module_path import SINGLE_THREADED_LIBRARIES
 
 pytest_plugins = ["pytester", "tests.support.levels"]
 

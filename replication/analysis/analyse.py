@@ -24,29 +24,12 @@ from replication.analysis.findings import (
     SideFindings,
 )
 from replication.analysis.headline.compose import build_answer
-from replication.analysis.metrics.applied_updates import report_applied_updates
-from replication.analysis.metrics.atomicity import with_atomicity
-from replication.analysis.metrics.background import (
-    gossip_report,
-    handoffs,
-    has_unreported_snapshots,
-    member_changes,
-    snapshots,
+from replication.analysis.metrics.availability.clients import (
+    effective_policy,
+    explain_unmasked_faults,
 )
-from replication.analysis.metrics.capacity import measure_capacity
-from replication.analysis.metrics.catch_up import catch_up_report
-from replication.analysis.metrics.clients import effective_policy, explain_unmasked_faults
-from replication.analysis.metrics.conflict_outcomes import conflict_outcomes
-from replication.analysis.metrics.conflicts import build_conflict_report
-from replication.analysis.metrics.consensus import measure_consensus
-from replication.analysis.metrics.failover import failovers
-from replication.analysis.metrics.fault_impacts import fault_impacts
-from replication.analysis.metrics.impact import (
-    fault_group_impacts,
-    partition_side_impacts,
-    run_impact,
-)
-from replication.analysis.metrics.latency import (
+from replication.analysis.metrics.availability.failover import failovers
+from replication.analysis.metrics.availability.latency import (
     availability,
     driver_lag_fraction,
     leader_regions,
@@ -54,13 +37,27 @@ from replication.analysis.metrics.latency import (
     regional_latencies,
     throughput_per_s,
 )
-from replication.analysis.metrics.latency_points import latency_points
-from replication.analysis.metrics.leadership import (
+from replication.analysis.metrics.availability.latency_points import latency_points
+from replication.analysis.metrics.availability.leadership import (
     leadership,
     lease_periods,
     role_periods,
     split_brains,
     standby_events,
+)
+from replication.analysis.metrics.availability.phases import run_phases, scheduled_faults
+from replication.analysis.metrics.availability.request_charts import request_charts
+from replication.analysis.metrics.data.applied_updates import report_applied_updates
+from replication.analysis.metrics.data.atomicity import with_atomicity
+from replication.analysis.metrics.data.conflict_outcomes import conflict_outcomes
+from replication.analysis.metrics.data.conflicts import build_conflict_report
+from replication.analysis.metrics.data.staleness import analyse_pbs, staleness
+from replication.analysis.metrics.data.updates import measure_updates
+from replication.analysis.metrics.fault_impacts import fault_impacts
+from replication.analysis.metrics.impact import (
+    fault_group_impacts,
+    partition_side_impacts,
+    run_impact,
 )
 from replication.analysis.metrics.lookup import (
     format_metric,
@@ -68,12 +65,18 @@ from replication.analysis.metrics.lookup import (
     longest_possible_outage,
     metric_value,
 )
-from replication.analysis.metrics.phases import run_phases, scheduled_faults
-from replication.analysis.metrics.replication_lag import replication_lag
-from replication.analysis.metrics.request_charts import request_charts
-from replication.analysis.metrics.staleness import analyse_pbs, staleness
-from replication.analysis.metrics.traffic import bytes_between_regions, messages_per_s
-from replication.analysis.metrics.updates import measure_updates
+from replication.analysis.metrics.nodes.background import (
+    gossip_report,
+    handoffs,
+    has_unreported_snapshots,
+    member_changes,
+    snapshots,
+)
+from replication.analysis.metrics.nodes.capacity import measure_capacity
+from replication.analysis.metrics.nodes.catch_up import catch_up_report
+from replication.analysis.metrics.nodes.consensus import measure_consensus
+from replication.analysis.metrics.nodes.replication_lag import replication_lag
+from replication.analysis.metrics.nodes.traffic import bytes_between_regions, messages_per_s
 from replication.analysis.metrics.windows import fault_windows
 from replication.analysis.tolerance import excluding_fault, fault_beyond_tolerance
 from replication.checker.findings import Finding, Verdict, worst_verdict
@@ -81,13 +84,13 @@ from replication.checker.verdicts import Check, low_success_reason, versions_ide
 from replication.checker.view import View
 from replication.compat import with_callable_module
 from replication.history import History, Outcome, Phase
-from replication.memory import gc_paused
 from replication.plan.describe import describe_expectation
 from replication.plan.metrics import find_metric, metric_path, unit_ns
 from replication.plan.model import Expectation
 from replication.plan.quantity import LowerBound, Quantity, is_none_seen
 from replication.plan.units import duration_text
 from replication.protocol import SECOND_NS
+from replication.util.garbage_collection import gc_paused
 from replication.wording.notes import Note
 from replication.wording.phrases import pluralize
 

@@ -6,8 +6,8 @@ from typing import Any
 
 from replication.analysis.checks.last_write_wins import Discard, describe_discard, find_discard
 from replication.analysis.checks.roles import role_history
-from replication.analysis.metrics.discards import discarded_writes
-from replication.analysis.metrics.losses import classify_losses
+from replication.analysis.metrics.data.discards import discarded_writes
+from replication.analysis.metrics.data.losses import classify_losses
 from replication.checker import phrases
 from replication.checker.findings import FaultBand, Verdict, Witness, WitnessBar, WitnessDiagram
 from replication.checker.linearizability.models import (

@@ -6,7 +6,7 @@ from importlib.metadata import requires
 from importlib.util import find_spec
 from pathlib import Path
 
-from replication.portability import shell_join
+from replication.util.portability import shell_join
 
 # Third-party libraries that a backend of the same name wraps, each with the packages that it needs.
 # They cannot be extras: raftos pins a release of cryptography that no longer builds.

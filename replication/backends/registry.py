@@ -11,9 +11,9 @@ from typing import Any, cast
 from replication.backends.models import load_models
 from replication.compat import wrong_engine_overrides
 from replication.errors import ConfigError, UnknownName
-from replication.portability import require_linux
 from replication.promises import Promises
 from replication.protocol import Backend, Family
+from replication.util.portability import require_linux
 from replication.v1 import storage_pb2
 from replication.wording.error_location import format_error_location
 from replication.wording.suggestions import closest_name, same_name

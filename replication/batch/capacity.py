@@ -9,11 +9,11 @@ from math import inf
 from pathlib import Path
 
 from replication.backends.registry import load_backend
-from replication.cgroups import memory_limit_bytes
 from replication.plan.plan import Plan
-from replication.plan.workload import GeneratedWorkload
-from replication.portability import usable_cores
+from replication.plan.workloads.operations import GeneratedWorkload
 from replication.protocol import SECOND_NS, Family
+from replication.util.cgroups import memory_limit_bytes
+from replication.util.portability import usable_cores
 
 # With more, processes wait for a core so often that the machine counts as too busy.
 UTILISATION_MAX = 0.68

@@ -24,7 +24,6 @@ from replication.errors import ReplicationError
 from replication.history import History
 from replication.plan.plan import Plan
 from replication.plan.scenario import make_plan
-from replication.portability import require_linux
 from replication.protocol import Family
 from replication.report.storage import run_directory
 from replication.report.storage.jobs import creating_runs
@@ -35,6 +34,7 @@ from replication.runner.execute import Progress, ProgressCallback
 from replication.simulation.execute import simulate, simulate_both
 from replication.simulation.sides import check_plan_supported, execute_sides, uses_external_program
 from replication.trace.rerun import add_trace_to_report
+from replication.util.portability import require_linux
 
 _JOBS_PER_WORKER = 2  # one waits, so that the worker is busy while this process saves a run
 

@@ -17,16 +17,16 @@ from replication.analysis.analyse import analyse
 from replication.analysis.findings import SideFindings
 from replication.batch.source_files import PROJECT_PACKAGES
 from replication.history import History
-from replication.memory import gc_paused
 from replication.plan.plan import Plan
-from replication.portability import (
+from replication.protocol import Family
+from replication.simulation.execute import simulate
+from replication.util.garbage_collection import gc_paused
+from replication.util.portability import (
     can_fork_to_another_core,
     defer_interrupts,
     die_with_launcher,
     sigterm_interrupts,
 )
-from replication.protocol import Family
-from replication.simulation.execute import simulate
 
 if TYPE_CHECKING:
     from multiprocessing.connection import Connection

@@ -14,7 +14,7 @@ from replication.batch.runs import PlannedRun, lacks_own_target
 from replication.batch.sides import Side, sides_of
 from replication.cluster.cores import ONE_CORE_SHARE_MAX
 from replication.plan.model import PlannedFault
-from replication.plan.workload import CURVE_ROUNDS
+from replication.plan.workloads.operations import CURVE_ROUNDS
 from replication.protocol import SECOND_NS, Family
 
 Sources = Mapping[Hashable, PlannedRun]  # see ``runs.target_sources``

@@ -15,8 +15,8 @@ from replication.plan.model import PlannedFault
 from replication.plan.outline import label_fault
 from replication.plan.scenario import Scenario
 from replication.plan.units import parse_duration_ns, toml_value
-from replication.portability import shell_join
 from replication.protocol import Family, NodeId
+from replication.util.portability import shell_join
 
 FaultTargets = Mapping[int, Sequence[NodeId]]  # affected nodes by fault number
 

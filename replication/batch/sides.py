@@ -15,7 +15,7 @@ from replication.plan.faults import parse_target
 from replication.plan.model import FaultKind, PlannedFault
 from replication.plan.plan import Plan
 from replication.plan.redundancy import redundancy
-from replication.plan.workload import ExplicitWorkload
+from replication.plan.workloads.operations import ExplicitWorkload
 from replication.protocol import Backend, Family
 from replication.runner.lag import progress_key_stride
 

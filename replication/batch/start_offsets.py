@@ -8,7 +8,7 @@ the cores, so the offsets must treat all clusters alike.
 from collections.abc import Sequence
 
 from replication.plan.plan import Plan
-from replication.plan.workload import GeneratedWorkload, OpenArrival, Spacing
+from replication.plan.workloads.operations import GeneratedWorkload, OpenArrival, Spacing
 from replication.protocol import MILLISECOND_NS, SECOND_NS
 
 SPREAD_NS = 20 * MILLISECOND_NS

@@ -24,8 +24,8 @@ from typing import Any, TypeVar
 
 from replication.batch.dask_cluster import dask_executor
 from replication.errors import ReplicationError
-from replication.module_path import inherited_by_children
-from replication.portability import (
+from replication.util.module_path import inherited_by_children
+from replication.util.portability import (
     die_with_launcher,
     leave_process_group,
     sigint_blocked,

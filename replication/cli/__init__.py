@@ -15,9 +15,9 @@ from click.shell_completion import CompletionItem
 from replication.cli.commands import ARGUMENTS, COMMANDS, GROUPS, LISTED_COMMANDS, MAIN_COMMANDS
 from replication.cli.exit_codes import ErrorHandlingCommand, ExitCode, enable_ascii_fallback
 from replication.errors import ConfigError
-from replication.memory import collect_rarely
-from replication.module_path import SINGLE_THREADED_LIBRARIES, child_environment
-from replication.portability import (
+from replication.util.garbage_collection import collect_rarely
+from replication.util.module_path import SINGLE_THREADED_LIBRARIES, child_environment
+from replication.util.portability import (
     is_linux,
     require_linux,
     require_open_files,

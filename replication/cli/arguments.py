@@ -27,8 +27,8 @@ from replication.cli.options import TEXT
 from replication.cli.suggestions import corrected_command
 from replication.errors import ConfigError, UnknownName
 from replication.plan.load import find_suite, shipped_files, split_variant
-from replication.portability import is_linux
 from replication.protocol import Backend, Family
+from replication.util.portability import is_linux
 from replication.wording.phrases import join_names
 from replication.wording.suggestions import closest_name, same_name
 

@@ -27,7 +27,7 @@ from replication.cli.options import (
     runs_option,
 )
 from replication.errors import ConfigError
-from replication.portability import LATEST, linked_folder
+from replication.util.portability import LATEST, linked_folder
 from replication.wording.phrases import pluralize
 
 _WIDTH = 96
@@ -138,7 +138,7 @@ def _reject_nil_reads_option(is_given: bool) -> None:
 
 def _check_run(target: str, runs: Path, output: str) -> NoReturn:
     from replication import api
-    from replication.report.pages.verdicts import describe_side_verdict
+    from replication.report.labels.verdicts import describe_side_verdict
     from replication.report.storage.run_directory import find_single_run
 
     findings = api.check_run(find_single_run(runs, target))

@@ -8,7 +8,7 @@ import io
 import sys
 from typing import Any, TextIO
 
-from replication.portability import is_closed_pipe
+from replication.util.portability import is_closed_pipe
 
 
 class _PipeOutput(io.FileIO):

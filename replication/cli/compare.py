@@ -47,8 +47,8 @@ from replication.cli.progress import scenario_progress
 from replication.cli.suggestions import corrected_command
 from replication.errors import ConfigError
 from replication.plan.validation.unused_settings import UNUSED_SETTING
-from replication.portability import require_linux, require_open_files, sigterm_interrupts
 from replication.protocol import Family
+from replication.util.portability import require_linux, require_open_files, sigterm_interrupts
 
 run_options = combine_options(  # of ``compare``, ``run`` and ``simulate``
     click.argument("scenarios", nargs=-1, metavar="[SYSTEM...] [SUITE] [SCENARIO...]"),
@@ -235,8 +235,8 @@ def print_findings(
     """
     from replication.report import outputs
     from replication.report.documents.formats import sanitize_prose
-    from replication.report.pages import variants
-    from replication.report.pages.notes import collect_notes
+    from replication.report.labels import variants
+    from replication.report.notes.collect import collect_notes
     from replication.report.pages.spreadsheet import as_csv
 
     if output == JSON:

@@ -34,10 +34,10 @@ from replication.cli.options import (
     workers_option,
 )
 from replication.errors import ConfigError
-from replication.ownership import write_new_file
-from replication.portability import shell_join
 from replication.protocol import Family
 from replication.report.documents.cells import align_left, align_right
+from replication.util.ownership import write_new_file
+from replication.util.portability import shell_join
 from replication.wording.phrases import pluralize
 
 if TYPE_CHECKING:

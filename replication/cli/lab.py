@@ -15,8 +15,8 @@ from replication.cli import lab_teaching
 from replication.cli.exit_codes import ExitCode, exit_with_error
 from replication.cli.lab_teaching import INDENT, course_option, echo_wrapped, warn_of_weak_isolation
 from replication.errors import ConfigError
-from replication.ownership import require_own, write_atomically, write_new_file
-from replication.portability import require_linux, shell_quote
+from replication.util.ownership import require_own, write_atomically, write_new_file
+from replication.util.portability import require_linux, shell_quote
 from replication.wording.phrases import join_names
 from replication.wording.suggestions import closest_name
 
@@ -24,9 +24,9 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from typing import TextIO
 
-    from replication.lab.catalogue import Lab
-    from replication.lab.checker import PartResult
-    from replication.lab.courses import Course
+    from replication.lab.checking.graded_parts import PartResult
+    from replication.lab.definition.catalogue import Lab
+    from replication.lab.definition.courses import Course
 
 PRINTED_LINES = 20
 folder_argument = click.argument(
@@ -75,8 +75,8 @@ def _print_labs(folder_or_code: str | None) -> None:
     from rich.console import Console
     from rich.table import Table
 
-    from replication.lab.catalogue import Task
-    from replication.lab.courses import open_course
+    from replication.lab.definition.catalogue import Task
+    from replication.lab.definition.courses import open_course
 
     course, scores = open_course(folder_or_code), _read_lab_scores()
     table = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0))
@@ -95,8 +95,8 @@ def _print_labs(folder_or_code: str | None) -> None:
 
 def _read_lab_scores() -> dict[str, int]:
     """Return the latest score by lab name, for labs in the current folder or its subfolders."""
-    from replication.lab.catalogue import LOCK, read_task
-    from replication.lab.outputs import RESULTS
+    from replication.lab.definition.catalogue import LOCK, read_task
+    from replication.lab.grading.outputs import RESULTS
 
     scores = {}
     for lock in (*Path().glob(LOCK), *Path().glob(f"*/{LOCK}")):
@@ -122,11 +122,11 @@ def start_command(lab: str, folder: Path | None, student: str | None, course: st
     $ replication lab start 5 quorums --student ada
     $ replication lab start 5 --student ada --course autumn26
     """
-    from replication.lab.catalogue import LOCK, Task
-    from replication.lab.courses import open_course, short_name
-    from replication.lab.handout import student_files
-    from replication.lab.sheets import SEED, render_sheet
-    from replication.lab.solutions import solutions_needed
+    from replication.lab.definition.catalogue import LOCK, Task
+    from replication.lab.definition.courses import open_course, short_name
+    from replication.lab.definition.earlier_solutions import solutions_needed
+    from replication.lab.definition.handout import student_files
+    from replication.lab.definition.sheets import SEED, render_sheet
 
     for option, text in (("--student", student or ""), ("--course", course or "")):
         if any("\ud800" <= character <= "\udfff" for character in text):
@@ -160,7 +160,7 @@ def start_command(lab: str, folder: Path | None, student: str | None, course: st
 
 def _copy_solution(name: str, folder: Path, student: str | None) -> None:
     """Copy the student's solution to an earlier lab into ``folder``, or say how to."""
-    from replication.lab.solutions import find_solutions
+    from replication.lab.definition.earlier_solutions import find_solutions
 
     found = find_solutions(name, folder, student)
     if len(found) == 1:
@@ -220,14 +220,14 @@ def check_command(
     $ replication lab check quorums --part 2 --seed 7
     $ replication lab check 5 --node ./my-node
     """
-    from replication.lab.fork_server import start_fork_server
+    from replication.lab.student_code.fork_server import start_fork_server
 
     if node is None and any(folder.glob("*.py")):
         start_fork_server()
-    from replication.lab.catalogue import LOCK, Task, find_task, read_task
-    from replication.lab.checker import check_lab, encode_results, total_points
-    from replication.lab.courses import course_of_student, open_course
-    from replication.lab.outputs import RESULTS, open_work_folder, submission_name
+    from replication.lab.checking.graded_parts import check_lab, encode_results, total_points
+    from replication.lab.definition.catalogue import LOCK, Task, find_task, read_task
+    from replication.lab.definition.courses import course_of_student, open_course
+    from replication.lab.grading.outputs import RESULTS, open_work_folder, submission_name
 
     if node is not None:
         require_linux("external programs", "omit --node to check a solution in Python")
@@ -260,7 +260,7 @@ def check_command(
             open_work_folder(folder, submission_name(task)).write({RESULTS: encode_results(found)})
 
     if node is not None:
-        from replication.lab.programs import check_program
+        from replication.lab.checking.programs import check_program
 
         found = check_program(
             lab, task, node, only=part, seed=seed, on_progress=partial(click.echo, err=True)
@@ -304,8 +304,8 @@ def _unpack_submission(submission: Path, results: Path, course: "Course") -> Pat
     """
     from tempfile import TemporaryDirectory
 
-    from replication.lab.catalogue import find_task
-    from replication.lab.unpacking import unpack
+    from replication.lab.definition.catalogue import find_task
+    from replication.lab.grading.unpacking import unpack
 
     if not submission.is_dir():
         raise ConfigError([f"{submission}: no such folder"])
@@ -331,9 +331,9 @@ def _print_result(
     ``option`` selects the course in the commands that are suggested. With ``graded``, the failure
     is not replayed for an explanation and no report is written.
     """
-    from replication.lab.checker import failure_reasons, read_source
-    from replication.lab.experiments import graded_runs
-    from replication.lab.explanation import explain_failure, write_failure_report
+    from replication.lab.checking.explanation import explain_failure, write_failure_report
+    from replication.lab.checking.graded_parts import failure_reasons, read_source
+    from replication.lab.questions.experiments import graded_runs
 
     trace = None
     if result.failure is not None and not result.part.question and node is None and not graded:
@@ -402,7 +402,7 @@ def submit_command(folder: Path) -> None:
     \b
     $ replication lab submit quorums
     """
-    from replication.lab.grader import submit
+    from replication.lab.grading.class_grades import submit
 
     path, names = submit(folder)
     click.echo(f"Submit {path}, which contains {' and '.join(names)}")

@@ -11,14 +11,14 @@ from click.core import ParameterSource
 
 from replication.cli.exit_codes import ExitCode, exit_with_error, remember_output
 from replication.cli.options import WorkersType, format_option
-from replication.portability import shell_quote
+from replication.util.portability import shell_quote
 from replication.wording.phrases import join_names
 
 if TYPE_CHECKING:
-    from replication.lab.grade_sheets import GradeSheet
-    from replication.lab.grader import Grade
-    from replication.lab.upload import Upload
-    from replication.lab.verification import Verification
+    from replication.lab.checking.course_verification import Verification
+    from replication.lab.grading.class_grades import Grade
+    from replication.lab.grading.grade_sheets import GradeSheet
+    from replication.lab.grading.upload import Upload
 
 F = TypeVar("F", bound=Callable[..., Any])
 WIDTH_MAX = 100
@@ -35,7 +35,7 @@ def echo_wrapped(line: str, indent: str = INDENT) -> None:
 
 
 def warn_of_weak_isolation() -> None:
-    from replication.lab.sandbox import isolation_warning
+    from replication.lab.student_code.sandbox import isolation_warning
 
     if warning := isolation_warning():
         click.echo(warning, err=True)
@@ -51,8 +51,8 @@ def new_command(folder: Path) -> None:
     \b
     $ replication lab new autumn26
     """
-    from replication.lab.courses import COURSE_FILE
-    from replication.lab.handout import write_new_course
+    from replication.lab.definition.courses import COURSE_FILE
+    from replication.lab.definition.handout import write_new_course
 
     write_new_course(folder)
     click.echo(f"Edit {folder / COURSE_FILE}. Keep the folder private: it has solutions. Then:")
@@ -75,9 +75,9 @@ def verify_command(folder: Path, wanted: tuple[str, ...]) -> None:
     $ replication lab verify autumn26
     $ replication lab verify autumn26 --lab 11
     """
-    from replication.lab.courses import read_course
-    from replication.lab.handout import starter_warnings
-    from replication.lab.verification import verify_lab
+    from replication.lab.checking.course_verification import verify_lab
+    from replication.lab.definition.courses import read_course
+    from replication.lab.definition.handout import starter_warnings
 
     course, has_problem = read_course(folder), False
     for lab in [*map(course.find, wanted)] or course.labs:
@@ -91,7 +91,7 @@ def verify_command(folder: Path, wanted: tuple[str, ...]) -> None:
 
 
 def _print_verification(verified: "Verification") -> None:
-    from replication.lab.checker import failure_reasons, total_points
+    from replication.lab.checking.graded_parts import failure_reasons, total_points
 
     lab, (score, points) = verified.lab, total_points(verified.solution)
     twist = f', with the twist "{lab.applied_twist.name}"' if lab.applied_twist else ""
@@ -174,10 +174,10 @@ def grade_command(
     $ replication lab grade submissions --course autumn26
     $ replication lab grade submissions --grade-sheet gradebook.csv --column "Lab 5"
     """
-    from replication.lab.courses import open_course
-    from replication.lab.grade_sheets import read_grade_sheet
-    from replication.lab.grader import grade, write_grades
-    from replication.lab.upload import lab_of_column, require_uploadable, write_upload
+    from replication.lab.definition.courses import open_course
+    from replication.lab.grading.class_grades import grade, write_grades
+    from replication.lab.grading.grade_sheets import read_grade_sheet
+    from replication.lab.grading.upload import lab_of_column, require_uploadable, write_upload
 
     for option, value in (("--column", column), ("--lab", wanted)):
         if value is not None and grade_sheet is None:
@@ -266,9 +266,9 @@ def gradescope_command(lab: str, course: str | None, out: Path, timeout_minutes:
     \b
     $ replication lab gradescope 5
     """
-    from replication.lab.courses import open_course
-    from replication.lab.grader import pack_autograder
-    from replication.lab.outputs import open_work_folder
+    from replication.lab.definition.courses import open_course
+    from replication.lab.grading.class_grades import pack_autograder
+    from replication.lab.grading.outputs import open_work_folder
 
     chosen = open_course(course)
     packed = pack_autograder(chosen.find(lab), chosen, timeout_minutes)
@@ -288,7 +288,7 @@ def guide_command(output: str) -> None:
     $ replication lab guide --format md
     """
     from replication.cli.markdown import print_markdown
-    from replication.lab.sheets import render_guide
+    from replication.lab.definition.sheets import render_guide
 
     if output == "md":
         click.echo(render_guide(), nl=False)

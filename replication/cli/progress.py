@@ -15,7 +15,7 @@ from replication.protocol import Family
 from replication.report.documents.cells import align_left
 from replication.report.documents.model import Line, Span, Style
 from replication.report.documents.terminal import render_lines
-from replication.report.pages.capacity import describe_step
+from replication.report.sections.capacity import describe_step
 from replication.runner.execute import Progress, ProgressCallback, Stage
 
 _REDRAW_INTERVAL_S = 0.25

@@ -16,6 +16,7 @@ from replication.plan.files import read_text
 from replication.plan.load import find_suite, list_scenarios, new_scenario, scenarios_page
 from replication.plan.metrics import METRICS, format_metric_list, select_metrics
 from replication.plan.plan import Plan
+from replication.plan.problems import did_you_mean
 from replication.plan.scenario import unused_setting_notes
 from replication.plan.scenario_topics import TEXTBOOK_TOPICS
 from replication.plan.schema.reference import (
@@ -24,10 +25,9 @@ from replication.plan.schema.reference import (
     select_tables,
 )
 from replication.plan.validation.notes import plan_notes
-from replication.plan.validation.problems import did_you_mean
 from replication.plan.ycsb.scenario_text import PROPERTY_FILE_BYTES_MAX, import_ycsb
-from replication.portability import is_linux, require_linux
 from replication.protocol import Backend
+from replication.util.portability import is_linux, require_linux
 from replication.wording.notes import Note, merge_notes
 
 set_option = click.option(
@@ -135,7 +135,7 @@ def show_command(scenario: str, overrides: tuple[str, ...]) -> None:
 
 def _explain_suite(name: str, path: Path) -> list[str]:
     """Return the error message of ``show`` for a suite, with the scenarios that it can describe."""
-    from replication.suite.load import load_suite
+    from replication.suite.definition.load import load_suite
 
     sources = dict.fromkeys(
         variant.scenario or experiment.scenario
@@ -323,12 +323,12 @@ def _check_real_systems(plans: Sequence[Plan]) -> None:
 
 
 def _validate_suite(name: str, path: Path, overrides: tuple[str, ...]) -> None:
-    from replication.suite.cases import NEEDLESS
-    from replication.suite.fit import fit_suite
-    from replication.suite.load import load_suite
-    from replication.suite.notes import planned_notes
-    from replication.suite.planning import plan_cases
-    from replication.suite.request import Request
+    from replication.suite.definition.load import load_suite
+    from replication.suite.planner.cases import NEEDLESS
+    from replication.suite.planner.setup_variants import fit_suite
+    from replication.suite.planner.suite_plan import plan_cases
+    from replication.suite.report.notes import planned_notes
+    from replication.suite.user_setup.request import Request
 
     suite = load_suite(path)
     request = Request("", False, {}, overrides)

@@ -124,7 +124,7 @@ def _with_metrics_of_lab(planned: list[PlannedRun]) -> list[PlannedRun]:
     """Add the metrics that a lab asks for, if one is next to the scenario or in this folder."""
     for folder in (Path(planned[0].scenario.source).parent, Path()):
         if isfile(folder / "lab.lock"):
-            from replication.lab.asked_metrics import with_asked_metrics
+            from replication.lab.questions.asked_metrics import with_asked_metrics
 
             return with_asked_metrics(planned, folder)
     return planned

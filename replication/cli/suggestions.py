@@ -10,8 +10,8 @@ from replication.backends.models import load_models
 from replication.backends.registry import LIKE, installed_backends, load_backend
 from replication.cli.commands import ARGUMENTS, LISTED_COMMANDS
 from replication.errors import UnknownName
-from replication.portability import shell_join
 from replication.protocol import Family
+from replication.util.portability import shell_join
 from replication.wording.suggestions import closest_name, same_name
 
 # What other tools call our commands.
@@ -65,7 +65,7 @@ def corrected_command(changes: Mapping[str, str], command: str | None = None) ->
 
 def _command_for_name(word: str) -> tuple[str, str] | None:
     """Return what kind of thing ``word`` names, and the command for it; None if it is unknown."""
-    from replication.lab.courses import all_labs
+    from replication.lab.definition.courses import all_labs
     from replication.plan.load import find_suite, shipped_files
 
     command = _arguments()[0]

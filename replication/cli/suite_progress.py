@@ -10,8 +10,8 @@ from rich.console import Console
 from replication.cli.progress import StatusArea, cluster_lines
 from replication.report.documents.model import Line, Span
 from replication.suite.execute import SuiteProgress
+from replication.suite.report.terminal import AnswerPrinter
 from replication.suite.results import Results, control_id
-from replication.suite.terminal import AnswerPrinter
 
 _LOG_LINES = 3
 _STATUS_LINES = 5  # below a table: the status, three clusters and the cursor

@@ -26,17 +26,17 @@ from replication.report.documents.formats import sanitize_prose
 from replication.report.documents.model import plain_text
 from replication.report.pages.spreadsheet import rows_as_csv
 from replication.report.storage import run_directory
-from replication.suite.cases import NEEDLESS, Case
-from replication.suite.compose import compose, compose_markdown
-from replication.suite.inputs import changed_inputs, digest_inputs
-from replication.suite.notes import suite_notes
+from replication.suite.definition.schema import SEEDS_MAX, SIDES, Suite
 from replication.suite.pipeline import execute_suite, make_request, metric_rows, start_suite
-from replication.suite.planning import plan_cases
-from replication.suite.request import NODES, Request
+from replication.suite.planner.cases import NEEDLESS, Case
+from replication.suite.planner.resume_inputs import changed_inputs, digest_inputs
+from replication.suite.planner.suite_plan import plan_cases
+from replication.suite.report.compose import compose, compose_markdown
+from replication.suite.report.notes import suite_notes
+from replication.suite.report.setup_text import setup_paragraphs
+from replication.suite.report.terminal import AnswerPrinter
 from replication.suite.results import Results, read_results, start_results
-from replication.suite.schema import SEEDS_MAX, SIDES, Suite
-from replication.suite.setup_text import setup_paragraphs
-from replication.suite.terminal import AnswerPrinter
+from replication.suite.user_setup.request import NODES, Request
 from replication.wording.phrases import join_names
 
 

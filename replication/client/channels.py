@@ -16,8 +16,8 @@ from replication.client.grpc_client import CHANNEL_OPTIONS, WANTS_REDIRECTS, dec
 from replication.errors import Indefinite, InvalidRequest, OperationError, Unreachable
 from replication.host.authentication import TOKEN_METADATA, bearer
 from replication.host.config import CLUSTER_METADATA
-from replication.portability import call_after_fork
 from replication.protocol import MILLISECOND_NS, SECOND_NS
+from replication.util.portability import call_after_fork
 from replication.v1 import storage_pb2, storage_pb2_grpc
 
 HANDSHAKE_TIMEOUT_NS = 20 * SECOND_NS  # gRPC's default

@@ -1,7 +1,7 @@
 """Retries a read-modify-write whose write was refused because of a conflict. No I/O.
 
 A retry is an ordinary read followed by an ordinary write with a write id of its own, so the
-checkers treat it like any other update. ``analysis.metrics.updates`` relies on the rule that a
+checkers treat it like any other update. ``analysis.metrics.data.updates`` relies on the rule that a
 refused write is always retried next, until the limit is reached.
 """
 
@@ -12,7 +12,7 @@ from dataclasses import replace
 from replication.history import Operation
 from replication.plan.model import PlannedOperation
 from replication.plan.plan import Plan
-from replication.plan.workload import GeneratedWorkload, named_rng
+from replication.plan.workloads.operations import GeneratedWorkload, named_rng
 from replication.protocol import MILLISECOND_NS, Family
 
 # The backoff is uniform between 0 and a bound that doubles with each retry ("full jitter").

@@ -11,7 +11,7 @@ from replication.client.session import Session
 from replication.history import Operation, OperationKind, Outcome, Phase
 from replication.plan.model import PlannedClient, PlannedOperation, Route
 from replication.plan.plan import Plan
-from replication.plan.workload import named_rng
+from replication.plan.workloads.operations import named_rng
 from replication.protocol import Family, NodeId
 from replication.v1 import storage_pb2
 

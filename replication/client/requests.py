@@ -15,8 +15,8 @@ from hashlib import blake2b
 from replication.errors import NothingRead
 from replication.history import Operation, OperationKind, SeenVersion
 from replication.plan.model import PlannedOperation, Update
-from replication.plan.pairs import next_on_call_value
-from replication.plan.transfers import apply_balance_change
+from replication.plan.workloads.pairs import next_on_call_value
+from replication.plan.workloads.transfers import apply_balance_change
 from replication.protocol import StorageRequest, StorageResponse, level_name
 from replication.v1 import storage_pb2
 

@@ -8,10 +8,10 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from replication.cgroups import cpu_quota
 from replication.cluster.process import process_stat, process_state
 from replication.history import MachineReport
-from replication.portability import usable_cores
+from replication.util.cgroups import cpu_quota
+from replication.util.portability import usable_cores
 
 POLL_INTERVAL_S = 0.1  # poll interval; a killed node's wait time since the last poll is lost
 # The positions of user, nice, system, irq and softirq in a core's line of /proc/stat. The other

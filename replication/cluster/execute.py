@@ -18,12 +18,12 @@ from replication.errors import ConfigError
 from replication.host.config import SYNC_ALWAYS
 from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
-from replication.portability import require_open_files
 from replication.protocol import Family
 from replication.runner.disk_space import SpaceReservation, save_histories
 from replication.runner.execute import ProgressCallback, execute
 from replication.runner.lockstep import Lockstep
 from replication.system import System
+from replication.util.portability import require_open_files
 
 OPEN_FILES_PER_DISK = 3  # the pipes to the server of a simulated disk
 

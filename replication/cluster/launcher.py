@@ -23,7 +23,7 @@ from replication.node.knobs import stated_settings
 from replication.plan.model import BackendChoice
 from replication.protocol import Family, NodeId
 from replication.system import NO_MAJORITY_LEFT, Evidence, NodeFailed, not_serving_reason
-from replication.tasks import gather_or_cancel, gather_to_completion
+from replication.util.tasks import gather_or_cancel, gather_to_completion
 from replication.v1 import control_pb2
 
 SERVING_TIMEOUT_NS = 15_000_000_000

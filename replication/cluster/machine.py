@@ -20,10 +20,10 @@ from replication.host.config import (
     STORE_MARKER_FILE,
     NodeConfig,
 )
-from replication.portability import usable_cores
 from replication.protocol import NodeId
 from replication.system import Evidence, NodeFailed
-from replication.tasks import gather_to_completion
+from replication.util.portability import usable_cores
+from replication.util.tasks import gather_to_completion
 
 READY_TIMEOUT_S = 20.0  # for a node without data
 STOP_TIMEOUT_S = 1.0  # a node stops within half a second of SIGTERM

@@ -12,7 +12,7 @@ from replication.node.link_faults import combine_faults
 from replication.plan.model import LinkRule
 from replication.protocol import NodeId
 from replication.system import DiskState
-from replication.tasks import gather_to_completion
+from replication.util.tasks import gather_to_completion
 from replication.v1 import event_pb2
 
 

@@ -32,8 +32,8 @@ from replication.host.pidfd import send_signal
 from replication.host.procfs import has_exited as has_exited
 from replication.host.procfs import process_stat as process_stat
 from replication.host.procfs import process_state as process_state
-from replication.module_path import child_environment
 from replication.system import Evidence, NodeFailed
+from replication.util.module_path import child_environment
 
 EXIT_TIMEOUT_S = 1.0  # a zygote and its nodes normally exit immediately
 

@@ -38,8 +38,7 @@ from replication.node.progress_file import decode_reports, decode_version_report
 from replication.node.version_changes import VersionReport
 from replication.plan.model import ClockFault, LinkRule
 from replication.plan.plan import Plan
-from replication.plan.workload import named_rng
-from replication.portability import require_linux, usable_cores
+from replication.plan.workloads.operations import named_rng
 from replication.protocol import Family, NodeId
 from replication.runner.lag import progress_key_stride
 from replication.system import (
@@ -52,6 +51,7 @@ from replication.system import (
     SystemObservations,
     not_serving_reason,
 )
+from replication.util.portability import require_linux, usable_cores
 from replication.v1 import control_pb2, peer_pb2
 
 SYNC_COUNT = 100

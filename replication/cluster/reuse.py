@@ -12,7 +12,7 @@ from replication.cluster.run_namespace import NamespacedTransport, RunNamespace
 from replication.history import History, NodeEvent
 from replication.host.timers import TimerfdClock
 from replication.plan.plan import Plan
-from replication.plan.workload import named_rng
+from replication.plan.workloads.operations import named_rng
 from replication.protocol import Family, NodeId
 from replication.system import System, SystemObservations
 from replication.v1 import control_pb2

@@ -18,9 +18,9 @@ from multiprocessing.connection import Connection
 from replication.backends.registry import load_addon
 from replication.cluster.driver_messages import Job, SideResult, watch_connection
 from replication.errors import ReplicationError
-from replication.module_path import child_environment
 from replication.runner.execute import Progress, ProgressCallback
 from replication.runner.lockstep import FaultTarget, Proceed, Ready, Start, Waiting
+from replication.util.module_path import child_environment
 
 # Not ``multiprocessing``, which would execute the user's script again.
 COMMAND = sys.executable, "-m", "replication.cluster.driver"

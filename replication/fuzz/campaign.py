@@ -24,8 +24,8 @@ import msgspec
 from replication.errors import ConfigError, check_format
 from replication.fuzz.coverage import CoverageItem
 from replication.fuzz.seeds import Seed, SeedResult, Task
-from replication.portability import close_and_rename, try_lock
 from replication.protocol import Family
+from replication.util.portability import close_and_rename, try_lock
 
 FORMAT = 2  # of a campaign's file
 FAILED_MAX = 100  # failures kept in memory in full; the file has the rest

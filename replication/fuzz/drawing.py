@@ -27,18 +27,18 @@ from replication.fuzz.timed_faults import (
 from replication.fuzz.triggered_faults import draw_message_faults, draw_triggered_faults
 from replication.node.message_kinds import message_kinds
 from replication.plan.fault_kinds import fault_spec
-from replication.plan.parts import default_to_slow_restart
-from replication.plan.placement import uses_per_region_placement
+from replication.plan.problems import Problems, did_you_mean
 from replication.plan.regions import REGIONS_MAX
+from replication.plan.resolution.backend_settings import FindBackend
+from replication.plan.resolution.placement import uses_per_region_placement
+from replication.plan.resolution.plan_parts import default_to_slow_restart
 from replication.plan.scenario import read_scenario
 from replication.plan.schema.parsing import read_document
 from replication.plan.schema.simulation import Choices, ScenarioDocument, SwarmLimits
 from replication.plan.schema.tables import normalize_level_name
-from replication.plan.settings import FindBackend
 from replication.plan.triggers import message_kind_problem
 from replication.plan.units import duration_text, parse_duration_ns
-from replication.plan.validation.problems import Problems, did_you_mean
-from replication.plan.workload import named_rng
+from replication.plan.workloads.operations import named_rng
 from replication.protocol import Backend, Family, level_name
 
 Seed: TypeAlias = int | str  # "7+301" is variation 301 of seed 7, and "7+301+355" one of that

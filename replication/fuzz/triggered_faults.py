@@ -12,13 +12,13 @@ from random import Random
 from replication.fuzz.sampling import Tables, choose, format_whole_ms, random_int_between
 from replication.plan import triggers
 from replication.plan.fault_kinds import FaultKind, fault_spec
-from replication.plan.keys import key_name
 from replication.plan.schema.simulation import (
     ANY_RECORDED_EVENT,
     SWARM_MESSAGE_EFFECTS,
     SwarmLimits,
 )
 from replication.plan.units import parse_duration_ns
+from replication.plan.workloads.keys import key_name
 
 ARMED_WITHIN = 0.95  # fraction of the load
 SET_SIZES = (1, 2, 3, 4, 6)  # of a seed's sets of events and of kinds of faults

@@ -1,7 +1,7 @@
 """Measures the one-way delay of each leg (stage) of a quorum operation.
 
 The delays are the input of the probabilistically bounded staleness model (PBS,
-``analysis.metrics.staleness``).
+``analysis.metrics.data.staleness``).
 
 Nodes send each other probes: small messages that only collect a timestamp at each stage. Both ends
 of a probe use one clock: the virtual clock of a simulation, or the machine's monotonic clock, which

@@ -19,8 +19,8 @@ import msgspec
 from replication.errors import ConfigError, check_format
 from replication.history import FaultRecord, History, NodeEvent, Operation
 from replication.history.old_phrases import upgrade_fault, upgrade_operation
-from replication.nesting import parse_json
 from replication.promises import Election, Promises
+from replication.util.nesting import parse_json
 
 FORMAT = 4
 HISTORY_FILE = "history.jsonl"

@@ -38,7 +38,7 @@ from replication.host.config import (
     TEMPORARY,
 )
 from replication.host.pidfd import open_pidfd
-from replication.portability import die_with_launcher
+from replication.util.portability import die_with_launcher
 
 _PR_SET_NAME = 15
 

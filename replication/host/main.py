@@ -22,7 +22,7 @@ from replication.host.config import (
     format_ready_line,
 )
 from replication.host.launcher_pipe import LauncherPipe
-from replication.portability import die_with_launcher
+from replication.util.portability import die_with_launcher
 
 log = logging.getLogger("replication.host")
 

@@ -14,9 +14,10 @@ these checks:
 
 ::
 
-    course/ ───courses───▶ Lab ──checker──▶ Results ──▶ table, results.json, grades.csv
-                                   │
-                     sandbox ──▶ submission     the student's code, in a process of its own
+    course/ ──definition──▶ Lab ──checking──▶ Results ──grading──▶ results.json, grades.csv
+                                     │
+                                student_code     runs in a process of its own
 
-The grading process never imports a submission.
+The grading process never imports a submission. The files of a course import the modules of this
+folder, so none of them may move. Its subpackages are private.
 """

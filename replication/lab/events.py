@@ -20,10 +20,10 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from replication.lab.sandbox import SubmissionError
 from replication.lab.scheduling.scheduler import ScheduleOutput
 from replication.lab.scheduling.stepped_cluster import RawEvent, RequestKind
 from replication.lab.scripted import message_decoder
+from replication.lab.student_code.sandbox import SubmissionError
 from replication.lab.system_model import REACTION_MS
 from replication.replica import MS, Record, Value
 from replication.wording import phrases

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, NamedTuple
 import msgspec
 
 from replication.compat import old_names, with_old_keywords, with_old_members
-from replication.lab.rules import MESSAGES_RULE
-from replication.lab.sandbox import Sandbox, SubmissionError
-from replication.lab.submission import Answer, Command, ErrorResponse, StepOutput
+from replication.lab.student_code.rules import MESSAGES_RULE
+from replication.lab.student_code.sandbox import Sandbox, SubmissionError
+from replication.lab.student_code.sandboxed_runs import Answer, Command, ErrorResponse, StepOutput
 from replication.lab.system_model import OUTAGE_TEXT, REACTION_MS
 from replication.replica import Record, Value
 

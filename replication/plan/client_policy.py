@@ -10,7 +10,7 @@ from replication.history import OperationKind
 from replication.history.record import WRITE_RETRIES
 from replication.plan.model import Route
 from replication.plan.plan import Plan
-from replication.plan.workload import GeneratedWorkload
+from replication.plan.workloads.operations import GeneratedWorkload
 from replication.promises import Promises
 from replication.protocol import Family
 

@@ -16,9 +16,7 @@ from replication.plan.faults import (
     describe_region_links,
     parse_target,
 )
-from replication.plan.keys import KeyDistribution
 from replication.plan.metrics import metric_label, unit_ns
-from replication.plan.mixed import MixedWorkload
 from replication.plan.model import (
     BackendChoice,
     Direction,
@@ -31,11 +29,12 @@ from replication.plan.model import (
 )
 from replication.plan.plan import Plan
 from replication.plan.regions import assign_regions, expand_regions, is_region
-from replication.plan.set_removals import SetWorkloadWithRemovals
-from replication.plan.stretch import stretch_notice
+from replication.plan.resolution.stretch import stretch_notice
 from replication.plan.units import duration_text, format_for_message
 from replication.plan.validation.notes import plan_notes
-from replication.plan.workload import (
+from replication.plan.workloads.keys import KeyDistribution
+from replication.plan.workloads.mixed import MixedWorkload
+from replication.plan.workloads.operations import (
     ClosedArrival,
     ExplicitWorkload,
     GeneratedWorkload,
@@ -44,6 +43,7 @@ from replication.plan.workload import (
     Spacing,
     SteppedArrival,
 )
+from replication.plan.workloads.set_removals import SetWorkloadWithRemovals
 from replication.protocol import Family
 from replication.wording.notes import Note
 from replication.wording.phrases import describe_objective, pluralize

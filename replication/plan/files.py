@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import Any
 
 from replication.errors import ConfigError
-from replication.nesting import DEPTH_MAX, NestingError, is_too_deep
 from replication.plan.units import INTEGER_DIGITS_MAX
+from replication.util.nesting import DEPTH_MAX, NestingError, is_too_deep
 from replication.wording.amounts import format_bytes
 
 FILE_BYTES_MAX = 16 * 1024**2

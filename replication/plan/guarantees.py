@@ -10,9 +10,9 @@ from replication.compat import engine_interface
 from replication.history import OperationKind
 from replication.plan.faults import parse_target
 from replication.plan.model import FaultKind
-from replication.plan.pairs import KeyPairWorkload
 from replication.plan.plan import Plan
-from replication.plan.transfers import TransferWorkload
+from replication.plan.workloads.pairs import KeyPairWorkload
+from replication.plan.workloads.transfers import TransferWorkload
 from replication.promises import EACH_QUORUM, REGIONAL_LEVELS, Promises
 from replication.protocol import Backend, Family
 

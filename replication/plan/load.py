@@ -14,31 +14,30 @@ import msgspec
 
 from replication.backends.registry import add_side_to_program_name, load_backend
 from replication.errors import ConfigError, UnknownName
-from replication.nesting import DEPTH_MAX, NestingError
 from replication.plan.files import parse_toml, read_toml
-from replication.plan.model_settings import (
-    move_database_settings,
-    move_settings_to_model,
-    selected_models,
-    subtable,
-    system_name,
-)
-from replication.plan.parts import default_to_slow_restart
 from replication.plan.plan import EARLY_HEALING_LAB_FORMAT, Plan
-from replication.plan.scenario import Scenario, read_scenario
-from replication.plan.scenario_topics import OTHER_TOPIC, TOPICS
-from replication.plan.schema.parsing import read_document
-from replication.plan.schema.reference import ReferenceTable, scenario_keys
-from replication.plan.settings import setting_names
-from replication.plan.stretch import STRETCHED_KEYS
-from replication.plan.validation.notes import with_built_in_expectations
-from replication.plan.validation.problems import (
+from replication.plan.problems import (
     Problems,
     did_you_mean,
     find_key_path,
     format_alternatives,
     format_path,
 )
+from replication.plan.resolution.backend_settings import setting_names
+from replication.plan.resolution.model_settings import (
+    move_database_settings,
+    move_settings_to_model,
+    selected_models,
+    subtable,
+    system_name,
+)
+from replication.plan.resolution.plan_parts import default_to_slow_restart
+from replication.plan.resolution.stretch import STRETCHED_KEYS
+from replication.plan.scenario import Scenario, read_scenario
+from replication.plan.scenario_topics import OTHER_TOPIC, TOPICS
+from replication.plan.schema.parsing import read_document
+from replication.plan.schema.reference import ReferenceTable, scenario_keys
+from replication.plan.validation.notes import with_built_in_expectations
 from replication.plan.validation.run_size import check_list_lengths, check_memory
 from replication.plan.validation.support import check_support
 from replication.plan.validation.unused_settings import (
@@ -47,8 +46,9 @@ from replication.plan.validation.unused_settings import (
     unused_settings,
     used_settings,
 )
-from replication.portability import memory_limit_bytes
 from replication.protocol import Family
+from replication.util.nesting import DEPTH_MAX, NestingError
+from replication.util.portability import memory_limit_bytes
 from replication.wording.notes import Note
 from replication.wording.suggestions import closest_name, same_name
 

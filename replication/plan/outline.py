@@ -5,7 +5,6 @@ from dataclasses import replace
 from replication.history import OperationKind
 from replication.history.schedule import ScheduledFault
 from replication.plan.faults import ALL_TARGETS, TargetRole, action_values, parse_target
-from replication.plan.keys import KeyDistribution
 from replication.plan.model import (
     DEFAULT_OPERATION_TIMEOUT_NS,
     ClockFault,
@@ -18,7 +17,8 @@ from replication.plan.model import (
 )
 from replication.plan.plan import Plan
 from replication.plan.units import duration_text
-from replication.plan.workload import ClosedArrival, GeneratedWorkload, OpenArrival
+from replication.plan.workloads.keys import KeyDistribution
+from replication.plan.workloads.operations import ClosedArrival, GeneratedWorkload, OpenArrival
 from replication.protocol import Family
 from replication.wording.amounts import format_exact_duration
 from replication.wording.phrases import pluralize

@@ -24,7 +24,7 @@ from replication.plan.model import (
     Update,
 )
 from replication.plan.regions import RoundTrips, assign_regions, region_delay_rules
-from replication.plan.workload import (
+from replication.plan.workloads.operations import (
     ClosedArrival,
     GeneratedWorkload,
     SlicedArrival,

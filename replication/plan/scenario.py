@@ -7,17 +7,22 @@ from typing import Any
 
 from replication.backends.registry import load_backend
 from replication.history.load_steps import LatencyObjective
-from replication.plan import parts
 from replication.plan.metrics import SLOW_REQUEST
 from replication.plan.model import Timing
 from replication.plan.plan import Plan
-from replication.plan.region_names import with_resolved_regions
+from replication.plan.problems import Problems
 from replication.plan.regions import merge_round_trips
+from replication.plan.resolution import plan_parts
+from replication.plan.resolution.backend_settings import (
+    FindBackend,
+    changes_to_model,
+    read_backends,
+)
+from replication.plan.resolution.region_names import with_resolved_regions
+from replication.plan.resolution.slow_requests import slow_request_ns
+from replication.plan.resolution.stretch import stretch_factor, stretched
 from replication.plan.schema.parsing import read_document
 from replication.plan.schema.tables import SEED_MAX
-from replication.plan.settings import FindBackend, changes_to_model, read_backends
-from replication.plan.slow_requests import slow_request_ns
-from replication.plan.stretch import stretch_factor, stretched
 from replication.plan.transfer_clients import recommended_transfer_clients
 from replication.plan.update_methods import update_kinds
 from replication.plan.validation.expectations import read_expectations
@@ -25,7 +30,6 @@ from replication.plan.validation.faults import check_faults
 from replication.plan.validation.load_slices import check_load_slices, with_one_arrival
 from replication.plan.validation.load_steps import check_load_steps
 from replication.plan.validation.notes import omission_notes, plan_notes, setup_notes
-from replication.plan.validation.problems import Problems
 from replication.plan.validation.run_size import (
     check_list_lengths,
     check_run_size,
@@ -149,39 +153,39 @@ def read_scenario(
         problems.raise_if_any()
     leader = backends[Family.LEADER]
     promises = {family: backends[family].promises for family in Family}
-    transacting = parts.transactional_families(document, promises)
+    transacting = plan_parts.transactional_families(document, promises)
     held_open = tuple(family for family in transacting if promises[family].open_transactions)
     recommended = recommended_transfer_clients(document, raw, backends, transacting, expectations)
     stretch = stretch_factor(document, leader)
     document = stretched(document, stretch)
     run = document.run
-    workload = parts.build_workload(document)
+    workload = plan_parts.build_workload(document)
     slow_ns = slow_request_ns(document, workload)
     plan = Plan(
         name=name,
         title=document.title or name,
         question=document.question or "",
         seed=run.seed,
-        nodes=parts.member_names(document),
-        clients=parts.build_clients(document),
+        nodes=plan_parts.member_names(document),
+        clients=plan_parts.build_clients(document),
         conflict_retries=document.workload.conflict_retries,
-        faults=parts.build_faults(document),
+        faults=plan_parts.build_faults(document),
         timing=Timing(run.warmup, run.duration, run.settle, run.operation_timeout, slow_ns),
         sync=document.cluster.sync,
         cpu_share=document.cluster.cpu_share,
         backends={family: backends[family].choice for family in Family},
         expectations=expectations,
         workload=workload,
-        preload=parts.preloads(document),
+        preload=plan_parts.preloads(document),
         scenario=deepcopy(dict(raw)),
         levels={family: getattr(document.workload.consistency, family) for family in Family},
         replica_counts=document.workload.replicas,
         update_kinds=update_kinds(document, backends, held_open, tuple(recommended)),
-        updates_applied=parts.server_side_update_families(document),
+        updates_applied=plan_parts.server_side_update_families(document),
         transacting=transacting,
         held_open=held_open,
         recommended_transfers=recommended,
-        spares=parts.spare_names(document),
+        spares=plan_parts.spare_names(document),
         regions=tuple(document.cluster.regions),
         round_trips=merge_round_trips(document.cluster.round_trips),
         families=tuple(Family) if run.side is None else (run.side,),
@@ -190,9 +194,9 @@ def read_scenario(
         moments=tuple(
             sorted((moment.at, moment.say, moment.ask, moment.show) for moment in document.moment)
         ),
-        room=parts.build_simulation_settings(document.simulation),
+        room=plan_parts.build_simulation_settings(document.simulation),
         model_changes={family: changes_to_model(backends[family]) for family in Family},
-        adds_clients=parts.adds_clients(document),
+        adds_clients=plan_parts.adds_clients(document),
         estimated_operations=estimate_operations(document),
         stretch=stretch,
         lab_format=run.lab_format,

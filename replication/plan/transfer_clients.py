@@ -9,11 +9,11 @@ from collections.abc import Iterable, Mapping
 from replication.compat import engine_interface
 from replication.history import OperationKind
 from replication.plan.model import Expectation
-from replication.plan.model_settings import Tables, subtable
+from replication.plan.resolution.backend_settings import SelectedBackend
+from replication.plan.resolution.model_settings import Tables, subtable
 from replication.plan.schema.tables import Document
-from replication.plan.settings import SelectedBackend
 from replication.plan.update_methods import update_method
-from replication.plan.workload import WorkloadKind
+from replication.plan.workloads.operations import WorkloadKind
 from replication.protocol import Backend, Family
 
 _TRANSACTION_CHECKS = ("money", "isolation")

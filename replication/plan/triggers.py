@@ -10,7 +10,7 @@ from enum import StrEnum
 from typing import Final
 
 from replication.node.message_kinds import normalize_message_kind
-from replication.plan.validation.problems import did_you_mean, format_alternatives
+from replication.plan.problems import did_you_mean, format_alternatives
 from replication.v1 import event_pb2
 
 ELECTED: Final = "elected"

@@ -3,11 +3,15 @@
 from collections.abc import Mapping, Sequence
 
 from replication.history import OperationKind
-from replication.plan.parts import UPDATE_BY_WORKLOAD, server_side_update_families, workload_update
+from replication.plan.resolution.backend_settings import SelectedBackend
+from replication.plan.resolution.plan_parts import (
+    UPDATE_BY_WORKLOAD,
+    server_side_update_families,
+    workload_update,
+)
 from replication.plan.schema.tables import Document
-from replication.plan.settings import SelectedBackend
 from replication.plan.validation.support import refusals
-from replication.plan.workload import WorkloadKind
+from replication.plan.workloads.operations import WorkloadKind
 from replication.protocol import Family
 
 

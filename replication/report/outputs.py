@@ -9,8 +9,8 @@ from replication.analysis.findings import RunFindings
 from replication.report.documents.markdown import blocks_to_markdown, to_markdown
 from replication.report.documents.model import Block, Command, Heading
 from replication.report.documents.terminal import WIDTH_MAX, print_blocks
+from replication.report.notes.collect import collect_notes
 from replication.report.pages import summary
-from replication.report.pages.notes import collect_notes
 from replication.report.pages.run_report import all_results, for_display, run_report
 from replication.report.pages.terminal_summary import brief_summary, short_summary
 from replication.report.pages.topic_reports import topic_report_paths

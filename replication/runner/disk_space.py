@@ -13,7 +13,7 @@ from tempfile import TemporaryFile, mkdtemp
 from replication.errors import DiskFull, is_disk_full
 from replication.history import History
 from replication.history.files import EVENTS_FILE, HISTORY_FILE, write_history
-from replication.portability import reserve_space, shell_join
+from replication.util.portability import reserve_space, shell_join
 
 REPORT_BYTES = 10_000_000
 BYTES_PER_OPERATION = 1_000  # of a history, with the events of the nodes

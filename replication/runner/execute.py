@@ -32,7 +32,7 @@ from replication.plan.model import PlannedClient, PlannedOperation, ResolvedFaul
 from replication.plan.outline import fault_schedule
 from replication.plan.plan import Plan
 from replication.plan.validation.model_coverage import coverage_warning
-from replication.plan.workload import ExplicitWorkload
+from replication.plan.workloads.operations import ExplicitWorkload
 from replication.protocol import Family, NodeId
 from replication.runner.background import Supervisor
 from replication.runner.catch_up import CatchUpWatcher, catch_up_from_progress

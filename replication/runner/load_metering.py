@@ -5,7 +5,7 @@ from math import ceil, inf
 from typing import TypeVar
 
 from replication.history import Operation, Outcome
-from replication.plan.workload import named_rng
+from replication.plan.workloads.operations import named_rng
 from replication.system import ResourceUsage, System, UsageSource
 
 _T = TypeVar("_T")

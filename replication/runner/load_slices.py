@@ -18,7 +18,7 @@ from math import ceil
 from replication.history import History, Phase
 from replication.history.load_slices import LoadSlice, SlicedLoad
 from replication.plan.plan import Plan
-from replication.plan.workload import CURVE_ROUNDS
+from replication.plan.workloads.operations import CURVE_ROUNDS
 from replication.protocol import SECOND_NS, Family
 from replication.runner.load import ClientRotation, LoadDriver, LoadWindow, PrepareClient
 from replication.runner.load_metering import increases, read_usage, shuffled_turns

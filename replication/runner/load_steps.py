@@ -15,7 +15,7 @@ from replication.history import History, Operation, Phase
 from replication.history.load_steps import CapacitySearch, LoadStep, StepUsage
 from replication.plan.model import CLIENTS_MAX, PlannedClient, PlannedOperation
 from replication.plan.plan import Plan
-from replication.plan.workload import OpenArrival, due_times_ns, named_rng
+from replication.plan.workloads.operations import OpenArrival, due_times_ns, named_rng
 from replication.protocol import SECOND_NS, Family
 from replication.runner.extra_clients import split_arrivals
 from replication.runner.load import ClientPool, LoadDriver, LoadWindow, PrepareClient

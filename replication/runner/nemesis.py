@@ -25,7 +25,7 @@ from replication.plan.model import ClusterView, PlannedFault, ResolvedFault
 from replication.plan.plan import Plan
 from replication.plan.trigger_targets import is_triggered_by, with_triggering_node
 from replication.plan.triggers import Trigger
-from replication.plan.workload import named_rng
+from replication.plan.workloads.operations import named_rng
 from replication.protocol import Family, NodeId
 from replication.runner.convergence import fetch_contents
 from replication.runner.evidence import Disruption, explain_zero_count
@@ -35,7 +35,7 @@ from replication.runner.node_state import NodeFaultState
 from replication.runner.operator import COMMANDS, STATUS_TIMEOUT_S, Operator
 from replication.runner.substitutes import implementation
 from replication.system import Evidence, System, TriggerSource
-from replication.tasks import gather_to_completion
+from replication.util.tasks import gather_to_completion
 from replication.v1 import event_pb2
 
 RESOLVE_TIMEOUT_NS = 2_000_000_000  # for an election to fill a vacant role

@@ -11,7 +11,7 @@ from replication.errors import ReplicationError
 from replication.history import PRELOAD_CLIENT_PREFIX, Operation, Outcome, Phase
 from replication.plan.model import PlannedClient, PlannedOperation, Route
 from replication.plan.plan import Plan
-from replication.plan.preload import KeyGroup, key_groups, preload_operations
+from replication.plan.workloads.preload import KeyGroup, key_groups, preload_operations
 from replication.promises import Promises
 from replication.protocol import Family
 from replication.runner.load import LoadDriver, LoadWindow

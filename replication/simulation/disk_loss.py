@@ -15,7 +15,7 @@ from typing import TypeAlias
 from replication.errors import OperationError
 from replication.plan.hardware import DiskLoss
 from replication.plan.plan import Plan
-from replication.plan.workload import named_rng
+from replication.plan.workloads.operations import named_rng
 from replication.protocol import SECOND_NS, NodeId
 from replication.runner.convergence import (
     POLL_S,

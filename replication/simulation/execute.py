@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any
 from replication.backends.registry import load_backend, model_of
 from replication.errors import ConfigError
 from replication.history import History
-from replication.memory import gc_paused
 from replication.node.admission import RequestQueue
 from replication.node.invariants import Invariants
 from replication.plan.hardware import DiskLoss, Liveness, SimulationSettings, with_default_costs
@@ -25,6 +24,7 @@ from replication.simulation.loop import VirtualLoop
 from replication.simulation.network import VirtualLink
 from replication.simulation.probes import LatencyProbes
 from replication.simulation.world import ClusterSpec, World
+from replication.util.garbage_collection import gc_paused
 
 if TYPE_CHECKING:
     from replication.simulation.recording import Recorder

@@ -14,7 +14,7 @@ from random import Random
 from replication.errors import Conflict, InvalidRequest, NotLeader, OperationError
 from replication.plan.hardware import Liveness
 from replication.plan.plan import Plan
-from replication.plan.workload import named_rng
+from replication.plan.workloads.operations import named_rng
 from replication.promises import Election
 from replication.protocol import SECOND_NS, NodeId, StorageRequest, request_keys
 from replication.runner.execute import SideRun

@@ -177,8 +177,8 @@ def hang_watchdog(now_ns: Callable[[], int] | None = None) -> Iterator[None]:
     if threading.current_thread() is not threading.main_thread():
         yield
         return
-    from replication.portability import interval_timer
     from replication.replica import ReplicaCore
+    from replication.util.portability import interval_timer
 
     now_ns = now_ns or count(0, PROGRESS_NS).__next__  # manual stepping: assume progress
     then_ns, steps, stalls = now_ns(), 0, 0

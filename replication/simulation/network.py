@@ -24,7 +24,7 @@ from replication.node.link_faults import (
 from replication.node.message_kinds import MessageTest
 from replication.plan.hardware import ConstantDelay, Delay, NetworkSettings
 from replication.plan.model import LinkRule
-from replication.plan.workload import named_rng
+from replication.plan.workloads.operations import named_rng
 from replication.protocol import NodeId
 from replication.simulation.loop import Timeline, VirtualClock
 

@@ -31,7 +31,7 @@ from replication.node.progress import (
 )
 from replication.node.version_changes import VersionChanges, VersionReport, observe_versions
 from replication.plan.hardware import SimulationSettings
-from replication.plan.workload import named_rng
+from replication.plan.workloads.operations import named_rng
 from replication.protocol import (
     Core,
     CpuCosts,

@@ -7,7 +7,7 @@ is the same with and without probes, and a failing seed fails either way.
 from functools import partial
 
 from replication.history.delays import Spans, probe_spans_by_leg
-from replication.plan.workload import named_rng
+from replication.plan.workloads.operations import named_rng
 from replication.protocol import NodeId
 from replication.simulation.world import World
 from replication.v1 import peer_pb2

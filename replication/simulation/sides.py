@@ -11,10 +11,10 @@ from replication.errors import ConfigError
 from replication.history import History
 from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
-from replication.portability import require_linux
 from replication.protocol import Family
 from replication.simulation import execute as virtual
 from replication.system import BackendSystem
+from replication.util.portability import require_linux
 
 
 def uses_external_program(plan: Plan, families: Sequence[Family]) -> bool:

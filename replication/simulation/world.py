@@ -18,7 +18,7 @@ from replication.node.message_kinds import message_kinds
 from replication.node.progress import ProgressReport
 from replication.node.version_changes import VersionReport
 from replication.plan.hardware import SimulationSettings
-from replication.plan.workload import named_rng
+from replication.plan.workloads.operations import named_rng
 from replication.protocol import (
     MILLISECOND_NS,
     Backend,

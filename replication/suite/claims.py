@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from replication.suite.conditions import Trial, Truth, evaluate
+from replication.suite.definition.schema import ClaimTable, CounterTable
 from replication.suite.results import Results
-from replication.suite.schema import ClaimTable, CounterTable
 
 
 class Outcome(StrEnum):

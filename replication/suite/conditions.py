@@ -14,8 +14,8 @@ from replication.analysis.metrics.lookup import is_request_latency
 from replication.plan.metrics import PreferredDirection, Unit, find_metric, metric_unit
 from replication.plan.quantity import Quantity
 from replication.report.documents.series import RATIO, Series, base_metric, pair_runs, sample_noun
-from replication.report.pages.hosts import is_driver_saturated
-from replication.suite.references import Condition, Reference, parse_condition
+from replication.report.notes.hosts import is_driver_saturated
+from replication.suite.definition.references import Condition, Reference, parse_condition
 from replication.suite.results import Results
 
 _ENDED_EARLY = "the runs ended before the duration did; raise run.duration or run.settle"

@@ -30,11 +30,11 @@ from replication.batch.saving import Outcome, is_evidence
 from replication.batch.sides import is_leaderless_first
 from replication.batch.workers import WorkerSpec
 from replication.checker.findings import Verdict
-from replication.portability import interrupts_postponed, usable_cores
 from replication.protocol import SECOND_NS, Family
 from replication.report.storage import run_directory
 from replication.runner.execute import Progress, Stage
-from replication.suite.cases import Case
+from replication.suite.definition.references import parse_condition
+from replication.suite.definition.schema import ExperimentTable
 from replication.suite.folder import (
     CLUSTERS,
     compress_run,
@@ -42,10 +42,10 @@ from replication.suite.folder import (
     delete_node_data,
     save_findings,
 )
-from replication.suite.references import parse_condition
+from replication.suite.planner.cases import Case
+from replication.suite.planner.seeds import choose_seeds
 from replication.suite.results import RUNS, Results, Role, control_id, write_results
-from replication.suite.schema import ExperimentTable
-from replication.suite.seeds import choose_seeds
+from replication.util.portability import interrupts_postponed, usable_cores
 from replication.wording.notes import Note
 
 BUSY_WARNING = Note(

@@ -14,14 +14,14 @@ from tempfile import TemporaryFile
 from replication.analysis.findings import RunFindings
 from replication.batch.execute import Simulation
 from replication.errors import ConfigError
-from replication.portability import replace_file, reserve_space, try_lock
 from replication.report.documents.html import to_html
 from replication.report.storage import run_directory
 from replication.report.storage.deletion import Deletion, delete
 from replication.report.storage.run_contents import is_inner_run, read_contents
 from replication.report.storage.run_directory import FINDINGS, LOCK_FILE, PAGE
-from replication.suite.compose import compose, compose_markdown
+from replication.suite.report.compose import compose, compose_markdown
 from replication.suite.results import RUNS, Results, write_results
+from replication.util.portability import replace_file, reserve_space, try_lock
 
 _REPORT_BYTES = 3_000_000  # reserved for the report while the runs fill the disk
 CLUSTERS = "clusters"  # the subfolder with the nodes' files of clusters that runs have shared

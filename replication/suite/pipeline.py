@@ -12,21 +12,21 @@ from replication.batch.dask_cluster import DaskClusterLost
 from replication.batch.options import RunOptions
 from replication.errors import ConfigError, DiskFull, is_disk_full
 from replication.plan.load import find_suite
-from replication.plan.stretch import stretch_notice
-from replication.portability import is_linux, shell_join, sigterm_interrupts
+from replication.plan.resolution.stretch import stretch_notice
 from replication.protocol import Family
 from replication.report.storage import run_directory
-from replication.suite.cases import NEEDLESS, Case
+from replication.suite.definition.load import DEFAULT_SUITE, load_suite, suite_of_scenarios
+from replication.suite.definition.schema import Suite
 from replication.suite.execute import Execution, SuiteProgress
-from replication.suite.fit import fit_suite
 from replication.suite.folder import locked, prepare_to_resume, space_for_report, write_reports
-from replication.suite.load import DEFAULT_SUITE, load_suite, suite_of_scenarios
-from replication.suite.planning import plan_cases
-from replication.suite.request import NODES, Request
+from replication.suite.planner.cases import NEEDLESS, Case
+from replication.suite.planner.section_filter import MAIN, find_sections, select_sections
+from replication.suite.planner.setup_variants import fit_suite
+from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.results import Results, start_results
-from replication.suite.schema import Suite
-from replication.suite.sections import MAIN, find_sections, select_sections
-from replication.suite.setup_file import read_setup_file, split_sources
+from replication.suite.user_setup.request import NODES, Request
+from replication.suite.user_setup.setup_file import read_setup_file, split_sources
+from replication.util.portability import is_linux, shell_join, sigterm_interrupts
 from replication.wording.notes import Note
 
 HAS_REAL_PROCESSES = is_linux()

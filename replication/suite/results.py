@@ -12,20 +12,20 @@ from msgspec import to_builtins
 from replication.analysis.findings import RunFindings, SideFindings, Verdict, indented_json
 from replication.errors import ConfigError, check_format
 from replication.plan.regions import assign_regions
-from replication.plan.stretch import stretch_notice
+from replication.plan.resolution.stretch import stretch_notice
 from replication.report.documents.series import Figure, Run, Series, needs_simulated_runs
-from replication.report.pages.hosts import is_driver_saturated
+from replication.report.notes.hosts import is_driver_saturated
 from replication.report.storage import run_directory
-from replication.suite.cases import NEEDLESS, Case
-from replication.suite.inputs import VERSION_INPUT, digest_inputs
-from replication.suite.overrides import unused_override_notes
-from replication.suite.references import Reference
-from replication.suite.repeated_isolations import isolates
-from replication.suite.request import Request
-from replication.suite.schema import Suite
-from replication.suite.setup import describe_setup
-from replication.suite.setup_file import SetupFile
-from replication.suite.setup_overrides import added_settings, replaced_settings
+from replication.suite.definition.references import Reference
+from replication.suite.definition.schema import Suite
+from replication.suite.definition.setup_facts import describe_setup
+from replication.suite.planner.cases import NEEDLESS, Case
+from replication.suite.planner.repeated_isolations import isolates
+from replication.suite.planner.resume_inputs import VERSION_INPUT, digest_inputs
+from replication.suite.planner.unused_overrides import unused_override_notes
+from replication.suite.user_setup.request import Request
+from replication.suite.user_setup.setup_file import SetupFile
+from replication.suite.user_setup.setup_overrides import added_settings, replaced_settings
 from replication.wording.notes import Note
 from replication.wording.phrases import pluralize
 

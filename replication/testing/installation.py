@@ -26,7 +26,7 @@ def python_environment() -> dict[str, str]:
 
     A backend of the user's may be anywhere on ``sys.path``, so the child searches the same folders.
     One in which the application has a module such as ``leader.py`` comes last. The child restores
-    the user's variables: see ``replication.module_path``, which this package cannot import.
+    the user's variables: see ``replication.util.module_path``, which this package cannot import.
     """
     folders = [*dict.fromkeys(os.path.abspath(path) for path in sys.path)]
     folders.sort(key=lambda folder: _shadows(Path(folder)))

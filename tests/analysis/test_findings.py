@@ -22,7 +22,7 @@ from replication.history.files import read_history, write_history
 from replication.plan.model import Expectation
 from replication.promises import Promises
 from replication.protocol import Family
-from replication.report.pages.verdicts import conclusion, describe_verdict
+from replication.report.labels.verdicts import conclusion, describe_verdict
 from tests.support import reports
 from tests.support.faulty.planted_histories import backward_read, lost_write, vanished_write
 from tests.support.histories import (

@@ -14,10 +14,10 @@ from replication.analysis.checks import CHECKS
 from replication.analysis.metrics.lookup import metric_value, metrics_row
 from replication.checker.findings import Verdict
 from replication.checker.view import View
-from replication.plan.parts import workload_update
+from replication.plan.resolution.plan_parts import workload_update
 from replication.plan.scenario import read_scenario
 from replication.plan.schema.tables import UpdateMethod, WorkloadSection
-from replication.plan.workload import WorkloadKind
+from replication.plan.workloads.operations import WorkloadKind
 from replication.protocol import Family
 from replication.simulation.execute import simulate
 

@@ -14,8 +14,8 @@ from replication.backends.registry import LIKE, load_backend
 from replication.cli import main
 from replication.history import History, Outcome
 from replication.plan.model import FaultKind
+from replication.plan.resolution.backend_settings import setting_names
 from replication.plan.scenario import Scenario, read_scenario
-from replication.plan.settings import setting_names
 from replication.plan.validation.model_coverage import (
     coverage_note,
     coverage_warning,

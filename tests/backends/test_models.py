@@ -6,7 +6,7 @@ import pytest
 from click.testing import CliRunner
 
 from replication.analysis.analyse import run_checks
-from replication.analysis.metrics.failover import failovers
+from replication.analysis.metrics.availability.failover import failovers
 from replication.backends.measured import OUTAGE, find_measurement
 from replication.backends.models import load_models
 from replication.backends.registry import load_backend

@@ -5,7 +5,7 @@ import pytest
 from replication.analysis.analyse import analyse
 from replication.batch.execute import Batch
 from replication.batch.runs import PlannedRun, load_scenario
-from replication.report.pages.sharing import describe_sharing
+from replication.report.notes.sharing import describe_sharing
 from tests.support.harness.imitated_drivers import imitate_drivers
 
 SHORT = ["expect=[]", "run.duration=200ms", "run.warmup=0s", "fault=[]", "workload.keys.count=2"]

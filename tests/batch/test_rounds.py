@@ -8,7 +8,7 @@ from replication.batch.capacity import UTILISATION_MAX, Resources, machine_capac
 from replication.batch.rounds import plan_rounds
 from replication.batch.runs import PlannedRun, load_scenario, target_sources
 from replication.batch.sides import sides_of
-from replication.portability import usable_cores
+from replication.util.portability import usable_cores
 
 CLOSED = 'workload.arrival={kind="closed"}'
 

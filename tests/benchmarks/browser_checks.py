@@ -13,7 +13,7 @@ import time
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from replication.lab.courses import find_lab
+from replication.lab.definition.courses import find_lab
 from tests.support.harness.lab_site import open_site
 from tests.support.labs import read_solution
 

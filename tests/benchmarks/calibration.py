@@ -18,7 +18,7 @@ from replication.batch.execute import Batch
 from replication.batch.runs import PlannedRun, load_scenario
 from replication.plan.metrics import find_metric
 from replication.report.documents.series import Series
-from replication.report.pages.differences import Difference, measure_difference
+from replication.report.sections.differences import Difference, measure_difference
 
 ADDED = 0.3
 ERROR_RATE_MAX = 0.1

@@ -19,7 +19,7 @@ from statistics import median
 from tempfile import TemporaryDirectory
 
 from replication import api
-from replication.analysis.metrics.failover import failovers
+from replication.analysis.metrics.availability.failover import failovers
 from replication.analysis.records.service import Failover
 from replication.checker.view import View
 from replication.plan.scenario import Scenario, make_plan

@@ -16,7 +16,7 @@ from statistics import median
 from tempfile import TemporaryDirectory
 
 from replication.batch.source_files import PROJECT_PACKAGES
-from replication.lab.courses import find_lab
+from replication.lab.definition.courses import find_lab
 from tests.benchmarks.command_times import export_commit
 from tests.support import labs
 from tests.support.paths import ROOT

@@ -17,8 +17,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from random import Random
 
-from replication.lab.catalogue import Lab, Task
-from replication.lab.courses import find_lab
+from replication.lab.definition.catalogue import Lab, Task
+from replication.lab.definition.courses import find_lab
 from tests.support import labs
 from tests.support.mutation import Mutant
 

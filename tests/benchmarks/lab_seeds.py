@@ -12,8 +12,8 @@ import argparse
 import sys
 from collections.abc import Iterator
 
-from replication.lab.catalogue import Lab, Task
-from replication.lab.courses import find_lab
+from replication.lab.definition.catalogue import Lab, Task
+from replication.lab.definition.courses import find_lab
 from tests.support import labs
 
 

@@ -21,9 +21,9 @@ import uvloop
 from replication.cluster.fork_servers import keeping_fork_servers
 from replication.cluster.processes import PlannedProcessSystem
 from replication.history import Outcome, Phase
-from replication.plan import workload
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
+from replication.plan.workloads import operations
 from replication.protocol import SECOND_NS, Family
 from replication.runner.execute import execute
 
@@ -129,14 +129,14 @@ async def idle(system, settings):
 @contextmanager
 def rate_dropping(after_ns, factor):
     """Multiply the rate of open arrivals by ``factor`` from ``after_ns`` on."""
-    due_times_ns = workload.due_times_ns
+    due_times_ns = operations.due_times_ns
 
     def stretched(arrival, clients, seed, client, duration_ns):
         unstretched_ns = after_ns + int((duration_ns - after_ns) * factor)
         for due_ns in due_times_ns(arrival, clients, seed, client, unstretched_ns):
             yield min(due_ns, after_ns) + int(max(0, due_ns - after_ns) / factor)
 
-    with patch.object(workload, "due_times_ns", stretched):
+    with patch.object(operations, "due_times_ns", stretched):
         yield
 
 

@@ -37,7 +37,7 @@ import numpy as np
 from leader import raft, sharded
 from leaderless import dynamo
 from replication import api
-from replication.analysis.metrics.latency import throughput_per_s
+from replication.analysis.metrics.availability.latency import throughput_per_s
 from replication.analysis.metrics.lookup import metric_value
 from replication.checker.view import View
 from replication.plan.hardware import ProcessorSettings

@@ -5,7 +5,7 @@ from math import inf
 
 import pytest
 
-from replication.plan.parts import default_to_slow_restart
+from replication.plan.resolution.plan_parts import default_to_slow_restart
 from tests.support.differential import (
     CYCLE,
     FAULT_LENGTH,

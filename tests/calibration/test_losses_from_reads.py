@@ -9,7 +9,7 @@ from replication.analysis.metrics.lookup import metric_value
 from replication.history import Outcome, Phase
 from replication.lab.legacy.metrics import LAST_FORMAT_BEFORE_VERSION_8, analyse_as_released
 from replication.plan.scenario import read_scenario
-from replication.report.pages.scope import scope_warnings
+from replication.report.notes.scope import scope_warnings
 from replication.report.storage.run_file import make_header
 from replication.simulation import simulate
 from tests.support import reports

@@ -6,7 +6,7 @@ import pytest
 from click.testing import CliRunner
 
 from replication.cli import main
-from replication.lab.sheets import render_guide
+from replication.lab.definition.sheets import render_guide
 
 
 @pytest.mark.parametrize("columns", [60, 80, 200])

@@ -15,13 +15,13 @@ from replication.cli import main
 from replication.cli.exit_codes import ExitCode
 from replication.cli.stored_runs import read_comparable_runs
 from replication.report.documents.model import Table
-from replication.report.pages.commands import reproduce_commands
+from replication.report.labels.commands import reproduce_commands
+from replication.report.labels.variants import columns_of
 from replication.report.pages.side_by_side import (
     SideBySide,
     stored_variants,
     without_repeated_sides,
 )
-from replication.report.pages.variants import columns_of
 from replication.wording.amounts import DASH
 from tests.support.paths import TESTS
 

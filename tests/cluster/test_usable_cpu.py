@@ -8,14 +8,14 @@ from pathlib import Path
 
 import pytest
 
-from replication import cgroups
 from replication.batch.workers import open_workers
 from replication.cluster import cpu_contention
 from replication.cluster.cores import can_keep_awake
 from replication.host.procfs import process_state
-from replication.portability import can_fork_to_another_core, usable_cores
 from replication.runner.load_steps import usage_between
 from replication.system import ResourceUsage
+from replication.util import cgroups
+from replication.util.portability import can_fork_to_another_core, usable_cores
 
 VERSION_2 = ("cpu.stat", "usage_usec {}000000\nuser_usec 1\n")
 VERSION_1 = ("cpuacct.usage", "{}000000000\n")

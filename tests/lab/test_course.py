@@ -14,14 +14,14 @@ import pytest
 from click.testing import CliRunner
 
 from replication.cli import main
-from replication.lab import checker
-from replication.lab.catalogue import Lab, Task, Twist
-from replication.lab.checker import PartResult, check_lab
-from replication.lab.courses import find_lab
-from replication.lab.diagnosis import ELECTION_HINT, PartFailure
+from replication.lab.checking import graded_parts
+from replication.lab.checking.diagnosis import ELECTION_HINT, PartFailure
+from replication.lab.checking.graded_parts import PartResult, check_lab
+from replication.lab.definition.catalogue import Lab, Task, Twist
+from replication.lab.definition.courses import find_lab
+from replication.lab.definition.sheets import render_guide
 from replication.lab.scripted import TRACE_PREFIX
-from replication.lab.sheets import render_guide
-from replication.lab.submission import OUT_OF_TIME
+from replication.lab.student_code.sandboxed_runs import OUT_OF_TIME
 from replication.plan.load import load_scenario
 from replication.plan.units import toml_value
 from tests.support.labs import (
@@ -79,7 +79,7 @@ def check_submission(
 def test_code_is_graded_with_fixed_cpu_costs_clients_and_links(lab: Lab) -> None:
     for part in (*lab.part, *(twist.part for twist in lab.twist)):
         if part.scenario or part.swarm:
-            tables = checker.scenario_tables(lab, part, "solution", 1)
+            tables = graded_parts.scenario_tables(lab, part, "solution", 1)
             assert tables["simulation"]["processor"]["turn"] == "100us", part.name
             assert tables["run"]["lab_format"] == 4, part.name
 
@@ -167,7 +167,9 @@ def test_failed_part_warns_of_a_preference_list_that_is_not_used(tmp_path: Path)
     lab, hook = LABS[7], "preference_list(self, key: str"
     text = apply_edits(lab.starter.read_text(), [(hook, f"{hook}, count: int")])
     [result, *_] = check_submission(lab, text, tmp_path, only=1)
-    assert "expected `def preference_list(self, key)`" in " ".join(checker.failure_reasons(result))
+    assert "expected `def preference_list(self, key)`" in " ".join(
+        graded_parts.failure_reasons(result)
+    )
 
 
 @pytest.mark.long
@@ -227,7 +229,7 @@ def test_script_finds_bugs_that_some_seeds_miss(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(checker, "run_simulation", lambda *_: simulated)
+    monkeypatch.setattr(graded_parts, "run_simulation", lambda *_: simulated)
     text = apply_edits(read_solution(known_bug.lab), known_bug.edits)
     result = check_submission(known_bug.lab, text, tmp_path, only=known_bug.part)[
         known_bug.part - 1

@@ -9,14 +9,14 @@ from google.protobuf.wrappers_pb2 import BytesValue
 from msgspec.structs import replace
 
 from replication.errors import NotLeader
-from replication.lab import checker
-from replication.lab.catalogue import COMMON_SEED, Lab, Task
-from replication.lab.courses import find_lab
+from replication.lab.checking import graded_parts
+from replication.lab.checking.explanation import explain_failure
+from replication.lab.checking.schedule_search import Search
 from replication.lab.crash_points import crash_points
-from replication.lab.explanation import explain_failure
-from replication.lab.scheduling.search import Search
-from replication.lab.sheets import render_sheet
-from replication.lab.submission import Source
+from replication.lab.definition.catalogue import COMMON_SEED, Lab, Task
+from replication.lab.definition.courses import find_lab
+from replication.lab.definition.sheets import render_sheet
+from replication.lab.student_code.sandboxed_runs import Source
 from replication.lab.system_model import RULES, Freedom, Model
 from replication.protocol import Persist, Put, Reply, Send
 from tests.support.labs import (
@@ -121,7 +121,7 @@ def test_each_freedom_has_a_rule_and_a_solution_that_depends_on_it() -> None:
 def explore(bug: KnownBug, assumes: set[str]):
     lab = replace(bug.lab, model=replace(bug.lab.model, assumes=tuple(assumes)))
     source = Source(lab.file, apply_edits(read_solution(lab), bug.edits))
-    return checker.run_schedules(lab, lab.part[-1], source, COMMON_SEED)
+    return graded_parts.run_schedules(lab, lab.part[-1], source, COMMON_SEED)
 
 
 @pytest.mark.long
@@ -182,10 +182,10 @@ def test_twist_that_asks_for_an_expiry_has_no_long_outages(name: str) -> None:
 def test_trace_shows_the_crash_or_the_outage(
     name: str, words: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(checker, "run_simulation", lambda *_: None)
+    monkeypatch.setattr(graded_parts, "run_simulation", lambda *_: None)
     bug = next(bug for bug in known_bugs() if bug.name == name)
     lab, text = bug.lab, apply_edits(read_solution(bug.lab), bug.edits)
     (tmp_path / lab.file).write_text(text)
-    result = checker.check_lab(lab, Task(lab.name), tmp_path, only=bug.part)[bug.part - 1]
+    result = graded_parts.check_lab(lab, Task(lab.name), tmp_path, only=bug.part)[bug.part - 1]
     _, trace = explain_failure(lab, result, Source(lab.file, text))
     assert any(words in row.words for row in trace.rows)

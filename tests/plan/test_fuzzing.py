@@ -18,7 +18,7 @@ from replication.plan.load import list_scenarios
 from replication.plan.scenario import read_scenario
 from replication.plan.schema.reference import all_reference_tables, scenario_keys
 from replication.plan.units import NANOSECONDS_PER_UNIT, toml_value
-from replication.plan.workload import WorkloadKind
+from replication.plan.workloads.operations import WorkloadKind
 from tests.support.parser_fuzzing import ODD_TOKENS, mutate_text, run_cases
 
 BACKENDS = ("raft", "primary_backup", "sharded", "multi_leader", "dynamo")

@@ -9,7 +9,7 @@ from click.testing import CliRunner
 from replication import api
 from replication.cli import main
 from replication.protocol import Family
-from replication.report.pages.recovery import exclusion_notes
+from replication.report.notes.recovery import exclusion_notes
 from replication.simulation.execute import simulate
 from replication.system import NO_MAJORITY_LEFT, not_serving_reason
 from replication.v1 import control_pb2, event_pb2

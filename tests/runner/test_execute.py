@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from replication.analysis.metrics.staleness import analyse_pbs
+from replication.analysis.metrics.data.staleness import analyse_pbs
 from replication.checker.verdicts import acknowledged_by_fault, inconclusive_reasons
 from replication.checker.view import View
 from replication.history import History, Outcome, Phase

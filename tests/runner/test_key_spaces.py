@@ -7,9 +7,9 @@ from replication.checker.findings import Verdict
 from replication.client import final_reads
 from replication.errors import ConfigError
 from replication.history import History, Operation, Phase
-from replication.plan.keys import KeyDistribution
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
+from replication.plan.workloads.keys import KeyDistribution
 from replication.protocol import Family
 from replication.simulation.execute import simulate
 from tests.support.notes import note_texts

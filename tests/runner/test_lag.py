@@ -9,7 +9,7 @@ import pytest
 
 from replication.analysis.analyse import analyse, judge
 from replication.analysis.metrics.lookup import metric_value
-from replication.analysis.metrics.replication_lag import replication_lag
+from replication.analysis.metrics.nodes.replication_lag import replication_lag
 from replication.analysis.records.data import ReplicationLag
 from replication.checker.findings import Verdict
 from replication.history import History, LagSamples, Operation, OperationKind, Outcome, Phase
@@ -19,7 +19,7 @@ from replication.plan.model import Expectation
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.report.documents.series import Series
-from replication.report.pages.impact_table import impact_rows
+from replication.report.sections.impact_table import impact_rows
 from replication.runner.lag import progress_key_stride, replication_lag_samples
 from replication.simulation.execute import simulate
 from tests.support.harness import short_runs

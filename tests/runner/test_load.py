@@ -14,10 +14,10 @@ from replication.cluster.links import ClientLinks
 from replication.errors import NotLeader, OperationError
 from replication.history import Operation, OperationKind, Outcome, Phase
 from replication.host.timers import TimerfdClock
-from replication.memory import gc_paused
 from replication.plan.model import LinkRule, PlannedClient, PlannedOperation, Route
 from replication.protocol import MILLISECOND_NS, Family, StorageResponse
 from replication.runner.load import LoadDriver, LoadWindow
+from replication.util.garbage_collection import gc_paused
 from replication.v1 import storage_pb2
 
 NODES = ("n1", "n2")

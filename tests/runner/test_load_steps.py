@@ -16,7 +16,7 @@ from replication.history import Outcome, Phase
 from replication.history.files import read_history, write_history
 from replication.plan.quantity import LowerBound
 from replication.protocol import Family
-from replication.report.pages.capacity import capacity_notes, suggest_bound_ns
+from replication.report.sections.capacity import capacity_notes, suggest_bound_ns
 from replication.runner.load import LoadDriver
 from replication.runner.load_steps import SteppedLoad
 from replication.simulation.execute import simulate

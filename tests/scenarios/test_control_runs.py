@@ -9,8 +9,8 @@ import pytest
 from replication.analysis.metrics.control import affected_metrics, headline_metrics
 from replication.analysis.metrics.lookup import metric_value
 from replication.plan.load import load_scenario
-from replication.report.pages import variants
-from replication.report.pages.caveats import is_client_bound
+from replication.report.labels import variants
+from replication.report.notes.caveats import is_client_bound
 from tests.support import reports
 from tests.support.harness.shipped_runs import WITH_FAULTS, simulate
 

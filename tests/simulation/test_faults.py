@@ -5,7 +5,6 @@ from dataclasses import replace
 import pytest
 
 from replication.history import FaultRecord, OperationKind, Outcome, Phase
-from replication.plan.keys import KeySpace
 from replication.plan.model import (
     ClockFault,
     DiskEffect,
@@ -14,7 +13,8 @@ from replication.plan.model import (
     PartitionShape,
     PlannedFault,
 )
-from replication.plan.workload import GeneratedWorkload, OpenArrival
+from replication.plan.workloads.keys import KeySpace
+from replication.plan.workloads.operations import GeneratedWorkload, OpenArrival
 from replication.protocol import Family
 from replication.simulation.execute import SimulationResult, simulate
 from tests.support.history_digests import fault

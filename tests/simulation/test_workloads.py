@@ -11,9 +11,9 @@ from replication.checker.findings import Verdict
 from replication.client.requests import parse_counter, split_elements
 from replication.fuzz.seeds import run_seed
 from replication.history import History, Operation, OperationKind, Outcome, Phase
-from replication.plan.keys import KeySpace
 from replication.plan.model import Update
-from replication.plan.workload import ClosedArrival, GeneratedWorkload
+from replication.plan.workloads.keys import KeySpace
+from replication.plan.workloads.operations import ClosedArrival, GeneratedWorkload
 from replication.protocol import Family
 from replication.simulation.execute import simulate
 from replication.values.versions import Versions

@@ -6,11 +6,16 @@ from replication.errors import ConfigError
 from replication.report.documents.model import plain_text
 from replication.report.documents.tables import ranges_table
 from replication.suite.claims import Outcome, judge_claim
-from replication.suite.load import load_suite
+from replication.suite.definition.load import load_suite
+from replication.suite.definition.schema import (
+    ClaimTable,
+    ConclusionTable,
+    CounterTable,
+    StatementTable,
+)
+from replication.suite.report.statements import conclusion_lines, true_statement
+from replication.suite.report.verdicts import claims_table, evidence_lines, judge_claims
 from replication.suite.results import read_results
-from replication.suite.schema import ClaimTable, ConclusionTable, CounterTable, StatementTable
-from replication.suite.text import conclusion_lines, true_statement
-from replication.suite.verdicts import claims_table, evidence_lines, judge_claims
 from tests.support.harness.small_suite import SCENARIO, findings_only, invoke
 
 SUITE = """

@@ -11,9 +11,9 @@ from replication.report.documents.model import plain_text
 from replication.report.documents.series import pair_runs
 from replication.suite.claims import Outcome, judge_claim
 from replication.suite.conditions import Truth, evaluate
-from replication.suite.schema import StatementTable
-from replication.suite.text import conclusion_lines, fill_text, true_statement
-from replication.suite.verdicts import evidence_lines, judge_claims, repeat_command
+from replication.suite.definition.schema import StatementTable
+from replication.suite.report.statements import conclusion_lines, fill_text, true_statement
+from replication.suite.report.verdicts import evidence_lines, judge_claims, repeat_command
 from tests.support.harness.made_results import made_results, made_runs
 
 TRUE, FALSE, OPEN, UNTESTED = Truth.TRUE, Truth.FALSE, Truth.INCONCLUSIVE, Truth.UNTESTED

@@ -15,9 +15,9 @@ from replication.cluster.driver_messages import Job
 from replication.cluster.together import Assignment, DriverProcess, execute_together
 from replication.plan.guarantees import effective_guarantees
 from replication.protocol import Family
+from replication.suite.definition.schema import StatementTable
+from replication.suite.report.statements import true_statement
 from replication.suite.results import read_results
-from replication.suite.schema import StatementTable
-from replication.suite.text import true_statement
 from tests.support.harness.small_suite import invoke
 
 

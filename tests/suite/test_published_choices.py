@@ -7,11 +7,11 @@ from random import Random
 import pytest
 
 from replication.report.documents.formats import TIMES_SIGN
-from replication.suite.charts import metrics_shown
-from replication.suite.references import parse_condition
-from replication.suite.request import Request
+from replication.suite.definition.references import parse_condition
+from replication.suite.planner.section_filter import select_sections
+from replication.suite.report.charts import metrics_shown
 from replication.suite.results import start_results
-from replication.suite.sections import select_sections
+from replication.suite.user_setup.request import Request
 from tests.support import published
 from tests.support.harness.suites import plan_suite, shipped_suite
 from tests.support.published_choices import CHOICES, choices_table, expected_range, format_figure

@@ -9,18 +9,18 @@ from replication.analysis.metrics.lookup import metric_value
 from replication.cli import suites
 from replication.plan.redundancy import redundancy
 from replication.report.documents.model import plain_text
-from replication.suite.cases import NEEDS_SEEDS
-from replication.suite.charts import plan_grid
 from replication.suite.claims import Outcome, claims_about_the_systems, judge_claim
-from replication.suite.overrides import unused_override_notes
-from replication.suite.planning import plan_cases
-from replication.suite.references import parse_condition, references_in
-from replication.suite.request import Request
+from replication.suite.definition.references import parse_condition, references_in
+from replication.suite.definition.schema import ChartTable
+from replication.suite.definition.setup_facts import describe_setup
+from replication.suite.planner.cases import NEEDS_SEEDS
+from replication.suite.planner.section_filter import cases_of_statement
+from replication.suite.planner.suite_plan import plan_cases
+from replication.suite.planner.unused_overrides import unused_override_notes
+from replication.suite.report.charts import plan_grid
+from replication.suite.report.text_grid import text_grid
 from replication.suite.results import start_results
-from replication.suite.schema import ChartTable
-from replication.suite.sections import cases_of_statement
-from replication.suite.setup import describe_setup
-from replication.suite.text_grid import text_grid
+from replication.suite.user_setup.request import Request
 from tests.support.harness.small_suite import invoke
 from tests.support.harness.suites import needed, part_of_suite, plan_suite, run_suite, shipped_suite
 from tests.support.notes import note_texts

@@ -1,7 +1,7 @@
 """Compiles ``protos/`` into the Python packages: ``uv run python tests/support/codegen.py``.
 
 The generated modules are committed, so running the project needs no compiler;
-``tests/test_codegen.py`` fails when they do not match the .proto files.
+``tests/repository/test_codegen.py`` fails when they do not match the .proto files.
 """
 
 import sys

@@ -2,9 +2,9 @@
 
 from collections.abc import Iterator
 
-from replication.lab.catalogue import Lab
-from replication.lab.courses import all_labs
-from replication.lab.sheets import render_lab_format, render_sheet, render_teaching
+from replication.lab.definition.catalogue import Lab
+from replication.lab.definition.courses import all_labs
+from replication.lab.definition.sheets import render_lab_format, render_sheet, render_teaching
 from tests.support.pages import DOCS
 
 TEACHING = DOCS / "teaching"
@@ -15,8 +15,11 @@ FORMAT_PAGE = "the-format-of-a-lab.md"
 def lab_pages() -> dict[str, str]:
     """Return the lecturer's pages and each lab's instructions, by their paths in ``TEACHING``."""
     pages = {
-        "labs-for-lecturers.md": ("replication/lab/guide.md", render_teaching(FORMAT_PAGE)),
-        FORMAT_PAGE: ("replication/lab/format.md", render_lab_format()),
+        "labs-for-lecturers.md": (
+            "replication/lab/definition/guide.md",
+            render_teaching(FORMAT_PAGE),
+        ),
+        FORMAT_PAGE: ("replication/lab/definition/format.md", render_lab_format()),
     }
     for lab in all_labs():
         source = f"replication/lab/course/{lab.name}"

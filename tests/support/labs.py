@@ -10,14 +10,19 @@ from importlib import import_module
 from pathlib import Path
 from shutil import copytree
 
-from replication.lab import checker, sandbox
-from replication.lab.answers import read_answer
-from replication.lab.catalogue import COMMON_SEED, Lab, Task
-from replication.lab.courses import all_labs
-from replication.lab.diagnosis import PartFailure
-from replication.lab.experiments import accepted_commands, analyse_side, with_scenario_path
-from replication.lab.fork_server import PRELOADED
-from replication.lab.submission import Source
+from replication.lab.checking import graded_parts
+from replication.lab.checking.diagnosis import PartFailure
+from replication.lab.definition.catalogue import COMMON_SEED, Lab, Task
+from replication.lab.definition.courses import all_labs
+from replication.lab.questions.answers import read_answer
+from replication.lab.questions.experiments import (
+    accepted_commands,
+    analyse_side,
+    with_scenario_path,
+)
+from replication.lab.student_code import sandbox
+from replication.lab.student_code.fork_server import PRELOADED
+from replication.lab.student_code.sandboxed_runs import Source
 from tests.support.mutation import Mutant, make_mutants
 from tests.support.paths import TESTS
 
@@ -98,12 +103,14 @@ def failures(
     checks = []
     for number, part in enumerate(task.parts(lab), 1):
         if part.script:
-            checks.append(("script", partial(checker.run_script, lab, part, source)))
+            checks.append(("script", partial(graded_parts.run_script, lab, part, source)))
         if part.schedules:
-            run = partial(checker.run_schedules, lab, part, source, schedule_seed)
+            run = partial(graded_parts.run_schedules, lab, part, source, schedule_seed)
             checks.append(("schedules", run))
         for seed in task.seeds(number, part) if part.scenario or part.swarm else ():
-            checks.append(("simulation", partial(checker.run_simulation, lab, part, source, seed)))
+            checks.append(
+                ("simulation", partial(graded_parts.run_simulation, lab, part, source, seed))
+            )
     for wanted in kinds:
         for kind, check in checks:
             if kind == wanted and (failure := check()) is not None:

@@ -22,15 +22,15 @@ LINUX_ONLY = [
     "tests/leader/databases/test_postgresql.py",
     "tests/runner/test_faults.py",
     "tests/simulation/test_triggers.py",
-    "tests/suite/test_compose.py",
+    "tests/suite/report/test_compose.py",
     "tests/suite/test_databases.py",
     "tests/suite/test_execute.py",
     "tests/suite/test_shipped.py",
-    "tests/test_docs.py",
-    "tests/test_earlier_releases.py",
-    "tests/test_limits.py",
-    "tests/test_tasks.py",
-    "tests/test_testing.py",
+    "tests/manual/test_pages.py",
+    "tests/releases/test_earlier_releases.py",
+    "tests/manual/test_limits.py",
+    "tests/util/test_tasks.py",
+    "tests/testing/test_testing.py",
 ]
 
 

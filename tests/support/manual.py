@@ -1,7 +1,7 @@
 """Writes the generated parts of ``docs/``: ``uv run python tests/support/manual.py``.
 
 A part lies between ``<!-- generated: NAME -->`` and ``<!-- end -->``, and NAME is a key of
-``PARTS``. ``tests/test_docs.py`` fails when a part is out of date. It also writes
+``PARTS``. ``tests/manual/test_pages.py`` fails when a part is out of date. It also writes
 ``scenarios/README.md``, which ``replication settings --format md`` prints, the lab pages, and
 ``replication/backends/measured.json``, the figures that ``decide`` takes from the database results.
 
@@ -408,12 +408,12 @@ def field_comments(
 
 
 def format_rows() -> Iterator[str]:
-    from replication import ownership
     from replication.addons.record import runs as record_runs
     from replication.history import files
-    from replication.lab import catalogue, courses
+    from replication.lab.definition import catalogue, courses
     from replication.plan import plan
     from replication.suite import results
+    from replication.util import ownership
 
     rows = {
         "`history.jsonl`, `events.jsonl`": files.FORMAT,

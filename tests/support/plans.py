@@ -4,7 +4,6 @@ from typing import Any
 
 from replication.backends.registry import backend_path, load_backend
 from replication.history import OperationKind
-from replication.plan.keys import KeySpace
 from replication.plan.model import (
     BackendChoice,
     PlannedClient,
@@ -13,7 +12,13 @@ from replication.plan.model import (
     Timing,
 )
 from replication.plan.plan import Plan
-from replication.plan.workload import ClosedArrival, GeneratedWorkload, OpenArrival, Workload
+from replication.plan.workloads.keys import KeySpace
+from replication.plan.workloads.operations import (
+    ClosedArrival,
+    GeneratedWorkload,
+    OpenArrival,
+    Workload,
+)
 from replication.protocol import Family
 
 SECOND_NS = 1_000_000_000

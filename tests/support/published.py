@@ -29,13 +29,13 @@ from replication.analysis.metrics.lookup import find_worst_run
 from replication.report.documents.model import Paragraph, plain_text
 from replication.report.documents.series import base_metric, estimate_metric, estimate_worst
 from replication.report.documents.terminal import print_blocks
-from replication.suite.charts import metrics_shown, plan_grid
 from replication.suite.claims import Outcome, judge_claim
+from replication.suite.definition.references import Reference, parse_reference, references_in
 from replication.suite.execute import BUSY_WARNING
-from replication.suite.references import Reference, parse_reference, references_in
+from replication.suite.report.charts import metrics_shown, plan_grid
+from replication.suite.report.statements import conclusion_lines
+from replication.suite.report.text_grid import text_grid
 from replication.suite.results import read_results
-from replication.suite.text import conclusion_lines
-from replication.suite.text_grid import text_grid
 from tests.support.harness.suites import shipped_suite
 from tests.support.page_outputs import execute
 from tests.support.pages import table

@@ -16,7 +16,7 @@ from replication.plan.metrics import Unit, metric_unit, unit_ns
 from replication.plan.quantity import Quantity
 from replication.report.documents.formats import TIMES_SIGN
 from replication.report.documents.series import RATIO
-from replication.suite.references import Reference, parse_condition, parse_reference
+from replication.suite.definition.references import Reference, parse_condition, parse_reference
 from replication.wording.amounts import MILLISECOND_NS
 from tests.support.pages import table
 

@@ -9,7 +9,7 @@ from replication.checker.findings import Witness
 from replication.checker.linearizability import keys as linearizability
 from replication.checker.view import View
 from replication.history import History
-from replication.lab.diagnosis import (
+from replication.lab.checking.diagnosis import (
     DEPOSED_HINT,
     MISSING_WRITE_HINT,
     REFUSED_WRITE_HINT,

@@ -10,10 +10,10 @@ from click.testing import CliRunner
 from replication import api
 from replication.cli import main
 from replication.history.steps import Arrow, Row, Trace
-from replication.lab.catalogue import Task
-from replication.lab.checker import check_lab, read_source
-from replication.lab.explanation import explain_failure, write_failure_report
-from replication.lab.failure_time import find_failure_point
+from replication.lab.checking.explanation import explain_failure, write_failure_report
+from replication.lab.checking.failure_time import find_failure_point
+from replication.lab.checking.graded_parts import check_lab, read_source
+from replication.lab.definition.catalogue import Task
 from replication.report.charts.trace import trace_page
 from replication.report.storage.run_directory import read_trace
 from tests.support.labs import KnownBug, apply_edits, known_bugs, read_solution

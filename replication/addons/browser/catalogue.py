@@ -11,14 +11,14 @@ from replication.addons.browser.requests import SCENARIO, describe_task
 from replication.addons.live.library import BUILT_IN_BACKENDS, InstalledScenarios
 from replication.backends.registry import LIKE
 from replication.errors import ConfigError
-from replication.lab.catalogue import FORMAT, Lab, Task, apply_twist
-from replication.lab.courses import Course
-from replication.lab.handout import COURSE_ZIP
-from replication.lab.sheets import render_sheet
-from replication.lab.unpacking import FILE_BYTES_MAX
+from replication.lab.definition.catalogue import FORMAT, Lab, Task, apply_twist
+from replication.lab.definition.courses import Course
+from replication.lab.definition.handout import COURSE_ZIP
+from replication.lab.definition.sheets import render_sheet
+from replication.lab.grading.unpacking import FILE_BYTES_MAX
 from replication.plan.files import read_text, read_toml
 from replication.plan.load import find_scenario, list_scenarios, new_scenario
-from replication.plan.model_settings import system_name
+from replication.plan.resolution.model_settings import system_name
 from replication.protocol import Family
 from replication.version import describe_version
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import msgspec
 
-from replication.ownership import is_real_file
+from replication.util.ownership import is_real_file
 
 PARTS = Path(__file__).with_name("earlier_sites.toml")
 _SEARCH_INDEX = "searchindex.js"

@@ -5,9 +5,9 @@ from contextlib import suppress
 from pathlib import Path
 
 from replication.errors import ConfigError
-from replication.lab.catalogue import ANSWERS, LOCK, Lab, Task, find_task
-from replication.lab.courses import all_labs, built_in_course
-from replication.lab.unpacking import unpack
+from replication.lab.definition.catalogue import ANSWERS, LOCK, Lab, Task, find_task
+from replication.lab.definition.courses import all_labs, built_in_course
+from replication.lab.grading.unpacking import unpack
 from replication.plan.files import read_text
 
 _ANSWER_NAME = re.compile(r"^\s*([\w-]+)\s*=", re.MULTILINE)

@@ -13,7 +13,7 @@ from tempfile import TemporaryDirectory
 import msgspec
 
 from replication.errors import ConfigError
-from replication.portability import replace_file
+from replication.util.portability import replace_file
 
 PINS = Path(__file__).with_name("packages.toml")
 ERROR_LINES = 5

@@ -21,12 +21,12 @@ from replication.addons.browser.links import SiteScenarios, require_no_code
 from replication.addons.live.engine import Engine
 from replication.errors import ConfigError, ReplicationError
 from replication.plan.files import read_toml
-from replication.portability import LATEST, linked_folder
-from replication.tasks import running_loop_suspended
+from replication.util.portability import LATEST, linked_folder
+from replication.util.tasks import running_loop_suspended
 
 if TYPE_CHECKING:
-    from replication.lab.catalogue import Lab, Task
-    from replication.lab.checker import PartResult
+    from replication.lab.checking.graded_parts import PartResult
+    from replication.lab.definition.catalogue import Lab, Task
 
 # A site adds the lecturer's scenario files here, and a list of the backends that came with them.
 SITE_FOLDER = Path(__file__).with_name("course")
@@ -77,17 +77,17 @@ class Requests:
 
     def assignment(self, work: Work) -> Response:
         """Return what depends on the student: the seed, the twist and the parts of a lab."""
-        import replication.lab.explanation  # noqa: F401  # so that the first check need not wait
-        from replication.lab.catalogue import Task
-        from replication.lab.courses import find_lab
+        import replication.lab.checking.explanation  # noqa: F401  # so that the first check need not wait
+        from replication.lab.definition.catalogue import Task
+        from replication.lab.definition.courses import find_lab
 
         task = Task(work["lab"], work["student"], work["course"])
         return describe_task(find_lab(task.lab), task)
 
     def check(self, work: Work) -> Response:
         """Do what ``lab check`` does; return the result of each part, and the reports."""
-        from replication.lab.checker import check_lab, read_source
-        from replication.lab.explanation import explain_failure, write_failure_report
+        from replication.lab.checking.explanation import explain_failure, write_failure_report
+        from replication.lab.checking.graded_parts import check_lab, read_source
 
         def show(results: "Sequence[PartResult]") -> None:
             self._on_progress(json.dumps([*map(_describe_result, results)]))
@@ -106,7 +106,7 @@ class Requests:
     def open_file(self, lab: str, name: str, content: str) -> Response:
         """Return the files of ``lab`` and the assignment in a file, whose bytes are in Base64."""
         from replication.addons.browser.opening import read_work
-        from replication.lab.courses import find_lab
+        from replication.lab.definition.courses import find_lab
 
         self._enter_new_folder()
         path = Path("opened", Path(name).name)
@@ -143,7 +143,7 @@ class Requests:
     def watch_failure(self, work: Work, number: int, seed: int) -> Response:
         """Let the live page replay the failure of a part, as ``lab watch`` does."""
         from replication.addons.live.failure_replay import load_failure
-        from replication.lab.checker import check_lab
+        from replication.lab.checking.graded_parts import check_lab
 
         lab, task = self._start_lab(work)
         result = check_lab(lab, task, Path(), only=number, seed=seed)[number - 1]
@@ -178,8 +178,8 @@ class Requests:
 
     def _start_lab(self, work: Work) -> "tuple[Lab, Task]":
         """Do what ``lab start`` does, and replace the starter files with the student's."""
-        from replication.lab.catalogue import read_task
-        from replication.lab.courses import find_lab
+        from replication.lab.definition.catalogue import read_task
+        from replication.lab.definition.courses import find_lab
 
         self._enter_new_folder()
         options = f"--student={work['student']}", f"--course={work['course']}"
@@ -205,7 +205,7 @@ def describe_task(lab: "Lab", task: "Task") -> Response:
 
 
 def _describe_result(result: "PartResult") -> Response:
-    from replication.lab.checker import failure_reasons
+    from replication.lab.checking.graded_parts import failure_reasons
 
     failure, part = result.failure, result.part
     has_run = failure is not None and failure.history is not None and result.seed is not None
@@ -229,8 +229,8 @@ def _write_text(name: str, text: str) -> None:
 
 def _load_protocol(name: str) -> str:
     """Import the student's file and return the name of its backend, or raise ConfigError."""
-    from replication.lab.checker import read_source
-    from replication.lab.submission import describe_error, load_submission
+    from replication.lab.checking.graded_parts import read_source
+    from replication.lab.student_code.sandboxed_runs import describe_error, load_submission
 
     source, errors = read_source(Path(name))
     if errors:

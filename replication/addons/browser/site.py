@@ -21,8 +21,8 @@ from replication.addons.live.library import FREE_PLAY_SCENARIO, InstalledScenari
 from replication.addons.live.server import PAGE as LIVE_PAGE
 from replication.addons.live.server import url_fragment
 from replication.backends.registry import LIKE, installed_backends
-from replication.lab.courses import BUILT_IN, Course
-from replication.lab.handout import COURSE_ZIP, course_files, course_zip
+from replication.lab.definition.courses import BUILT_IN, Course
+from replication.lab.definition.handout import COURSE_ZIP, course_files, course_zip
 from replication.plan.load import find_scenario, is_shipped, shipped_files, split_variant
 from replication.version import COMMIT_FILE, VERSION, installed_commit
 
@@ -38,7 +38,7 @@ _UNUSED_FILES = (
     r"/(__pycache__|tests)/|\.(pyi|pxd|h|c|a)$|-linux-gnu\.so$|/RECORD$",
     r"^(numpy/(f2py|fft|polynomial|testing)|pydantic/v1|replication/testing)/",
     r"^replication/addons/((?!browser/|cli/|live/|__init__)|\w+/page/)",
-    r"^replication/lab/(course/|new_course/|guide.md|format.md)",
+    r"^replication/lab/(course/|new_course/|definition/(guide|format).md)",
     _DATABASES.pattern,
 )
 _UNUSED = re.compile("|".join(_UNUSED_FILES))

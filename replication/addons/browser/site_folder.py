@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from replication.addons.browser.earlier_sites import earlier_names
-from replication.ownership import OutputFolder, is_real_file, walk
+from replication.util.ownership import OutputFolder, is_real_file, walk
 
 INDEX = "index.html"
 

@@ -15,7 +15,7 @@ from click.core import ParameterSource
 
 from replication.cli.options import format_option, runs_option
 from replication.errors import ConfigError
-from replication.portability import require_linux
+from replication.util.portability import require_linux
 from replication.wording.phrases import pluralize
 
 if TYPE_CHECKING:
@@ -309,9 +309,9 @@ def _resolve_nodes_and_settings(
     from replication.addons.service.state import SPEC_FILE, read_spec
     from replication.host.config import build_settings
     from replication.plan.load import apply_overrides
-    from replication.plan.priority import check_priority
-    from replication.plan.settings import read_settings, setting_names
-    from replication.plan.validation.problems import Problems
+    from replication.plan.problems import Problems
+    from replication.plan.resolution.backend_settings import read_settings, setting_names
+    from replication.plan.resolution.priority import check_priority
 
     stored = read_spec(folder) if (folder / SPEC_FILE).exists() else None
     if stored is not None and stored.backend.path != path:

@@ -12,8 +12,8 @@ import click
 
 from replication.cli.browser import open_if_requested, open_option
 from replication.cli.options import SEED_MAX, runs_option, workers_option
-from replication.ownership import OutputFolder, contains, writable_path
-from replication.portability import is_terminal, require_linux
+from replication.util.ownership import OutputFolder, contains, writable_path
+from replication.util.portability import is_terminal, require_linux
 
 ANSWERS_FILE = "needs.toml"  # in the folder of the runs
 _ANSWERS_HEADING = "The answers to replication decide"

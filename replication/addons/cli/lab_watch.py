@@ -9,8 +9,8 @@ from replication.cli.lab_teaching import course_option
 from replication.errors import ConfigError
 
 if TYPE_CHECKING:
-    from replication.lab.catalogue import Lab, Task
-    from replication.lab.checker import PartResult
+    from replication.lab.checking.graded_parts import PartResult
+    from replication.lab.definition.catalogue import Lab, Task
 
 
 @click.command("watch")
@@ -42,8 +42,8 @@ def watch_command(
     from replication.addons.cli.live import serve_page
     from replication.addons.live.failure_replay import load_failure
     from replication.addons.live.server import Server
-    from replication.lab.catalogue import read_task
-    from replication.lab.courses import course_of_student, open_course
+    from replication.lab.definition.catalogue import read_task
+    from replication.lab.definition.courses import course_of_student, open_course
 
     task = read_task(folder)
     chosen = course_of_student(folder, task) if course is None else open_course(course)
@@ -59,7 +59,7 @@ def _first_failed_part(
     lab: "Lab", task: "Task", folder: Path, part: int | None, seed: int | None
 ) -> "PartResult":
     """Return the result of the first simulated part that fails; raise ConfigError if none does."""
-    from replication.lab.checker import check_lab
+    from replication.lab.checking.graded_parts import check_lab
 
     parts = dict(enumerate(task.parts(lab), 1))
     if part is not None and part not in parts:

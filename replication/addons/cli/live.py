@@ -13,8 +13,8 @@ from replication.addons.cli.publish import SERVING_ADVICE, notify, pyodide_optio
 from replication.cli.arguments import CommandOptions, resolve_arguments, single_scenario
 from replication.cli.options import runs_option
 from replication.errors import ConfigError
-from replication.portability import is_linux, require_linux, require_open_files, shell_quote
 from replication.protocol import Family
+from replication.util.portability import is_linux, require_linux, require_open_files, shell_quote
 
 if TYPE_CHECKING:
     from replication.addons.live.engine import AnySession

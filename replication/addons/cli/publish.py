@@ -11,10 +11,10 @@ import click
 from replication.cli.browser import open_if_requested, open_option
 from replication.cli.lab_teaching import course_option
 from replication.errors import ConfigError
-from replication.portability import shell_quote
+from replication.util.portability import shell_quote
 
 if TYPE_CHECKING:
-    from replication.lab.courses import Course
+    from replication.lab.definition.courses import Course
 
 SERVING_ADVICE = "Put the folder on any web server, or try it: python3 -m http.server -d {}"
 notify = partial(click.echo, err=True)
@@ -148,8 +148,8 @@ def _choose_labs(folder_or_code: str | None, names: tuple[str, ...]) -> "Course"
     """Return the course with only the labs that are named, if any are."""
     from msgspec.structs import replace
 
-    from replication.lab.courses import open_course
-    from replication.lab.handout import starter_warnings
+    from replication.lab.definition.courses import open_course
+    from replication.lab.definition.handout import starter_warnings
 
     course = open_course(folder_or_code)
     labs = {lab.name: lab for lab in map(course.find, names)}
@@ -161,7 +161,7 @@ def _choose_labs(folder_or_code: str | None, names: tuple[str, ...]) -> "Course"
 
 def _publish_zip(folder: Path, course: "Course") -> None:
     from replication.addons.browser.site_folder import install_site
-    from replication.lab.handout import COURSE_ZIP, course_zip
+    from replication.lab.definition.handout import COURSE_ZIP, course_zip
 
     if course.is_built_in:
         raise ConfigError(["--no-browser needs --course FOLDER; every installation has our labs"])

@@ -9,7 +9,7 @@ import click
 
 from replication.cli.options import parse_system_names
 from replication.errors import ConfigError
-from replication.plan.validation.problems import did_you_mean
+from replication.plan.problems import did_you_mean
 
 if TYPE_CHECKING:
     from replication.addons.record.databases import Database

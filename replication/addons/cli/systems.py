@@ -10,7 +10,7 @@ import click
 from replication.backends.packages import LIBRARIES, installer
 from replication.cli.options import parse_system_names
 from replication.errors import ConfigError
-from replication.portability import is_linux, require_linux
+from replication.util.portability import is_linux, require_linux
 
 if TYPE_CHECKING:
     from rich.console import Console

@@ -43,7 +43,7 @@ from replication.analysis.metrics.lookup import format_metric
 from replication.plan.quantity import upper_limit
 from replication.plan.regions import ROUND_TRIP_SOURCE
 from replication.report.documents.model import plain_text
-from replication.report.pages.rows import median_and_range
+from replication.report.labels.table_rows import median_and_range
 from replication.wording.amounts import format_bytes, format_exact_ms, format_percentage
 from replication.wording.phrases import join_names, pluralize
 

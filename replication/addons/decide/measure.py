@@ -32,12 +32,12 @@ from replication.batch.execute import Batch, Simulation
 from replication.batch.runs import PlannedRun, load_scenario
 from replication.batch.workers import Workers, WorkerSpec, open_workers
 from replication.compat import with_old_keywords
-from replication.ownership import OutputFolder
 from replication.plan.units import to_toml
-from replication.portability import shell_join
 from replication.report.storage import run_directory
 from replication.report.storage.jobs import using_run
 from replication.report.storage.run_file import write_json
+from replication.util.ownership import OutputFolder
+from replication.util.portability import shell_join
 
 
 @with_old_keywords

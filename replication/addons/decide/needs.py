@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from replication.plan.files import read_toml
-from replication.plan.region_names import complete_round_trips
+from replication.plan.problems import Problems
 from replication.plan.regions import (
     REGION_ALIASES,
     REGIONS_MAX,
@@ -19,11 +19,11 @@ from replication.plan.regions import (
     merge_round_trips,
     region_pairs_without_round_trip,
 )
+from replication.plan.resolution.backend_settings import parse_settings
+from replication.plan.resolution.region_names import complete_round_trips
 from replication.plan.schema.reference import ReferenceKey, ReferenceTable, setting_keys
 from replication.plan.schema.tables import NODES_MAX
-from replication.plan.settings import parse_settings
 from replication.plan.units import NUMBER, parse_duration_ns, parse_number
-from replication.plan.validation.problems import Problems
 from replication.protocol import MILLISECOND_NS, VALUE_BYTES_MAX, setting
 
 ROUND_TRIP_MS_MAX = 2_000  # the duration of every trial grows with the longest round trip

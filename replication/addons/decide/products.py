@@ -12,7 +12,7 @@ from replication.addons.decide.candidates import Candidate, node_names, read_quo
 from replication.addons.decide.needs import Needs
 from replication.backends.measured import OUTAGE, find_measurement
 from replication.backends.registry import load_backend
-from replication.portability import shell_join
+from replication.util.portability import shell_join
 from replication.wording.amounts import format_bytes
 
 FILE = Path(__file__).with_suffix(".toml")

@@ -20,12 +20,12 @@ from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.metrics.lookup import metric_value, path_segment
 from replication.backends.registry import load_backend
 from replication.compat import with_old_members
-from replication.plan.parts import ANSWERS_PER_TIMEOUT
+from replication.plan.problems import Problems
 from replication.plan.regions import ROUND_TRIPS_PER_OPERATION_MAX
+from replication.plan.resolution.backend_settings import parse_settings
+from replication.plan.resolution.plan_parts import ANSWERS_PER_TIMEOUT
 from replication.plan.scenario import read_scenario
 from replication.plan.schema.tables import KEYS_MAX
-from replication.plan.settings import parse_settings
-from replication.plan.validation.problems import Problems
 from replication.promises import Promises
 from replication.protocol import MILLISECOND_NS
 from replication.report.documents.series import Series

@@ -14,7 +14,7 @@ from typing import Any
 from replication.addons.engines.sandbox.environment import clean_environment
 from replication.cluster.cpu_contention import process_tree
 from replication.cluster.process import process_state
-from replication.tasks import await_to_completion
+from replication.util.tasks import await_to_completion
 
 POLL_S = 0.001
 

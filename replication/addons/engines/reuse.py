@@ -7,7 +7,7 @@ from replication.addons.engines.system import PREFIX, DatabaseCluster
 from replication.cluster.cpu_contention import CpuContentionMonitor
 from replication.host.timers import TimerfdClock
 from replication.plan.plan import Plan
-from replication.plan.workload import named_rng
+from replication.plan.workloads.operations import named_rng
 from replication.protocol import Family
 from replication.system import SystemObservations
 

@@ -13,8 +13,8 @@ from replication.addons.engines.transaction import TransferMode
 from replication.backends.registry import load_backend
 from replication.cluster import driver
 from replication.plan.plan import Plan
-from replication.plan.transfers import TransferWorkload
-from replication.plan.workload import named_rng
+from replication.plan.workloads.operations import named_rng
+from replication.plan.workloads.transfers import TransferWorkload
 from replication.protocol import Family
 from replication.system import System
 

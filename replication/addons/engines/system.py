@@ -60,7 +60,7 @@ from replication.system import (
     SystemObservations,
     not_serving_reason,
 )
-from replication.tasks import await_to_completion, gather_or_cancel, gather_to_completion
+from replication.util.tasks import await_to_completion, gather_or_cancel, gather_to_completion
 from replication.v1 import control_pb2, event_pb2
 
 _UNSUPPORTED_MESSAGE = "this operation is not supported on a real database"

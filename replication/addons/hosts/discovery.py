@@ -8,8 +8,8 @@ from replication.backends.registry import load_backend
 from replication.batch.dask_cluster import dask_client, list_workers, run_on_workers
 from replication.errors import ConfigError
 from replication.plan.plan import Plan
-from replication.portability import require_linux
 from replication.protocol import Family
+from replication.util.portability import require_linux
 
 
 def require_built_in(backends: Iterable[str]) -> None:

@@ -13,7 +13,7 @@ from replication.cluster.processes import ProcessSystem, planned_spec
 from replication.plan.plan import Plan
 from replication.protocol import Family, NodeId
 from replication.system import NodeFailed, SystemObservations
-from replication.tasks import gather_to_completion
+from replication.util.tasks import gather_to_completion
 
 
 class HostsSystem(ProcessSystem):

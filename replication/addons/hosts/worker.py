@@ -31,9 +31,9 @@ from replication.host.config import (
     split_address,
 )
 from replication.host.timers import read_clocks
-from replication.portability import require_open_files, usable_cores
 from replication.protocol import NodeId
 from replication.system import NodeFailed
+from replication.util.portability import require_open_files, usable_cores
 
 OPERATION = "replication_nodes"  # the name of the worker's handler
 LEASE_S = 10.0

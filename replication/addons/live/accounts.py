@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
 from replication.history import Operation, Outcome
-from replication.plan.transfers import OPENING_BALANCE, TransferWorkload, account_balance
+from replication.plan.workloads.transfers import OPENING_BALANCE, TransferWorkload, account_balance
 from replication.protocol import RequestBody
 from replication.v1 import storage_pb2
 

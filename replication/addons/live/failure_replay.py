@@ -24,11 +24,11 @@ from replication.addons.live.observations import (
 from replication.addons.live.simulation import SLICE_NS, SimulatedSession, TimedCommand
 from replication.errors import ConfigError
 from replication.history.steps import Row, Trace
-from replication.lab.catalogue import Lab
-from replication.lab.checker import PartResult, read_source
-from replication.lab.explanation import explain_failure
-from replication.lab.failure_time import find_failure_point
-from replication.lab.submission import load_submission
+from replication.lab.checking.explanation import explain_failure
+from replication.lab.checking.failure_time import find_failure_point
+from replication.lab.checking.graded_parts import PartResult, read_source
+from replication.lab.definition.catalogue import Lab
+from replication.lab.student_code.sandboxed_runs import load_submission
 from replication.plan.plan import Plan
 from replication.plan.scenario import make_plan, read_scenario
 from replication.protocol import MILLISECOND_NS, Core, Family

@@ -10,7 +10,7 @@ blind put may also be replaced by one that did not end before it began. A read-m
 whatever the design: that is a **lost update**.
 
 A **stale read** misses a write that was acknowledged before the read began, and that is newer than
-every version it returned (``analysis.metrics.staleness``).
+every version it returned (``analysis.metrics.data.staleness``).
 """
 
 from collections import deque
@@ -21,7 +21,7 @@ from replication.history import NodeEvent, Operation, OperationKind, Outcome
 from replication.history.record import effective_end_ns
 from replication.plan.model import Update
 from replication.plan.plan import Plan
-from replication.plan.workload import GeneratedWorkload
+from replication.plan.workloads.operations import GeneratedWorkload
 from replication.promises import Promises
 from replication.protocol import NodeId
 

@@ -47,11 +47,11 @@ from replication.host.timers import TimerfdClock
 from replication.plan.fault_kinds import fault_spec
 from replication.plan.model import PlannedOperation
 from replication.plan.plan import Plan
-from replication.plan.workload import GeneratedWorkload, OpenArrival, Spacing
+from replication.plan.workloads.operations import GeneratedWorkload, OpenArrival, Spacing
 from replication.protocol import Family, NodeId, request_keys
 from replication.runner.load import LoadDriver, LoadWindow, workload_sessions
 from replication.system import Connection, NoAnswer
-from replication.tasks import gather_to_completion
+from replication.util.tasks import gather_to_completion
 from replication.v1 import storage_pb2
 
 POLL_INTERVAL_NS = 100_000_000  # interval between polls of the nodes

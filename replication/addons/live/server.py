@@ -18,7 +18,7 @@ from urllib.parse import parse_qs, urlencode, urlsplit
 
 from replication.addons.live.engine import AnySession, Engine
 from replication.addons.live.library import InstalledScenarios
-from replication.portability import can_reuse_address, is_connection_from_same_user
+from replication.util.portability import can_reuse_address, is_connection_from_same_user
 
 if TYPE_CHECKING:
     from replication.addons.live.failure_replay import Failure

@@ -12,7 +12,6 @@ from replication.history import OperationKind
 from replication.plan.fault_kinds import fault_spec
 from replication.plan.faults import ALL_TARGETS
 from replication.plan.hardware import ExponentialDelay
-from replication.plan.keys import KeyDistribution, KeySpace
 from replication.plan.model import (
     ClockFault,
     FaultKind,
@@ -23,8 +22,14 @@ from replication.plan.model import (
     Update,
 )
 from replication.plan.plan import Plan
-from replication.plan.transfers import TransferWorkload
-from replication.plan.workload import ExplicitWorkload, GeneratedWorkload, OpenArrival, Spacing
+from replication.plan.workloads.keys import KeyDistribution, KeySpace
+from replication.plan.workloads.operations import (
+    ExplicitWorkload,
+    GeneratedWorkload,
+    OpenArrival,
+    Spacing,
+)
+from replication.plan.workloads.transfers import TransferWorkload
 from replication.protocol import MILLISECOND_NS, Family
 
 Command: TypeAlias = Sequence[Any]  # ["kill", "n3"], ["cut", [["n1", "n2"], ["n3", "n4", "n5"]]]

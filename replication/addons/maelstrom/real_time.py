@@ -6,10 +6,10 @@ from pathlib import Path
 from replication.cluster.event_loop import run_until_signal
 from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
-from replication.portability import require_open_files
 from replication.protocol import Family
 from replication.runner.execute import SideRun, execute
 from replication.system import BackendSystem
+from replication.util.portability import require_open_files
 
 
 def execute_in_real_time(

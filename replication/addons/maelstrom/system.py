@@ -27,7 +27,7 @@ from replication.host.timers import TimerfdClock
 from replication.node.events import event_record
 from replication.plan.model import ClockFault, FaultKind, LinkRule
 from replication.plan.plan import Plan
-from replication.plan.workload import GeneratedWorkload, named_rng
+from replication.plan.workloads.operations import GeneratedWorkload, named_rng
 from replication.protocol import Family, NodeId
 from replication.system import (
     DiskCounts,
@@ -38,7 +38,7 @@ from replication.system import (
     NodeFailed,
     SystemObservations,
 )
-from replication.tasks import gather_or_cancel, gather_to_completion
+from replication.util.tasks import gather_or_cancel, gather_to_completion
 from replication.v1 import control_pb2, event_pb2
 from replication.wording.phrases import join_names
 

@@ -15,7 +15,7 @@ from replication.addons.maelstrom.requests import PreconditionFailed, RequestCli
 from replication.client.requests import SEPARATOR
 from replication.errors import Indefinite, InvalidRequest, NotLeader
 from replication.protocol import NodeId
-from replication.tasks import gather_to_completion
+from replication.util.tasks import gather_to_completion
 from replication.v1 import control_pb2, storage_pb2
 
 Level: TypeAlias = storage_pb2.Consistency.ValueType

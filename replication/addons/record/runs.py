@@ -13,8 +13,8 @@ from pathlib import Path
 import msgspec
 
 from replication.errors import ConfigError, check_format
-from replication.nesting import parse_json
-from replication.ownership import write_atomically
+from replication.util.nesting import parse_json
+from replication.util.ownership import write_atomically
 
 FORMAT = 4
 FILE = "record.json"

@@ -10,9 +10,9 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from replication.errors import ConfigError, ReplicationError
-from replication.module_path import child_environment
 from replication.report.storage.run_directory import PAGE, SUITE_FILE
 from replication.suite.results import Results, read_results
+from replication.util.module_path import child_environment
 
 _PAGE_LINK = re.compile(r'href="([^":#?]+\.html)[#?"]')
 _FOLDER_NAME = re.compile(r"\d{8}T\d{6}Z-(.+)-[\d.]+")  # TIME-SUITE-SEED

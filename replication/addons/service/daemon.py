@@ -33,7 +33,7 @@ from replication.addons.service.protocol_deployment import ProtocolDeployment
 from replication.addons.service.state import STATE_FILE
 from replication.backends.registry import load_backend
 from replication.errors import ConfigError, ReplicationError
-from replication.portability import require_open_files
+from replication.util.portability import require_open_files
 
 REQUEST_BYTES_MAX = 1 << 30  # a request may contain a database schema
 FOLDER_POLL_INTERVAL_S = 0.25

@@ -19,7 +19,7 @@ from replication.errors import OperationError, Unreachable
 from replication.plan.model import BackendChoice
 from replication.protocol import NodeId, StorageResponse
 from replication.system import not_serving_reason
-from replication.tasks import gather_or_cancel
+from replication.util.tasks import gather_or_cancel
 from replication.v1 import control_pb2, event_pb2
 
 HEAL_TIMEOUT_S = 90.0

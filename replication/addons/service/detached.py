@@ -37,10 +37,10 @@ from replication.errors import ConfigError, Unreachable
 from replication.host.config import CONFIG_FILE
 from replication.node.messages import unpack_result, wrap_request
 from replication.plan.model import Route
-from replication.portability import require_linux, require_open_files
 from replication.protocol import MILLISECOND_NS, Family, NodeId
 from replication.store import Store
 from replication.system import NodeFailed
+from replication.util.portability import require_linux, require_open_files
 from replication.v1 import storage_pb2
 
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ from replication.addons.engines.system import DatabaseCluster
 from replication.errors import ConfigError
 from replication.protocol import NodeId
 from replication.system import not_serving_reason
-from replication.tasks import gather_or_cancel
+from replication.util.tasks import gather_or_cancel
 from replication.v1 import event_pb2
 
 UNDO_TIMEOUT_S = 30.0

@@ -40,12 +40,16 @@ from replication.cluster.launcher import ClusterSpec
 from replication.compat import engine_interface
 from replication.errors import ConfigError
 from replication.host.pidfd import open_pidfd
-from replication.module_path import child_environment
 from replication.plan.model import BackendChoice
 from replication.plan.schema.tables import PROCESSES_MAX
-from replication.portability import is_connection_from_same_user, open_socket_lookup, require_linux
 from replication.protocol import Backend
 from replication.system import NodeFailed
+from replication.util.module_path import child_environment
+from replication.util.portability import (
+    is_connection_from_same_user,
+    open_socket_lookup,
+    require_linux,
+)
 
 LEADER_HOST_NUMBER = 100  # of the address that forwards to the current leader
 READER_HOST_NUMBER = 101  # of the address that forwards to a follower

@@ -12,7 +12,7 @@ from replication.errors import ConfigError
 from replication.plan.model import FaultKind, LinkRule
 from replication.protocol import NodeId
 from replication.system import NodeFailed
-from replication.tasks import gather_to_completion
+from replication.util.tasks import gather_to_completion
 
 log = logging.getLogger(__name__)
 

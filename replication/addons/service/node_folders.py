@@ -14,8 +14,8 @@ from replication.addons.service.state import LOG_FILE as DAEMON_LOG_FILE
 from replication.cluster.process import LOG_FILE
 from replication.host.config import ARRIVALS_FILE, CONFIG_FILE, EVENTS_FILE, PROGRESS_FILE
 from replication.host.log_files import trim_log
-from replication.ownership import OutputFolder, is_real_file, is_real_folder, require_own
 from replication.protocol import NodeId
+from replication.util.ownership import OutputFolder, is_real_file, is_real_folder, require_own
 
 
 def claim_data_folders(folder: Path, nodes: Sequence[NodeId]) -> None:

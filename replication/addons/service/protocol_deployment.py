@@ -17,9 +17,9 @@ from replication.cluster.process import LOG_FILE, has_exited
 from replication.cluster.processes import ProcessSystem
 from replication.errors import ConfigError, OperationError
 from replication.host.config import CONFIG_FILE
-from replication.ownership import is_real_folder
 from replication.protocol import NodeId, StorageResponse
-from replication.tasks import gather_to_completion
+from replication.util.ownership import is_real_folder
+from replication.util.tasks import gather_to_completion
 from replication.v1 import control_pb2, event_pb2
 
 ROLE_TIMEOUT_S = 0.5  # of the status calls that track the leader

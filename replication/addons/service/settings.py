@@ -3,9 +3,9 @@
 from collections.abc import Mapping
 from typing import Any
 
-from replication.plan.priority import check_priority
-from replication.plan.settings import read_settings, setting_names
-from replication.plan.validation.problems import Problems
+from replication.plan.problems import Problems
+from replication.plan.resolution.backend_settings import read_settings, setting_names
+from replication.plan.resolution.priority import check_priority
 from replication.protocol import Backend
 
 

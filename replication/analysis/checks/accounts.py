@@ -13,8 +13,8 @@ from replication.checker.transactions.isolation import Level
 from replication.checker.verdicts import Check, build_finding, coverage
 from replication.checker.view import View
 from replication.history import Operation, Outcome, SeenVersion
-from replication.plan.pairs import is_on_call
-from replication.plan.transfers import OPENING_BALANCE, account_balance
+from replication.plan.workloads.pairs import is_on_call
+from replication.plan.workloads.transfers import OPENING_BALANCE, account_balance
 from replication.wording.phrases import pluralize
 
 

@@ -1,1 +1,5 @@
-"""Metrics computed from a history: latency, outages, failovers, conflicts and staleness."""
+"""Metrics computed from a history.
+
+``availability`` says whether and how quickly requests were served, ``data`` what became of the
+data, and ``nodes`` what the nodes did. ``lookup`` finds a metric's value by its name.
+"""

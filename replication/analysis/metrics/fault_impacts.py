@@ -7,10 +7,10 @@ from replication.analysis.checks.disruptions import data_losing_faults
 from replication.analysis.checks.loss_causes import LossCause
 from replication.analysis.checks.lost_writes import find_lost_writes
 from replication.analysis.checks.overwrites import last_read_times_ns
-from replication.analysis.metrics.failover import RECOVERY_WINDOW_NS, find_recovery
-from replication.analysis.metrics.losses import classify_losses
-from replication.analysis.metrics.outages import load_outages
-from replication.analysis.metrics.service import classify_requests
+from replication.analysis.metrics.availability.failover import RECOVERY_WINDOW_NS, find_recovery
+from replication.analysis.metrics.availability.outages import load_outages
+from replication.analysis.metrics.availability.served_requests import classify_requests
+from replication.analysis.metrics.data.losses import classify_losses
 from replication.analysis.records.impacts import FaultImpact
 from replication.analysis.records.service import Failover, StepName
 from replication.checker.verdicts import versions_identify_writes

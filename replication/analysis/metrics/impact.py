@@ -10,14 +10,17 @@ from copy import deepcopy
 
 import numpy as np
 
-from replication.analysis.metrics.episodes import measure_affected
-from replication.analysis.metrics.latency import partition_sides
-from replication.analysis.metrics.losses import classify_losses
-from replication.analysis.metrics.missed_updates import may_hide_stale_reads
-from replication.analysis.metrics.phases import count_phase_requests
-from replication.analysis.metrics.rollbacks import rolled_back_mask
-from replication.analysis.metrics.service import answered_mask, classify_requests
-from replication.analysis.metrics.staleness import stale_reads
+from replication.analysis.metrics.availability.episodes import measure_affected
+from replication.analysis.metrics.availability.latency import partition_sides
+from replication.analysis.metrics.availability.phases import count_phase_requests
+from replication.analysis.metrics.availability.rollbacks import rolled_back_mask
+from replication.analysis.metrics.availability.served_requests import (
+    answered_mask,
+    classify_requests,
+)
+from replication.analysis.metrics.data.losses import classify_losses
+from replication.analysis.metrics.data.missed_updates import may_hide_stale_reads
+from replication.analysis.metrics.data.staleness import stale_reads
 from replication.analysis.records.impacts import Impact, PartitionSideImpact, RequestImpact
 from replication.analysis.records.phases import PhaseGroup, PhaseRequests, RunPhase
 from replication.checker.view import Mask, View

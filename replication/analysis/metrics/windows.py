@@ -1,9 +1,10 @@
 """Availability, latency, stale reads and conflicts before, during and after each fault.
 
-``service`` says whether a request was served, and to which window it belongs. *During* is from the
-injection of a fault until it is healed. *Before* and *after* are the adjacent intervals without any
-fault, so overlapping faults share them. Fault 0 denotes all faults together: before the first,
-during any, and after the last. For the side of a partition, *during* covers only the partitions.
+``served_requests`` says whether a request was served, and to which window it belongs. *During* is
+from the injection of a fault until it is healed. *Before* and *after* are the adjacent intervals
+without any fault, so overlapping faults share them. Fault 0 denotes all faults together: before the
+first, during any, and after the last. For the side of a partition, *during* covers only the
+partitions.
 
 A request is *failed or slow* unless it was served within the history's threshold of its due time,
 retries included. Unlike an outage, this shows a fault that affects only some clients or keys.
@@ -19,16 +20,16 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from replication.analysis.metrics.downtime import client_downtime
-from replication.analysis.metrics.latency import (
+from replication.analysis.metrics.availability.downtime import client_downtime
+from replication.analysis.metrics.availability.latency import (
     fault_latency_percentiles,
     partition_sides,
     region_clients,
     success_rate,
 )
-from replication.analysis.metrics.service import classify_requests
-from replication.analysis.metrics.siblings import classify_siblings
-from replication.analysis.metrics.staleness import stale_reads
+from replication.analysis.metrics.availability.served_requests import classify_requests
+from replication.analysis.metrics.data.siblings import classify_siblings
+from replication.analysis.metrics.data.staleness import stale_reads
 from replication.analysis.records.windows import (
     AFTER,
     ALL_CLIENTS,

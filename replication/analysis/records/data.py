@@ -109,7 +109,7 @@ class KeyHistory:
 class ConflictReport:
     concurrent_writes: int = 0  # acknowledged writes that overlapped another client's write
     sibling_sets: int = 0  # number of times that a key got siblings
-    # The writes that became siblings, by cause (``metrics.siblings``).
+    # The writes that became siblings, by cause (``metrics.data.siblings``).
     concurrent_siblings: int | None = field(default=None, kw_only=True)  # of concurrent writes
     blind_siblings: int | None = field(default=None, kw_only=True)  # of blind writes
     siblings_at_end: int = 0  # keys that have siblings at the end of the run
@@ -200,7 +200,7 @@ class StaleRead:
 
 @dataclass(slots=True)
 class KeyAtomicity:
-    """How far one key was from linearizability (``replication.analysis.metrics.atomicity``)."""
+    """How far one key was from linearizability (``metrics.data.atomicity``)."""
 
     key: str
     delta_ns: int | None  # least Delta for which the key is Delta-atomic; None: none was found

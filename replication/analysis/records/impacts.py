@@ -6,7 +6,7 @@ from enum import StrEnum
 
 @dataclass(slots=True)
 class AffectedRequests:
-    """The reads or the writes that failed, or that were slow (``metrics.episodes``)."""
+    """The reads or the writes that failed, or that were slow (``availability.episodes``)."""
 
     count: int = 0
     episodes: int = 0  # separate periods with such requests

@@ -225,7 +225,7 @@ class FailoverStep:
 
 @dataclass(slots=True)
 class FailoverPrediction:
-    """Failover times predicted from the timeouts (``replication.analysis.metrics.failover``)."""
+    """Failover times predicted from the timeouts (``metrics.availability.failover``)."""
 
     detected_ns: int  # predicted mean time to detect the leader's failure, in ns
     detected_low_ns: int  # 5th percentile of the predicted detection time, in ns

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from replication.errors import ConfigError
-from replication.nesting import DEPTH_MAX, TOO_DEEP
+from replication.util.nesting import DEPTH_MAX, TOO_DEEP
 
 _TOKEN = re.compile(
     r"""[\s,]*+(?:

@@ -14,7 +14,7 @@ from typing import Any
 
 from replication.checker.formats.edn import EdnReader
 from replication.errors import ConfigError
-from replication.nesting import is_too_deep, may_be_too_deep
+from replication.util.nesting import is_too_deep, may_be_too_deep
 
 _BLOCK_CHARACTERS = 1 << 20
 _KEYWORD = re.compile(r":[A-Za-z][\w-]*")

@@ -44,8 +44,8 @@ from replication.checker.transactions.isolation import Level
 from replication.checker.transactions.levels import is_list_append
 from replication.checker.transactions.serial_search import check_isolation, search_serial_order
 from replication.errors import ConfigError
-from replication.nesting import NestingError, parse_json
-from replication.portability import shell_quote
+from replication.util.nesting import NestingError, parse_json
+from replication.util.portability import shell_quote
 from replication.wording.phrases import join_names, pluralize
 
 UNKNOWN_INITIAL = "unknown"  # the value of --initial that allows any initial state

@@ -28,8 +28,8 @@ from replication.checker.view import NEVER, View
 from replication.errors import ConfigError
 from replication.history import History, OperationKind, Outcome
 from replication.history.files import parse_header, parse_operation, parse_record
-from replication.nesting import TOO_DEEP, parse_json
 from replication.promises import Promises
+from replication.util.nesting import TOO_DEEP, parse_json
 from replication.wording.phrases import lower_first
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from replication.errors import ConfigError
-from replication.nesting import (
+from replication.util.nesting import (
     DEPTH_MAX,
     TOO_DEEP,
     is_too_deep,

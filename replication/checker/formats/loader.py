@@ -48,7 +48,7 @@ from replication.checker.transactions.history import TransactionHistory
 from replication.checker.transactions.isolation import LEVELS as ISOLATION_LEVELS
 from replication.checker.transactions.isolation import Level
 from replication.errors import ConfigError
-from replication.memory import gc_paused
+from replication.util.garbage_collection import gc_paused
 from replication.wording.phrases import join_names
 
 EXPECTED_FORMATS = (

@@ -23,7 +23,7 @@ from replication.checker.formats.rows import RowParser
 from replication.checker.formats.sources import RECORD_BYTES_MAX
 from replication.checker.objects.calls import CallHistory
 from replication.errors import ConfigError
-from replication.nesting import parse_json
+from replication.util.nesting import parse_json
 from replication.wording.phrases import join_names
 
 _SEPARATORS = ",;\t|"

@@ -17,6 +17,6 @@ convergence  the earlier definition of convergence, by which a solution's code i
 data_counts  the earlier stale reads, undone deletes and check of conflicts
 coverage     which metrics and scenarios are reproduced; a failure on any other is not graded
 
-The behaviour of this package must not change: ``tests/lab/test_legacy.py`` compares its histories
-with those that the releases recorded.
+The behaviour of this package must not change: ``tests/lab/legacy/test_releases.py`` compares its
+histories with those that the releases recorded.
 """

@@ -8,8 +8,8 @@ from replication.analysis.checks.proven_losses import writes_newer_than_final_st
 from replication.analysis.findings import SideFindings
 from replication.checker.view import View
 from replication.history import History
-from replication.lab.catalogue import Lab, Part, Question
-from replication.lab.courses import all_labs
+from replication.lab.definition.catalogue import Lab, Part, Question
+from replication.lab.definition.courses import all_labs
 from replication.plan.load import split_variant
 from replication.plan.model import Expectation
 

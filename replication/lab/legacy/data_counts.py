@@ -2,8 +2,8 @@
 
 from replication.analysis.checks import conflicts
 from replication.analysis.findings import SideFindings
-from replication.analysis.metrics.atomicity import with_atomicity
-from replication.analysis.metrics.staleness import reads_of_old_versions, summarize_stale_reads
+from replication.analysis.metrics.data.atomicity import with_atomicity
+from replication.analysis.metrics.data.staleness import reads_of_old_versions, summarize_stale_reads
 from replication.analysis.records.data import ConflictReport, Staleness
 from replication.checker.findings import Verdict
 from replication.checker.verdicts import versions_identify_writes

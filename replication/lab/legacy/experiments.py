@@ -4,8 +4,8 @@ from pathlib import Path
 
 import msgspec
 
-from replication.lab.catalogue import FORMAT, Lab, Question, Task
-from replication.lab.courses import BUILT_IN
+from replication.lab.definition.catalogue import FORMAT, Lab, Question, Task
+from replication.lab.definition.courses import BUILT_IN
 from replication.plan.load import split_variant
 
 _TABLE = BUILT_IN / "06-table/table.toml"

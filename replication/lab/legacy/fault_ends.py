@@ -6,8 +6,8 @@ The success rate and the latency left out the *undecided* requests.
 
 import numpy as np
 
-from replication.analysis.metrics.leadership import disables_nodes
-from replication.analysis.metrics.normal_latency import normal_latency_ns
+from replication.analysis.metrics.availability.leadership import disables_nodes
+from replication.analysis.metrics.availability.normal_latency import normal_latency_ns
 from replication.checker.view import FaultWindow, Mask, Times, View, end_ns
 from replication.history import FaultRecord, Operation
 

@@ -12,14 +12,14 @@ import numpy as np
 
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import SideFindings
-from replication.analysis.metrics.latency import latency_percentiles
-from replication.analysis.metrics.lookup import is_request_latency, metric_value
-from replication.analysis.metrics.outages import find_outages
-from replication.analysis.metrics.staleness import (
+from replication.analysis.metrics.availability.latency import latency_percentiles
+from replication.analysis.metrics.availability.outages import find_outages
+from replication.analysis.metrics.data.staleness import (
     missed_writes,
     newest_returned_version_time_ns,
     reads_of_old_versions,
 )
+from replication.analysis.metrics.lookup import is_request_latency, metric_value
 from replication.analysis.records.windows import DURING
 from replication.checker.view import View, end_ns
 from replication.history import History, Outcome

@@ -12,7 +12,7 @@ from replication.backends.registry import load_backend
 from replication.client.routing import Topology
 from replication.client.session import Session
 from replication.errors import OperationError, Overloaded, QuorumUnreachable
-from replication.lab.catalogue import Lab, Task
+from replication.lab.definition.catalogue import Lab, Task
 from replication.lab.legacy.client import LegacySession
 from replication.lab.legacy.faults import FAULT_SUBSTITUTES
 from replication.lab.legacy.nodes import UnboundedTurnQueue, with_earlier_costs

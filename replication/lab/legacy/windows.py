@@ -5,11 +5,14 @@ from dataclasses import replace
 
 import numpy as np
 
-from replication.analysis.metrics.downtime import client_downtime
-from replication.analysis.metrics.latency import censored_percentiles, latency_percentiles
-from replication.analysis.metrics.leadership import disables_nodes
-from replication.analysis.metrics.service import classify_requests
-from replication.analysis.metrics.timeouts import timed_out_mask
+from replication.analysis.metrics.availability.downtime import client_downtime
+from replication.analysis.metrics.availability.latency import (
+    censored_percentiles,
+    latency_percentiles,
+)
+from replication.analysis.metrics.availability.leadership import disables_nodes
+from replication.analysis.metrics.availability.served_requests import classify_requests
+from replication.analysis.metrics.availability.timeouts import timed_out_mask
 from replication.analysis.records.service import Percentiles
 from replication.analysis.records.windows import RequestMetrics, WindowMetrics
 from replication.checker.view import Mask, Times, View

@@ -4,5 +4,6 @@
                        network, clients
                        or partial_writes
 
-``search`` runs in the grader, and the other modules in the sandbox with the student's code.
+``checking.schedule_search`` runs in the grader, and these modules in the sandbox with the student's
+code.
 """

@@ -30,7 +30,13 @@ from replication.lab.scheduling.stepped_cluster import (
     Schedule,
     SteppedCluster,
 )
-from replication.lab.submission import OUTPUT_BUFFER, Server, Source, load_submission, send
+from replication.lab.student_code.sandboxed_runs import (
+    OUTPUT_BUFFER,
+    Server,
+    Source,
+    load_submission,
+    send,
+)
 from replication.lab.system_model import BRIEF_MS, OUTAGE_MS
 from replication.protocol import MILLISECOND_NS, SECOND_NS
 from replication.simulation.loop import hang_watchdog

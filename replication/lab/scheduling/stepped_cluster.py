@@ -16,7 +16,7 @@ from google.protobuf.wrappers_pb2 import BytesValue
 from replication import protocol as seam
 from replication.errors import OperationError
 from replication.lab.crash_points import crash_points
-from replication.lab.submission import create_core, describe_error
+from replication.lab.student_code.sandboxed_runs import create_core, describe_error
 from replication.lab.system_model import REACTION_MS, Freedom
 from replication.plan.hardware import DiskSettings
 from replication.protocol import MILLISECOND_NS, SECOND_NS

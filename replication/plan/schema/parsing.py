@@ -13,11 +13,7 @@ from typing import Any, TypeVar
 from pydantic import ValidationError
 from pydantic_core import ErrorDetails
 
-from replication.plan.schema.reference import nested_section_type, scenario_keys, schema_fields
-from replication.plan.schema.simulation import ScenarioDocument
-from replication.plan.schema.tables import Section, value_type_name
-from replication.plan.units import format_for_message
-from replication.plan.validation.problems import (
+from replication.plan.problems import (
     Path,
     Problems,
     did_you_mean,
@@ -25,6 +21,10 @@ from replication.plan.validation.problems import (
     format_path,
     unknown_key_error,
 )
+from replication.plan.schema.reference import nested_section_type, scenario_keys, schema_fields
+from replication.plan.schema.simulation import ScenarioDocument
+from replication.plan.schema.tables import Section, value_type_name
+from replication.plan.units import format_for_message
 from replication.wording.phrases import pluralize
 from replication.wording.suggestions import closest_name
 

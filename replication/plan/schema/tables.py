@@ -19,7 +19,6 @@ from pydantic import (
 )
 
 from replication.history import OperationKind
-from replication.plan.keys import KeyDistribution
 from replication.plan.model import (
     CLIENTS_MAX,
     DEFAULT_OPERATION_TIMEOUT_NS,
@@ -42,7 +41,8 @@ from replication.plan.units import (
     parse_signed_duration_ns,
     rate_text,
 )
-from replication.plan.workload import Spacing, WorkloadKind
+from replication.plan.workloads.keys import KeyDistribution
+from replication.plan.workloads.operations import Spacing, WorkloadKind
 from replication.protocol import VALUE_BYTES_MAX, Family
 
 NODES_MAX = 1000  # in a simulation

@@ -5,12 +5,17 @@ from typing import Any
 
 from replication.plan.metrics import metric_path, metric_unit, unit_ns
 from replication.plan.model import Expectation
-from replication.plan.priority import with_resolved_priority
+from replication.plan.problems import Problems, did_you_mean, format_path
 from replication.plan.quantity import Quantity
+from replication.plan.resolution.backend_settings import (
+    FindBackend,
+    find_backend,
+    read_settings,
+    setting_names,
+)
+from replication.plan.resolution.priority import with_resolved_priority
 from replication.plan.schema.tables import Bound, Document, ExpectTable, Section, WhenTable
-from replication.plan.settings import FindBackend, find_backend, read_settings, setting_names
 from replication.plan.units import NANOSECONDS_PER_UNIT
-from replication.plan.validation.problems import Problems, did_you_mean, format_path
 from replication.plan.validation.sections import SelectedBackends
 from replication.protocol import Family
 

@@ -6,7 +6,9 @@ from itertools import permutations
 from replication.plan.faults import TARGET_EXPRESSIONS, FaultTarget, TargetRole, parse_target
 from replication.plan.model import DiskEffect, FaultKind, PartitionShape
 from replication.plan.partitions import separated_pairs
-from replication.plan.parts import (
+from replication.plan.problems import Problems, did_you_mean, format_alternatives
+from replication.plan.regions import assign_regions, expand_regions, find_region, is_region
+from replication.plan.resolution.plan_parts import (
     affected_families,
     assign_spares,
     client_names,
@@ -16,11 +18,9 @@ from replication.plan.parts import (
     target_expression,
     workload_keys,
 )
-from replication.plan.region_names import closest_region
-from replication.plan.regions import assign_regions, expand_regions, find_region, is_region
+from replication.plan.resolution.region_names import closest_region
 from replication.plan.schema.tables import Document, FaultTable, TargetTable
 from replication.plan.units import duration_text, format_for_message
-from replication.plan.validation.problems import Problems, did_you_mean, format_alternatives
 from replication.protocol import Family
 from replication.wording.phrases import pluralize
 

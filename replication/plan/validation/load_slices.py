@@ -1,12 +1,16 @@
 """Validates a scenario whose closed loop runs in slices."""
 
-from replication.plan.parts import TRANSACTIONAL_WORKLOADS, UPDATE_BY_WORKLOAD, client_names
+from replication.plan.problems import Problems
+from replication.plan.resolution.plan_parts import (
+    TRANSACTIONAL_WORKLOADS,
+    UPDATE_BY_WORKLOAD,
+    client_names,
+)
 from replication.plan.schema.simulation import ScenarioDocument
 from replication.plan.schema.tables import ArrivalTable, Document
 from replication.plan.units import duration_text
 from replication.plan.validation.load_steps import check_faults_last
-from replication.plan.validation.problems import Problems
-from replication.plan.workload import WorkloadKind
+from replication.plan.workloads.operations import WorkloadKind
 from replication.wording.notes import Note, Priority
 
 SLICES_MAX = 1_000

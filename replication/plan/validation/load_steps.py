@@ -1,9 +1,9 @@
 """Validates a scenario whose load rises in steps."""
 
-from replication.plan.parts import build_stepped_arrival
+from replication.plan.problems import Problems
+from replication.plan.resolution.plan_parts import build_stepped_arrival
 from replication.plan.schema.tables import Document
 from replication.plan.units import duration_text, rate_text
-from replication.plan.validation.problems import Problems
 from replication.protocol import SECOND_NS
 
 STEP_KEYS = ("rate_max", "percentile", "bound")

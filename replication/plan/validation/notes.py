@@ -9,7 +9,10 @@ from replication.plan.faults import TargetRole, parse_target
 from replication.plan.metrics import unit_ns
 from replication.plan.model import FaultKind
 from replication.plan.partitions import format_name_list
-from replication.plan.parts import (
+from replication.plan.plan import ASSUMED_COSTS, NOT_APPLICABLE, Plan
+from replication.plan.regions import expand_regions
+from replication.plan.resolution.backend_settings import SelectedBackend
+from replication.plan.resolution.plan_parts import (
     adds_clients,
     affected_families,
     client_names,
@@ -17,11 +20,8 @@ from replication.plan.parts import (
     missing_preload_warnings,
     required_client_count,
 )
-from replication.plan.plan import ASSUMED_COSTS, NOT_APPLICABLE, Plan
-from replication.plan.regions import expand_regions
 from replication.plan.schema.simulation import ScenarioDocument
 from replication.plan.schema.tables import Document
-from replication.plan.settings import SelectedBackend
 from replication.plan.units import duration_text
 from replication.plan.validation.model_coverage import coverage_note, coverage_warning
 from replication.plan.validation.sections import SelectedBackends

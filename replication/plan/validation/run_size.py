@@ -5,15 +5,19 @@ from typing import Any
 
 from replication.errors import ConfigError
 from replication.plan.fault_kinds import FaultKind
-from replication.plan.model_settings import subtable
-from replication.plan.parts import VALUES_BYTES_MAX, build_stepped_arrival, client_names
 from replication.plan.plan import Plan
+from replication.plan.problems import Path, Problems
 from replication.plan.regions import REGIONS_MAX
+from replication.plan.resolution.model_settings import subtable
+from replication.plan.resolution.plan_parts import (
+    VALUES_BYTES_MAX,
+    build_stepped_arrival,
+    client_names,
+)
 from replication.plan.schema.tables import Document
 from replication.plan.units import duration_text
-from replication.plan.validation.problems import Path, Problems
 from replication.plan.validation.sections import SelectedBackends
-from replication.plan.workload import CURVE_ROUNDS, GeneratedWorkload
+from replication.plan.workloads.operations import CURVE_ROUNDS, GeneratedWorkload
 from replication.protocol import SECOND_NS
 
 # A closed loop has no rate, so its operations are estimated from these.

@@ -11,12 +11,18 @@ from typing import Any, TypeAlias
 
 from replication.errors import ConfigError
 from replication.history import OperationKind
-from replication.plan import preload
-from replication.plan.keys import KeyDistribution
 from replication.plan.metrics import answer_template_errors, find_metric, suggest_metric
 from replication.plan.model import Route, Update
-from replication.plan.model_settings import subtable
-from replication.plan.parts import (
+from replication.plan.problems import Problems, format_alternatives, unknown_key_error
+from replication.plan.regions import (
+    builtin_cities,
+    find_region,
+    merge_round_trips,
+    region_pairs_without_round_trip,
+)
+from replication.plan.resolution.backend_settings import SelectedBackend
+from replication.plan.resolution.model_settings import subtable
+from replication.plan.resolution.plan_parts import (
     ADD_OPERATION,
     INSERT_OPERATION,
     REMOVE_OPERATION,
@@ -31,19 +37,13 @@ from replication.plan.parts import (
     workload_keys,
     workload_update,
 )
-from replication.plan.regions import (
-    builtin_cities,
-    find_region,
-    merge_round_trips,
-    region_pairs_without_round_trip,
-)
 from replication.plan.schema.tables import KEYS_MAX, Document, OperationTable, WorkloadSection
-from replication.plan.settings import SelectedBackend
-from replication.plan.transfers import ACCOUNTS_MAX
 from replication.plan.units import duration_text, format_for_message, toml_value
-from replication.plan.validation.problems import Problems, format_alternatives, unknown_key_error
 from replication.plan.validation.support import refusals
-from replication.plan.workload import WorkloadKind
+from replication.plan.workloads import preload
+from replication.plan.workloads.keys import KeyDistribution
+from replication.plan.workloads.operations import WorkloadKind
+from replication.plan.workloads.transfers import ACCOUNTS_MAX
 from replication.promises import REGIONAL_LEVELS
 from replication.protocol import Family, level_name
 from replication.wording.phrases import join_names

@@ -12,7 +12,7 @@ from replication.history import OperationKind
 from replication.plan.faults import TargetRole
 from replication.plan.model import FaultKind
 from replication.plan.plan import Plan
-from replication.plan.priority import priority_problems
+from replication.plan.resolution.priority import priority_problems
 from replication.protocol import Backend, Family
 
 # The fuzzer sends such requests on purpose, and the scenarios that it wrote must stay repeatable.

@@ -4,11 +4,14 @@ from collections.abc import Iterator
 
 from replication.plan.faults import ALL_TARGETS
 from replication.plan.model import FaultKind
-from replication.plan.parts import longest_node_round_trip_ns, simulated_round_trips_ns
+from replication.plan.problems import Problems
+from replication.plan.resolution.plan_parts import (
+    longest_node_round_trip_ns,
+    simulated_round_trips_ns,
+)
 from replication.plan.schema.simulation import ScenarioDocument
 from replication.plan.schema.tables import FaultTable
 from replication.plan.units import duration_text
-from replication.plan.validation.problems import Problems
 from replication.plan.validation.sections import SelectedBackends
 from replication.protocol import Family
 from replication.wording.notes import Note

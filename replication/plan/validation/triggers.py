@@ -4,11 +4,11 @@ from collections.abc import Iterator, Mapping
 
 from replication.node.message_kinds import message_kinds, normalize_message_kind
 from replication.plan.faults import TargetRole, parse_target
-from replication.plan.parts import affected_families, targets_by_family
+from replication.plan.problems import Problems
+from replication.plan.resolution.backend_settings import SelectedBackend
+from replication.plan.resolution.plan_parts import affected_families, targets_by_family
 from replication.plan.schema.tables import Document, FaultTable
-from replication.plan.settings import SelectedBackend
 from replication.plan.triggers import event_problem, message_kind_problem, parse_event
-from replication.plan.validation.problems import Problems
 from replication.protocol import Family
 
 _ROLES_WITHOUT_EVENTS = (

@@ -5,8 +5,8 @@ from typing import NamedTuple
 
 from replication.backends.registry import load_backend
 from replication.history import OperationKind
-from replication.plan.model_settings import Tables, subtable
 from replication.plan.plan import Plan
+from replication.plan.resolution.model_settings import Tables, subtable
 from replication.promises import Promises
 from replication.protocol import Family
 from replication.wording.notes import Note

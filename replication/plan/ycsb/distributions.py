@@ -3,7 +3,7 @@
 from math import expm1, log1p
 from statistics import fmean
 
-from replication.plan.keys import zipfian_rank
+from replication.plan.workloads.keys import zipfian_rank
 
 ZIPFIAN_THETA = 0.99  # YCSB's ZipfianGenerator.ZIPFIAN_CONSTANT
 _QUANTILES = 10_000

@@ -5,8 +5,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from decimal import Decimal
 
+from replication.plan.problems import did_you_mean, format_alternatives
 from replication.plan.units import NUMBER, format_for_message, parse_number
-from replication.plan.validation.problems import did_you_mean, format_alternatives
 
 _LINE_END = re.compile(r"\r\n|\r|\n")
 _ENTRY = re.compile(r"((?>(?:[^\\\s=:]+|\\.)*))\s*+[=:]?\s*+(.*)", re.DOTALL)

@@ -4,14 +4,14 @@ from dataclasses import dataclass, field
 from math import inf
 
 from replication.errors import ConfigError
-from replication.plan.keys import KeyDistribution
 from replication.plan.model import CLIENTS_MAX
-from replication.plan.parts import VALUES_BYTES_MAX
-from replication.plan.preload import preloaded_keys_max
+from replication.plan.problems import MESSAGES_MAX
+from replication.plan.resolution.plan_parts import VALUES_BYTES_MAX
 from replication.plan.schema.tables import KEYS_MAX, RunSection, normalize_level_name
 from replication.plan.units import RATE_PER_S_MAX, duration_text
-from replication.plan.validation.problems import MESSAGES_MAX
 from replication.plan.validation.run_size import CLOSED_LOOP_LATENCY_NS
+from replication.plan.workloads.keys import KeyDistribution
+from replication.plan.workloads.preload import preloaded_keys_max
 from replication.plan.ycsb.distributions import hotspot_for_exponential, zipfian_mean
 from replication.plan.ycsb.properties import Properties, printable
 from replication.protocol import MILLISECOND_NS, SECOND_NS, VALUE_BYTES_MAX

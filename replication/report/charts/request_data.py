@@ -1,8 +1,8 @@
 """Gives charts the requests of a side, also from the findings of earlier releases."""
 
 from replication.analysis.findings import SideFindings
-from replication.analysis.metrics.latency import BUCKET_NS
-from replication.analysis.metrics.request_charts import latency_quantiles
+from replication.analysis.metrics.availability.latency import BUCKET_NS
+from replication.analysis.metrics.availability.request_charts import latency_quantiles
 from replication.analysis.records.requests import RequestCharts, RequestInterval
 
 

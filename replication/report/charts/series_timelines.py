@@ -6,7 +6,7 @@ from math import ceil
 
 from replication.analysis.findings import SideFindings
 from replication.analysis.headline.losses import describe_losses
-from replication.analysis.metrics.latency import BUCKET_NS
+from replication.analysis.metrics.availability.latency import BUCKET_NS
 from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.analysis.records.requests import BLOCKED, CONFLICT
 from replication.report.charts import plot

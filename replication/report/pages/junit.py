@@ -13,10 +13,10 @@ from xml.etree.ElementTree import Element, SubElement, indent, tostring
 from replication.analysis.findings import Finding, RunFindings, SideFindings, Verdict
 from replication.report.documents import formats
 from replication.report.documents.model import plain_text
-from replication.report.pages import checks
-from replication.report.pages.impact_table import impact_rows
+from replication.report.labels.variants import series_of
 from replication.report.pages.summary import named_metrics
-from replication.report.pages.variants import series_of
+from replication.report.sections import checks
+from replication.report.sections.impact_table import impact_rows
 
 Case = tuple[str, float, str, str, Sequence[str]]  # name, seconds, tag, message, lines
 

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from replication.analysis.findings import RunFindings
 from replication.report.documents.formats import join_units
 from replication.report.documents.model import Block, Paragraph, Span, join_lines
-from replication.report.pages.run_setup import describe_setup
+from replication.report.labels.run_setup import describe_setup
 from replication.report.pages.summary import describe_source
 
 

@@ -11,14 +11,7 @@ from replication.plan.quantity import LowerBound
 from replication.report.charts.series_timelines import conflicts_chart
 from replication.report.documents.model import Block, Cell, Heading, Paragraph, Table
 from replication.report.documents.tables import metric_label
-from replication.report.pages.conflict_report import (
-    UPDATE_METRICS,
-    conflict_notes,
-    key_history_table,
-)
-from replication.report.pages.notes import collect_notes, note_paragraphs
-from replication.report.pages.phase_table import labelled_phases
-from replication.report.pages.side_figures import (
+from replication.report.labels.side_figures import (
     MISSING_DATA,
     format_figure,
     has_metric,
@@ -26,7 +19,14 @@ from replication.report.pages.side_figures import (
     state_for_sides,
     state_metric,
 )
-from replication.report.pages.variants import series_of
+from replication.report.labels.variants import series_of
+from replication.report.notes.collect import collect_notes, note_paragraphs
+from replication.report.sections.conflict_report import (
+    UPDATE_METRICS,
+    conflict_notes,
+    key_history_table,
+)
+from replication.report.sections.phase_table import labelled_phases
 from replication.wording.amounts import DASH
 from replication.wording.notes import Priority
 

@@ -10,19 +10,19 @@ from replication.history import FaultRecord
 from replication.report.charts.run_requests import requests_chart
 from replication.report.charts.series_timelines import seconds
 from replication.report.documents.model import Block, Bullets, Heading, Paragraph, Span
-from replication.report.pages import fault_tables
-from replication.report.pages.failover_report import steps_chart
-from replication.report.pages.failover_steps import (
+from replication.report.labels.failover_steps import (
     describe_failover,
     describe_split_brain,
     successor,
 )
-from replication.report.pages.fault_labels import fault_label
-from replication.report.pages.fault_tables import fault_groups, group_label, injected
-from replication.report.pages.notes import collect_notes, note_paragraphs
-from replication.report.pages.phase_table import phase_table
-from replication.report.pages.side_figures import largest_value, state_metric
-from replication.report.pages.windows import fault_window_tables
+from replication.report.labels.fault_labels import fault_label
+from replication.report.labels.side_figures import largest_value, state_metric
+from replication.report.notes.collect import collect_notes, note_paragraphs
+from replication.report.sections import fault_tables
+from replication.report.sections.failover_report import steps_chart
+from replication.report.sections.fault_tables import fault_groups, group_label, injected
+from replication.report.sections.fault_windows import fault_window_tables
+from replication.report.sections.phase_table import phase_table
 from replication.wording.amounts import SECOND_NS
 from replication.wording.notes import Priority
 from replication.wording.phrases import join_names, pluralize

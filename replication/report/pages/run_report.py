@@ -33,18 +33,20 @@ from replication.report.documents.model import (
     Span,
     Table,
 )
-from replication.report.pages import checks, details, rows, summary, visibility
-from replication.report.pages.capacity import capacity_chart, steps_table
-from replication.report.pages.fault_labels import fault_label
-from replication.report.pages.hosts import hosts_table
-from replication.report.pages.notes import collapsed_notes, collect_notes, note_paragraphs
+from replication.report.labels import table_rows
+from replication.report.labels.fault_labels import fault_label
+from replication.report.labels.variants import series_of
+from replication.report.labels.verdicts import describe_verdict
+from replication.report.notes.collect import collapsed_notes, collect_notes, note_paragraphs
+from replication.report.notes.hosts import hosts_table
+from replication.report.pages import summary
 from replication.report.pages.page_header import header_blocks
-from replication.report.pages.phase_table import phase_table
-from replication.report.pages.throughput import node_shares_chart, slices_table, throughput_chart
 from replication.report.pages.topic_reports import topic_links
-from replication.report.pages.variants import series_of
-from replication.report.pages.verdicts import describe_verdict
-from replication.report.pages.windows import fault_window_tables
+from replication.report.sections import checks, detail_tables, visibility
+from replication.report.sections.capacity import capacity_chart, steps_table
+from replication.report.sections.fault_windows import fault_window_tables
+from replication.report.sections.phase_table import phase_table
+from replication.report.sections.throughput import node_shares_chart, slices_table, throughput_chart
 from replication.wording.amounts import DASH, format_exact_duration
 from replication.wording.notes import Note, Priority
 
@@ -151,18 +153,18 @@ def _details(run: RunFindings, notes: Sequence[Note]) -> Iterator[Details]:
     yield section(
         "failover",
         "Failover timeline",
-        *each_side(partial(details.failover_blocks, run)),
+        *each_side(partial(detail_tables.failover_blocks, run)),
         *failover_chart.failover_diagrams(run, partial(fault_label, run)),
     )
     yield section(
         "conflicts",
         "Conflicts",
         run_timelines.divergence_chart(run),
-        *each_side(details.conflict_blocks),
+        *each_side(detail_tables.conflict_blocks),
         *map(space_time.space_time_diagram, run.sides.values()),
     )
     yield section("freshness", "Read staleness", *each_side(visibility.staleness_blocks))
-    yield section("convergence", "Convergence", *each_side(details.convergence_blocks))
+    yield section("convergence", "Convergence", *each_side(detail_tables.convergence_blocks))
     yield section(
         "findings",
         "Guarantees and check results",
@@ -189,7 +191,9 @@ def _guarantees(run: RunFindings) -> Iterator[Block]:
 
 
 def _metric_tables(run: RunFindings) -> Iterator[Table]:
-    return rows.tables_by_subject([series_of([run], family) for family in run.sides], run.measures)
+    return table_rows.tables_by_subject(
+        [series_of([run], family) for family in run.sides], run.measures
+    )
 
 
 def _expectations_table(run: RunFindings) -> Table:

@@ -10,8 +10,8 @@ from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.metrics.control import control_run_name
 from replication.report.documents.formats import sanitize_prose
 from replication.report.documents.model import Block, Cell, Command, Table
-from replication.report.pages.changes import DEFAULT, read_settings
-from replication.report.pages.variants import split_controls
+from replication.report.labels.changed_settings import DEFAULT, read_settings
+from replication.report.labels.variants import split_controls
 from replication.wording.amounts import DASH
 
 _LABEL_CHARACTERS_MAX = 24  # of a label that consists of settings

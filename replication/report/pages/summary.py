@@ -11,7 +11,7 @@ from replication.analysis.findings import RunFindings
 from replication.analysis.metrics.anomalies import has_occurred
 from replication.analysis.metrics.control import headline_metrics
 from replication.checker.findings import Verdict
-from replication.plan.stretch import stretch_notice
+from replication.plan.resolution.stretch import stretch_notice
 from replication.report.documents.formats import join_units, sanitize_prose
 from replication.report.documents.model import (
     Block,
@@ -24,17 +24,12 @@ from replication.report.documents.model import (
     plain_text,
 )
 from replication.report.documents.series import Series
-from replication.report.pages import rows
-from replication.report.pages.commands import reproduce_commands, simulate_command
-from replication.report.pages.database_check import database_commands
-from replication.report.pages.differences import difference_blocks
-from replication.report.pages.impact_table import impact_rows, impact_table, named_rows
-from replication.report.pages.notes import collect_notes, note_paragraphs
-from replication.report.pages.phase_table import labelled_phases, phase_table
-from replication.report.pages.run_setup import describe_setup
-from replication.report.pages.shown_seed import runs_of_shown_seed
-from replication.report.pages.variant_rows import partition_table, transposed_tables
-from replication.report.pages.variants import (
+from replication.report.labels import table_rows
+from replication.report.labels.commands import reproduce_commands, simulate_command
+from replication.report.labels.database_check import database_commands
+from replication.report.labels.run_setup import describe_setup
+from replication.report.labels.shown_seed import runs_of_shown_seed
+from replication.report.labels.variants import (
     ANSWERS_MAX,
     columns_of,
     group_by_variant,
@@ -42,7 +37,7 @@ from replication.report.pages.variants import (
     split_controls,
     variant_headlines,
 )
-from replication.report.pages.verdicts import (
+from replication.report.labels.verdicts import (
     VERDICT_STYLES,
     conclusion,
     describe_uncounted_timeouts,
@@ -50,6 +45,11 @@ from replication.report.pages.verdicts import (
     name_expectations,
     variant_name,
 )
+from replication.report.notes.collect import collect_notes, note_paragraphs
+from replication.report.sections.differences import difference_blocks
+from replication.report.sections.impact_table import impact_rows, impact_table, named_rows
+from replication.report.sections.phase_table import labelled_phases, phase_table
+from replication.report.sections.variant_rows import partition_table, transposed_tables
 from replication.wording.notes import Note, Priority
 
 COLUMNS_MAX = 4  # of one table on a page; more variants are rows
@@ -149,7 +149,7 @@ def named_table(runs: Sequence[RunFindings], fits: Callable[[Table], bool]) -> T
     """Return only the scenario's own metrics, laid out as by ``impact_tables``."""
     columns = _compared_columns(runs)
     named = named_rows(columns, named_metrics(runs[0])) if columns else []
-    table = rows.metrics_table(columns, named)
+    table = table_rows.metrics_table(columns, named)
     if len(runs) == 1 or not named or fits(table):
         return table
     return next(transposed_tables(runs, columns, named))
@@ -191,8 +191,8 @@ def differences(runs: Sequence[RunFindings]) -> Iterator[Block]:
     if len(runs) == 1:
         return
     columns = _compared_columns(runs)
-    named, sides = named_metrics(runs[0]), rows.sides_of(columns)
-    first_rows: dict[str, rows.Row] = {}
+    named, sides = named_metrics(runs[0]), table_rows.sides_of(columns)
+    first_rows: dict[str, table_rows.Row] = {}
     for row in impact_rows(columns, named):
         if row.name in named or (row.metric and has_occurred(row.metric, sides)):
             first_rows.setdefault(row.name, row)

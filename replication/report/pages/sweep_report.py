@@ -19,17 +19,17 @@ from replication.report.documents.model import (
     Table,
     join_lines,
 )
-from replication.report.pages import summary
-from replication.report.pages.capacity import capacity_chart
-from replication.report.pages.changes import DEFAULT, changed_settings
-from replication.report.pages.notes import collapsed_notes, collect_notes, note_paragraphs
-from replication.report.pages.run_setup import describe_setup
-from replication.report.pages.variants import (
+from replication.report.labels.changed_settings import DEFAULT, changed_settings
+from replication.report.labels.run_setup import describe_setup
+from replication.report.labels.variants import (
     columns_of,
     group_by_variant,
     report_link,
     scenario_title,
 )
+from replication.report.notes.collect import collapsed_notes, collect_notes, note_paragraphs
+from replication.report.pages import summary
+from replication.report.sections.capacity import capacity_chart
 from replication.wording.notes import Priority
 from replication.wording.phrases import pluralize
 

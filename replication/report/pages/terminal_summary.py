@@ -15,16 +15,17 @@ from replication.plan.validation.model_coverage import MODEL_COVERAGE
 from replication.report.documents.formats import SYMBOLS, sanitize_prose
 from replication.report.documents.model import Block, Bullets, Paragraph, Span
 from replication.report.documents.unwrapped_columns import fits_side_by_side
-from replication.report.pages import summary, verdicts
-from replication.report.pages.caveats import LOAD
-from replication.report.pages.clients import CAUSE
-from replication.report.pages.notes import note_paragraphs
-from replication.report.pages.run_setup import describe_setup
-from replication.report.pages.terminal_timeline import timeline_blocks
-from replication.report.pages.variants import (
+from replication.report.labels import verdicts
+from replication.report.labels.run_setup import describe_setup
+from replication.report.labels.variants import (
     scenario_title,
     split_controls,
 )
+from replication.report.notes.caveats import LOAD
+from replication.report.notes.clients import CAUSE
+from replication.report.notes.collect import note_paragraphs
+from replication.report.pages import summary
+from replication.report.sections.terminal_timeline import timeline_blocks
 from replication.wording.notes import Note, Priority
 from replication.wording.phrases import join_names, pluralize
 

@@ -4,15 +4,15 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from replication.analysis.findings import RunFindings
-from replication.plan.stretch import stretch_notice
-from replication.portability import shell_join
+from replication.plan.resolution.stretch import stretch_notice
 from replication.report.documents.model import Block, Command, Document, Paragraph, Span
+from replication.report.labels.shown_seed import runs_of_shown_seed
+from replication.report.labels.variants import split_controls
+from replication.report.labels.verdicts import describe_verdict, variant_name
+from replication.report.notes.collect import collect_notes, note_paragraphs
 from replication.report.pages import run_conflicts, run_failovers, summary
-from replication.report.pages.notes import collect_notes, note_paragraphs
 from replication.report.pages.page_header import header_blocks
-from replication.report.pages.shown_seed import runs_of_shown_seed
-from replication.report.pages.variants import split_controls
-from replication.report.pages.verdicts import describe_verdict, variant_name
+from replication.util.portability import shell_join
 from replication.wording.notes import Priority
 
 

@@ -11,9 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from replication.errors import ConfigError
-from replication.ownership import is_real_file, is_real_folder
 from replication.plan.units import NUMBER, NotADuration, parse_duration_ns
-from replication.portability import linked_folder
 from replication.report.storage import results_db, run_directory
 from replication.report.storage.jobs import Jobs, is_locked
 from replication.report.storage.run_contents import Contents, Kind, identify, read_contents
@@ -26,6 +24,8 @@ from replication.report.storage.run_directory import (
     RUNS,
     SUITE_FILE,
 )
+from replication.util.ownership import is_real_file, is_real_folder
+from replication.util.portability import linked_folder
 
 log = logging.getLogger("replication")
 

@@ -13,8 +13,8 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from pathlib import Path
 
-from replication.ownership import is_real_file
-from replication.portability import try_lock
+from replication.util.ownership import is_real_file
+from replication.util.portability import try_lock
 from replication.wording.amounts import SECOND_NS
 
 JOB_FILE = re.compile(r"\.job-[0-9a-f]{16}")

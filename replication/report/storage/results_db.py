@@ -34,10 +34,10 @@ from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.metrics.lookup import further_metrics, metric_value
 from replication.analysis.records.service import SnapshotInstall, SplitBrain
 from replication.errors import ConfigError
-from replication.ownership import writable_path
 from replication.plan.metrics import METRICS, Metric, MetricGroup, Unit, unit_ns
 from replication.plan.quantity import LowerBound
 from replication.report.storage import first_schema, old_columns
+from replication.util.ownership import writable_path
 
 BUSY_TIMEOUT_S = 30.0
 SCHEMA_VERSION = 6  # adding tables or columns needs no new version

@@ -15,7 +15,6 @@ from typing import Any, TypeVar
 import msgspec
 
 from replication.history.files import open_stored
-from replication.ownership import MANIFEST, OutputFolder, is_real_file, is_real_folder, walk
 from replication.report.storage import run_directory
 from replication.report.storage.jobs import JOB_FILE
 from replication.report.storage.run_directory import (
@@ -29,6 +28,7 @@ from replication.report.storage.run_directory import (
     SUITE_FILE,
     is_report_page,
 )
+from replication.util.ownership import MANIFEST, OutputFolder, is_real_file, is_real_folder, walk
 
 _T = TypeVar("_T")
 _PLAN_FILE = "plan.json"

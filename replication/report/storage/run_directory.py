@@ -24,11 +24,11 @@ from replication.checker.findings import Verdict, worst_verdict
 from replication.errors import ConfigError, UnknownName
 from replication.history.files import open_stored
 from replication.history.steps import Trace
-from replication.ownership import MANIFEST, contains, is_real_folder, require_own
-from replication.ownership import write_atomically as write_atomically
-from replication.portability import LATEST as LATEST
-from replication.portability import link_folder, link_target, linked_folder, reserve_space
 from replication.report.storage.jobs import TIME_FORMAT, using_run
+from replication.util.ownership import MANIFEST, contains, is_real_folder, require_own
+from replication.util.ownership import write_atomically as write_atomically
+from replication.util.portability import LATEST as LATEST
+from replication.util.portability import link_folder, link_target, linked_folder, reserve_space
 from replication.wording.amounts import SECOND_NS
 from replication.wording.phrases import join_names
 from replication.wording.suggestions import closest_name
@@ -343,8 +343,8 @@ def write_comparison(runs: Path, compared_runs: Sequence[RunFindings]) -> Path:
     Its findings.json lists the directories of those runs, for ``read_all_findings``.
     """
     from replication.report.documents.html import to_html
+    from replication.report.labels.variants import split_controls
     from replication.report.pages.sweep_report import sweep_report
-    from replication.report.pages.variants import split_controls
 
     first = compared_runs[0]
     scenario, _, _ = first.name.partition(":")

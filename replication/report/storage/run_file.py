@@ -16,9 +16,9 @@ from replication.plan.load import PLAN_FILE
 from replication.plan.outline import outline_setup
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
-from replication.portability import shell_join
 from replication.report.storage import run_directory
 from replication.report.storage.run_directory import RUN_FILE
+from replication.util.portability import shell_join
 from replication.version import VERSION, installed_commit
 
 RUN_FORMAT = 2

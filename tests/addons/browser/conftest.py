@@ -9,7 +9,7 @@ def course_folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     from replication.addons.browser.catalogue import make_catalogue
     from replication.addons.browser.packages import fetch_packages
     from replication.addons.browser.site import write_course
-    from replication.lab.courses import built_in_course
+    from replication.lab.definition.courses import built_in_course
 
     folder = tmp_path_factory.mktemp("host") / "course"
     course = built_in_course()

@@ -11,8 +11,8 @@ from msgspec.structs import asdict
 from replication.addons.browser.links import SiteScenarios, require_no_code
 from replication.addons.browser.requests import Requests
 from replication.errors import ConfigError
-from replication.lab.catalogue import Task
-from replication.lab.courses import find_lab
+from replication.lab.definition.catalogue import Task
+from replication.lab.definition.courses import find_lab
 from replication.plan.files import read_toml
 from replication.plan.load import find_scenario, list_scenarios
 from tests.support.labs import read_solution

@@ -11,8 +11,8 @@ from zipfile import ZIP_DEFLATED, ZipFile
 import pytest
 
 from replication.addons.browser.requests import Requests
-from replication.lab.catalogue import FORMAT
-from replication.lab.courses import find_lab
+from replication.lab.definition.catalogue import FORMAT
+from replication.lab.definition.courses import find_lab
 
 EARLIER = json.loads((Path(__file__).parents[2] / "earlier/d679dd64/browser.json").read_bytes())
 DOWNLOAD = b64decode(EARLIER["downloads"]["ada-01-one-crash.zip"])

@@ -16,8 +16,8 @@ import pytest
 from replication.addons.browser.catalogue import make_catalogue
 from replication.addons.live.engine import Engine
 from replication.addons.live.library import InstalledScenarios
-from replication.lab.catalogue import Lab, Task
-from replication.lab.courses import built_in_course, find_lab
+from replication.lab.definition.catalogue import Lab, Task
+from replication.lab.definition.courses import built_in_course, find_lab
 from replication.plan.load import find_scenario
 from replication.plan.units import toml_value
 from tests.support.harness.lab_site import PYTHON_LIMIT_MS, LabSite, open_site

@@ -12,9 +12,9 @@ from zipfile import ZipFile
 
 import pytest
 
-from replication.lab.catalogue import FORMAT, LOCK, Task, read_task
-from replication.lab.courses import built_in_course, find_lab
-from replication.lab.unpacking import unpack
+from replication.lab.definition.catalogue import FORMAT, LOCK, Task, read_task
+from replication.lab.definition.courses import built_in_course, find_lab
+from replication.lab.grading.unpacking import unpack
 from tests.support.harness.lab_site import LabSite, open_site
 from tests.support.harness.small_suite import invoke
 from tests.support.labs import read_solution, skip_hidden_seeds

@@ -13,8 +13,8 @@ import pytest
 
 from replication.addons.browser import packages
 from replication.errors import ConfigError
-from replication.lab.catalogue import Task
-from replication.lab.courses import find_lab
+from replication.lab.definition.catalogue import Task
+from replication.lab.definition.courses import find_lab
 from replication.plan.load import find_scenario
 from tests.support.harness.small_suite import invoke
 from tests.support.labs import CODING_LABS, read_solution

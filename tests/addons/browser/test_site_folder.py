@@ -8,7 +8,7 @@ import pytest
 from replication.addons.browser import earlier_sites
 from replication.addons.browser.site_folder import install_site, read_files, replace_site
 from replication.errors import ConfigError
-from replication.ownership import MANIFEST
+from replication.util.ownership import MANIFEST
 from tests.support.paths import TESTS
 
 # The files of real sites without a manifest: each name, and the SHA-256 of the marks.

@@ -18,7 +18,7 @@ from replication.checker.findings import Verdict
 from replication.history.files import read_history
 from replication.host.authentication import CHALLENGE_BYTES, peer_proof
 from replication.host.config import NodeConfig
-from replication.report.pages.commands import simulate_command
+from replication.report.labels.commands import simulate_command
 from replication.report.storage.run_directory import read_findings
 from replication.suite.results import read_results
 from replication.v1 import control_pb2, control_pb2_grpc, peer_pb2, storage_pb2, storage_pb2_grpc

@@ -9,11 +9,11 @@ from replication.history import DriverReport, HostReport, MachineReport
 from replication.history.files import read_history
 from replication.report.documents.html import to_html
 from replication.report.documents.model import Document
-from replication.report.pages.hosts import describe_hosts, host_blocks
+from replication.report.notes.hosts import describe_hosts, host_blocks
 from replication.suite.conditions import Truth, evaluate
-from replication.suite.planning import plan_cases
-from replication.suite.request import Request
+from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.results import read_results
+from replication.suite.user_setup.request import Request
 from tests.support.harness.small_suite import invoke, write_suite
 from tests.support.harness.suites import shipped_suite
 

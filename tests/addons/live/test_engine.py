@@ -387,7 +387,7 @@ def test_another_account_gets_no_key(server: Server, monkeypatch: pytest.MonkeyP
     with urlopen(server.origin, timeout=60) as page:
         assert page.url == server.address, "the user's own browser is redirected to the key"
     # Each end of a connection gets an owner of its own.
-    monkeypatch.setattr("replication.portability._socket_owner", lambda _, local, __: local[1])
+    monkeypatch.setattr("replication.util.portability._socket_owner", lambda _, local, __: local[1])
     with pytest.raises(HTTPError) as refused:
         fetch(server, "")
     with refused.value as reply:

@@ -10,7 +10,7 @@ from replication.addons.live.engine import Engine
 from replication.addons.live.library import InstalledScenarios
 from replication.addons.live.losses import LossDetector
 from replication.addons.live.simulation import adapt_for_viewing
-from replication.analysis.metrics.conflicts import build_conflict_report
+from replication.analysis.metrics.data.conflicts import build_conflict_report
 from replication.checker.view import View
 from replication.history import Operation, OperationKind, Outcome, Phase, SeenVersion
 from replication.promises import Promises

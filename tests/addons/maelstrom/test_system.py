@@ -26,7 +26,7 @@ from replication.analysis.findings import SideFindings
 from replication.backends.registry import load_backend
 from replication.cli import main
 from replication.errors import ConfigError, OperationError
-from replication.lab.programs import OVERLOAD_HINT
+from replication.lab.checking.programs import OVERLOAD_HINT
 from replication.plan.scenario import Scenario, read_scenario
 from tests.support.paths import ROOT, TESTS
 

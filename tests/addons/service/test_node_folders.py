@@ -4,7 +4,7 @@ import pytest
 
 from replication.addons.service.node_folders import claim_data_folders, release_data_folders
 from replication.errors import ConfigError
-from replication.ownership import MANIFEST, walk
+from replication.util.ownership import MANIFEST, walk
 from tests.support.harness.small_suite import invoke
 
 

@@ -9,7 +9,7 @@ from click.testing import CliRunner
 from replication.analysis.checks.conflicts import check_conflicts
 from replication.analysis.checks.last_write_wins import describe_discard, find_discard
 from replication.analysis.explain import explain
-from replication.analysis.metrics.discards import discarded_writes
+from replication.analysis.metrics.data.discards import discarded_writes
 from replication.checker.view import View
 from replication.cli import main
 from replication.history import History

@@ -9,7 +9,7 @@ from replication import api
 from replication.analysis.findings import Finding, SideFindings, Verdict
 from replication.analysis.headline.compose import build_answer, build_headline
 from replication.report.documents.series import Series
-from replication.report.pages.impact_table import impact_rows
+from replication.report.sections.impact_table import impact_rows
 from tests.support.findings_sample import leader_crash
 from tests.support.oracles import recount
 from tests.support.own_scenarios import summary_text

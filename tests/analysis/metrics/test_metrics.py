@@ -7,9 +7,9 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import SideFindings
-from replication.analysis.metrics.latency import nearest_rank
-from replication.analysis.metrics.latency_points import POINTS_MAX
-from replication.analysis.metrics.staleness import stale_reads
+from replication.analysis.metrics.availability.latency import nearest_rank
+from replication.analysis.metrics.availability.latency_points import POINTS_MAX
+from replication.analysis.metrics.data.staleness import stale_reads
 from replication.analysis.records.service import Failover
 from replication.checker.view import View
 from replication.history import LinkTotals, OperationKind, Phase, SeenVersion

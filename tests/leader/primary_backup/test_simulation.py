@@ -8,7 +8,7 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import SideFindings, Verdict
-from replication.analysis.metrics.leadership import role_periods
+from replication.analysis.metrics.availability.leadership import role_periods
 from replication.api import load_scenario
 from replication.checker.view import View
 from replication.fuzz.seeds import find_failure, run_seed, simulate_seed

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from replication.analysis.metrics.leadership import role_periods
+from replication.analysis.metrics.availability.leadership import role_periods
 from replication.checker.view import View
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family

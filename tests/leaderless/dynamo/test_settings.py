@@ -15,8 +15,8 @@ from leaderless.dynamo.settings import (
     Resolve,
     RingChanges,
 )
-from replication.plan.settings import read_settings
-from replication.plan.validation.problems import Problems
+from replication.plan.problems import Problems
+from replication.plan.resolution.backend_settings import read_settings
 from replication.protocol import validate_request
 from replication.v1 import storage_pb2
 from replication.values.versions import Versions

@@ -9,6 +9,8 @@ from click.testing import CliRunner
 from replication.backends.registry import installed_backends, load_backend
 from replication.cli import main
 from replication.plan.metrics import METRICS, suggest_metric
+from replication.plan.problems import Problems
+from replication.plan.resolution.backend_settings import read_settings
 from replication.plan.schema.parsing import read_document
 from replication.plan.schema.reference import (
     all_reference_tables,
@@ -17,8 +19,6 @@ from replication.plan.schema.reference import (
     scenario_reference_tables,
     select_tables,
 )
-from replication.plan.settings import read_settings
-from replication.plan.validation.problems import Problems
 from replication.protocol import Backend
 from tests.support.paths import ROOT
 

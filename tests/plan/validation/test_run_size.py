@@ -9,9 +9,9 @@ import pytest
 from replication.errors import ConfigError
 from replication.plan import load
 from replication.plan.load import load_scenario, read_plan
+from replication.plan.problems import MESSAGES_MAX
 from replication.plan.regions import REGIONS_MAX
 from replication.plan.units import toml_value
-from replication.plan.validation.problems import MESSAGES_MAX
 
 SLOW = 'workload.arrival={kind="open", rate="1/min"}'
 STUTTER = 'fault=[{kind="stutter", at="1s", for="8s", delay="1ns", target="n1"}]'

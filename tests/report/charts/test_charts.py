@@ -9,7 +9,7 @@ import pytest
 from replication.analysis.findings import RunFindings
 from replication.analysis.records.data import VisibilityBin
 from replication.report.charts import plot, run_timelines, svg
-from replication.report.pages.visibility import confidence_interval, staleness_blocks
+from replication.report.sections.visibility import confidence_interval, staleness_blocks
 from tests.support import diagrams_sample as sample
 from tests.support import reports
 

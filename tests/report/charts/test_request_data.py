@@ -6,8 +6,8 @@ from math import ceil
 import pytest
 
 from replication.analysis.analyse import analyse
-from replication.analysis.metrics import latency_points
-from replication.analysis.metrics.request_charts import latency_quantiles
+from replication.analysis.metrics.availability import latency_points
+from replication.analysis.metrics.availability.request_charts import latency_quantiles
 from replication.history import Phase
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family

@@ -19,10 +19,10 @@ from replication.report.charts.metric_charts import bar_chart
 from replication.report.documents.model import plain_text
 from replication.report.documents.series import Run, Series
 from replication.report.documents.tables import series_by_column
-from replication.report.pages.differences import Difference
-from replication.report.pages.impact_table import impact_rows
-from replication.suite.text import fill_text
-from replication.suite.text_grid import text_grid
+from replication.report.sections.differences import Difference
+from replication.report.sections.impact_table import impact_rows
+from replication.suite.report.statements import fill_text
+from replication.suite.report.text_grid import text_grid
 from tests.support.harness.made_results import made_results
 from tests.support.histories import Script
 

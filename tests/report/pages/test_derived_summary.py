@@ -13,8 +13,8 @@ from replication.analysis.headline.comparison import compare_sides
 from replication.analysis.headline.impact import format_failed
 from replication.analysis.metrics.anomalies import catalogued
 from replication.analysis.metrics.lookup import metric_value
-from replication.report.pages.notes import collect_notes
-from replication.report.pages.scope import scope_warnings
+from replication.report.notes.collect import collect_notes
+from replication.report.notes.scope import scope_warnings
 from tests.support.levels import sample_sizes
 from tests.support.oracles import recount
 from tests.support.own_scenarios import simulate_text, summary_text

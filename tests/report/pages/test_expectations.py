@@ -7,7 +7,7 @@ import pytest
 from replication.analysis.findings import ExpectationResult, RunFindings, Verdict
 from replication.history import MachineReport
 from replication.report import outputs
-from replication.report.pages.verdicts import name_expectations
+from replication.report.labels.verdicts import name_expectations
 from tests.support import reports
 from tests.support.findings_sample import leader_crash
 

@@ -7,12 +7,12 @@ import pytest
 from replication.analysis.records.service import SplitBrain
 from replication.report.documents.model import Bullets, Chart, Table, lines_of, plain_text
 from replication.report.documents.series import Series
-from replication.report.pages import rows
-from replication.report.pages.conflict_report import conflict_blocks
-from replication.report.pages.explanations import explain_figures
-from replication.report.pages.failover_report import failover_blocks
-from replication.report.pages.failover_steps import describe_split_brain
-from replication.report.pages.verdicts import describe_side_verdict
+from replication.report.labels import table_rows
+from replication.report.labels.failover_steps import describe_split_brain
+from replication.report.labels.verdicts import describe_side_verdict
+from replication.report.notes.explanations import explain_figures
+from replication.report.sections.conflict_report import conflict_blocks
+from replication.report.sections.failover_report import failover_blocks
 from tests.support.findings_sample import leader_crash
 
 SECOND_NS = 1_000_000_000
@@ -83,7 +83,7 @@ def test_a_chart_and_the_table_below_it_have_the_same_losses(report, zero, bound
 
 @pytest.mark.parametrize("requested", [[], ["lww-discarded"], ["lost-or-discarded"]])
 def test_a_mechanism_has_a_row_only_if_the_scenario_names_it(requested):
-    tables = rows.tables_by_subject(columns(run_with_losses()), requested)
+    tables = table_rows.tables_by_subject(columns(run_with_losses()), requested)
     assert [dynamo for _, dynamo in cells(tables)].count("48") == len(requested)
 
 

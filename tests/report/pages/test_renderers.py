@@ -13,11 +13,12 @@ from rich.console import Console
 from replication.analysis.findings import RunFindings, Verdict, findings_to_json
 from replication.history import DriverReport, MachineReport
 from replication.report import outputs
-from replication.report.pages import checks, summary
-from replication.report.pages.notes import collect_notes
-from replication.report.pages.rows import SIMULATED_DISK
+from replication.report.labels.table_rows import SIMULATED_DISK
+from replication.report.labels.verdicts import describe_verdict
+from replication.report.notes.collect import collect_notes
+from replication.report.pages import summary
 from replication.report.pages.run_report import for_display, run_report
-from replication.report.pages.verdicts import describe_verdict
+from replication.report.sections import checks
 from replication.wording.amounts import DASH
 from tests.support import findings_sample as sample
 from tests.support import reports

@@ -15,12 +15,12 @@ from replication.analysis.records.service import SplitBrain
 from replication.plan.faults import describe_disk_fault
 from replication.plan.metrics import metric_label
 from replication.plan.model import DiskEffect, DiskFault
-from replication.plan.stretch import stretch_notice
+from replication.plan.resolution.stretch import stretch_notice
 from replication.report import outputs
 from replication.report.documents.model import Command, Table, lines_of, plain_text
 from replication.report.documents.terminal import blocks_to_text
-from replication.report.pages.impact_table import OUTAGE_LABELS, WRONG_DATA
 from replication.report.pages.topic_reports import reports_of_run
+from replication.report.sections.impact_table import OUTAGE_LABELS, WRONG_DATA
 from tests.support import findings_sample as sample
 from tests.support import reports
 from tests.support.histories import Script

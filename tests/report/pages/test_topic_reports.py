@@ -9,14 +9,14 @@ from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.report.documents.html import to_html
 from replication.report.documents.markdown import to_markdown
 from replication.report.documents.model import Chart, Heading, Paragraph, Table, plain_text
-from replication.report.pages.failover_steps import successor
-from replication.report.pages.phase_table import phase_table
+from replication.report.labels.failover_steps import successor
+from replication.report.labels.run_setup import describe_setup
 from replication.report.pages.run_report import run_report
-from replication.report.pages.run_setup import describe_setup
 from replication.report.pages.sweep_report import sweep_report
 from replication.report.pages.topic_reports import reports_of_run, topic_report_paths
+from replication.report.sections.phase_table import phase_table
 from replication.report.storage.run_directory import read_findings
-from replication.suite.compose import without_details
+from replication.suite.report.compose import without_details
 from tests.support.harness.small_suite import invoke
 from tests.support.paths import TESTS
 from tests.support.reports import rows_of

@@ -12,13 +12,13 @@ import pytest
 
 from replication.batch import execute
 from replication.fuzz.campaign import Campaign, open_journal
-from replication.ownership import OutputFolder, walk
 from replication.plan.units import parse_duration_ns
 from replication.protocol import Family
 from replication.report.storage import results_db, run_directory
 from replication.report.storage.deletion import COMPARED, COPY, FOREIGN, RUNNING, parse_age_ns
 from replication.report.storage.jobs import using_run
 from replication.report.storage.run_contents import record_node_files
+from replication.util.ownership import OutputFolder, walk
 from tests.support import findings_sample as sample
 from tests.support.harness.small_suite import invoke
 from tests.support.paths import TESTS

@@ -11,7 +11,7 @@ from threading import Thread
 from typing import Any
 
 from replication.addons.browser.catalogue import make_catalogue
-from replication.lab.courses import open_course
+from replication.lab.definition.courses import open_course
 from tests.support.requirements import CHROMIUM
 
 # Generous, for a busy machine; no assertion depends on them.

@@ -5,9 +5,9 @@ from functools import cache
 
 from replication.analysis.analyse import analyse
 from replication.report.documents.series import Run
-from replication.suite.request import Request
+from replication.suite.definition.schema import Suite
 from replication.suite.results import Results, StoredCase
-from replication.suite.schema import Suite
+from replication.suite.user_setup.request import Request
 from tests.support.histories import Script
 
 

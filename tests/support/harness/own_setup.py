@@ -4,15 +4,15 @@ from dataclasses import replace
 
 from replication.batch.options import RunOptions
 from replication.report.documents.model import plain_text
-from replication.suite.charts import draw_charts
-from replication.suite.compose import conclusion_paragraphs
+from replication.suite.definition.schema import SectionTable
 from replication.suite.execute import Execution
-from replication.suite.fit import fit_suite
 from replication.suite.pipeline import make_request
-from replication.suite.planning import plan_cases
+from replication.suite.planner.section_filter import MAIN, cases_named_by, select_sections
+from replication.suite.planner.setup_variants import fit_suite
+from replication.suite.planner.suite_plan import plan_cases
+from replication.suite.report.charts import draw_charts
+from replication.suite.report.compose import conclusion_paragraphs
 from replication.suite.results import start_results
-from replication.suite.schema import SectionTable
-from replication.suite.sections import MAIN, cases_named_by, select_sections
 from tests.support.harness.small_suite import findings_only
 from tests.support.harness.suites import shipped_suite
 

@@ -8,10 +8,10 @@ from replication.analysis.intervals import SAMPLES_MIN
 from replication.plan.quantity import Quantity
 from replication.report.documents.model import plain_text
 from replication.report.documents.series import RATIO, Series, base_metric
-from replication.suite.references import Reference, parse_condition, parse_reference
-from replication.suite.request import Request
+from replication.suite.definition.references import Reference, parse_condition, parse_reference
+from replication.suite.report.statements import conclusion_lines, true_statement
 from replication.suite.results import start_results
-from replication.suite.text import conclusion_lines, true_statement
+from replication.suite.user_setup.request import Request
 from tests.support.harness.made_results import made_runs
 from tests.support.harness.suites import plan_suite, shipped_suite
 

@@ -14,7 +14,7 @@ from replication.checker.findings import Verdict
 from replication.plan.files import read_toml
 from replication.plan.load import list_scenarios
 from replication.protocol import Family
-from replication.report.pages.verdicts import conclusion
+from replication.report.labels.verdicts import conclusion
 
 BOTH = tuple(Family)
 # Collection needs these names, so the files are read without being validated.

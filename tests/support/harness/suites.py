@@ -4,12 +4,12 @@ from dataclasses import replace
 from functools import cache
 
 from replication.plan.load import find_suite
-from replication.suite.cases import NEEDLESS
+from replication.suite.definition.load import load_suite
 from replication.suite.execute import Execution
-from replication.suite.load import load_suite
-from replication.suite.planning import plan_cases
-from replication.suite.request import Request
+from replication.suite.planner.cases import NEEDLESS
+from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.results import start_results
+from replication.suite.user_setup.request import Request
 from tests.support.harness.small_suite import findings_only
 
 

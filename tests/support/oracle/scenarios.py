@@ -10,8 +10,8 @@ from typing import Any
 from replication.backends.registry import load_backend
 from replication.errors import ConfigError
 from replication.plan.fault_kinds import FaultKind
-from replication.plan.parts import default_to_slow_restart
 from replication.plan.plan import Plan
+from replication.plan.resolution.plan_parts import default_to_slow_restart
 from replication.plan.scenario import read_scenario
 from replication.plan.validation.support import check_support, refusals
 from tests.support.oracle.fault_draws import Table, draw_fault, fault_forms

@@ -25,7 +25,7 @@ from replication.plan.model import FaultKind, LinkRule
 from replication.promises import Promises
 from replication.protocol import Backend, NodeId
 from replication.system import Evidence
-from replication.tasks import gather_to_completion
+from replication.util.tasks import gather_to_completion
 
 COMMAND_TIMEOUT_S = 60.0
 # These apply to the retries of a failed recovery command.

@@ -22,10 +22,10 @@ from replication.addons.engines.sandbox.namespaces import (
     command_succeeds,
     supports_namespaces,
 )
-from replication.module_path import child_environment
 from replication.protocol import NodeId
 from replication.system import DiskCounts, DiskState, Evidence, NoAnswer
-from replication.tasks import gather_to_completion
+from replication.util.module_path import child_environment
+from replication.util.tasks import gather_to_completion
 from replication.wording.phrases import pluralize
 
 SERVER_COMMAND = sys.executable, "-m", "replication.addons.engines.disk.server"

@@ -15,7 +15,7 @@ from replication.cluster.processes import ProcessSystem
 from replication.host.config import NodeConfig
 from replication.protocol import NodeId
 from replication.system import Evidence, NodeFailed, SystemObservations
-from replication.tasks import gather_to_completion
+from replication.util.tasks import gather_to_completion
 
 
 class SimulatedDiskMachine(LocalMachine):

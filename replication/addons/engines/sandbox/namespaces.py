@@ -27,7 +27,7 @@ from replication.addons.engines.sandbox.packet_delay import PacketDelay
 from replication.node.link_faults import MessageFault, group_faults_by_link
 from replication.plan.model import LinkRule
 from replication.system import Link, NodeFailed
-from replication.tasks import gather_to_completion
+from replication.util.tasks import gather_to_completion
 
 if TYPE_CHECKING:
     from replication.host.timers import TimerfdClock

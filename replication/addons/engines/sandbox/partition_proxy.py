@@ -38,9 +38,9 @@ from replication.addons.engines.sandbox.addresses import (
 )
 from replication.addons.engines.sandbox.relay import Listener, bind_socket, connect_to_node, relay
 from replication.addons.engines.tasks import BackgroundTasks
-from replication.module_path import child_environment
 from replication.plan.model import LinkRule
 from replication.system import Link, NodeFailed
+from replication.util.module_path import child_environment
 
 PROXY_COMMAND = sys.executable, "-m", "replication.addons.engines.sandbox.partition_proxy"
 RECONNECT_INTERVAL_S = 0.05  # interval between connection attempts to a node that is down

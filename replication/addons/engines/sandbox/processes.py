@@ -24,9 +24,9 @@ from replication.addons.engines.sandbox.shared_memory import remove_segments_cre
 from replication.addons.engines.tasks import BackgroundTasks
 from replication.cluster.cpu_contention import process_cpu_s, process_tree
 from replication.cluster.pausing import pause_or_resume_processes
-from replication.ownership import is_real_folder
 from replication.system import Evidence, NodeFailed
-from replication.tasks import await_to_completion
+from replication.util.ownership import is_real_folder
+from replication.util.tasks import await_to_completion
 
 LOG_TAIL_LINES = 5
 STATE_CHANGE_TIMEOUT_S = 2.0  # a JVM has hundreds of threads to stop

@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from pathlib import Path
 from typing import ClassVar, Protocol
 
-from replication.portability import is_connection_from_same_user
+from replication.util.portability import is_connection_from_same_user
 
 CHUNK_BYTES = 1 << 16
 LISTEN_BACKLOG = 256

@@ -17,7 +17,7 @@ from replication.checker.formats.columnar.spans import UnsupportedInputError
 from replication.checker.formats.edn import EdnReader
 from replication.checker.transactions.graph import Ints, Mask
 from replication.errors import ConfigError
-from replication.nesting import parse_json
+from replication.util.nesting import parse_json
 
 _KEY = re.compile(r"(.*?)(0|[1-9][0-9]{0,18})?", re.DOTALL)
 _INTEGERS = range(-(1 << 63), 1 << 63)

@@ -23,7 +23,7 @@ from replication.host.effects import FAST_SYNC_NS_MAX
 from replication.host.store import COMPACTION_BYTES_MIN
 from replication.plan.model import BackendChoice
 from replication.protocol import Family
-from replication.report.pages.caveats import self_reported_power_loss_warning
+from replication.report.notes.caveats import self_reported_power_loss_warning
 from replication.system import DiskState
 from tests.support.harness import strict_disk
 from tests.support.harness.echo_core import EchoSettings

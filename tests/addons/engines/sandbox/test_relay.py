@@ -7,7 +7,7 @@ import socket
 import pytest
 
 from replication.addons.engines.sandbox.relay import Listener, bind_socket
-from replication.portability import is_connection_from_same_user
+from replication.util.portability import is_connection_from_same_user
 
 
 @pytest.mark.parametrize(

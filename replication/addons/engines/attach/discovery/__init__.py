@@ -17,9 +17,9 @@ from replication.addons.engines.attach.discovery import compose, hosts, kubernet
 from replication.addons.engines.attach.discovery.members import Choice, DiscoveredCluster
 from replication.addons.engines.attach.site import is_valid_address, split_address
 from replication.errors import ConfigError
-from replication.nesting import TOO_DEEP, is_too_deep, parse_json
 from replication.plan.files import read_text, syntax_hint
 from replication.plan.units import to_toml
+from replication.util.nesting import TOO_DEEP, is_too_deep, parse_json
 
 STDIN = Path("-")
 YAML_VALUES_MAX = 1_000_000  # limit on the values of a document, once its aliases are expanded

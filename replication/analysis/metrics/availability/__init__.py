@@ -1,0 +1,4 @@
+"""Whether and how quickly requests were served.
+
+Begin with ``served_requests``.
+"""

@@ -1,0 +1,182 @@
+"""Divides a run into phases, and counts the requests of each.
+
+A phase has one set of active faults. The plan gives the sequence of the phases, so both sides have
+the same. Each begins when its fault was really injected or healed, or at the planned time on a side
+that doesn't have the fault. ``served_requests`` says to which instant a request belongs.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import numpy as np
+
+from replication.analysis.metrics.availability.latency import (
+    fault_latency_percentiles,
+    partition_sides,
+    region_clients,
+)
+from replication.analysis.metrics.availability.served_requests import classify_requests
+from replication.analysis.records.phases import PhaseGroup, PhaseRequests, RunPhase
+from replication.checker.view import Mask, View
+from replication.history import FaultRecord
+from replication.history.schedule import ScheduledFault
+
+Groups = dict[str, list[str]]  # clients by the name of their group
+# Histories of earlier releases lack the planned ends. Ends that round alike count as simultaneous.
+_END_RESOLUTION_NS = 100_000_000
+
+
+@dataclass(frozen=True, slots=True)
+class _Fault:
+    first: int  # the number that it shares with its repetitions
+    planned_ns: tuple[int, int]  # since the load began
+    actual_ns: tuple[int, int]  # since the run began
+    record: FaultRecord | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class _Interval:
+    start_ns: int
+    end_ns: int
+    active: Sequence[_Fault] = ()
+
+
+def run_phases(view: View) -> list[RunPhase]:
+    """Return the phases in the order of their beginnings. Each measured request is in one."""
+    parts: dict[tuple[tuple[int, ...], bool], list[_Interval]] = {}
+    numbers: tuple[int, ...] = ()
+    for interval in _intervals(view):
+        if interval.active:
+            numbers = tuple(sorted(fault.first for fault in interval.active))
+        is_after = bool(numbers) and not interval.active
+        parts.setdefault((numbers, is_after), []).append(interval)
+    phases = []
+    for (numbers, is_after), intervals in parts.items():
+        spans_ns = [(interval.start_ns, interval.end_ns) for interval in intervals]
+        selected = np.logical_or.reduce([_requests_in(view, each) for each in intervals])
+        groups = _count_groups(view, intervals, has_faults=len(parts) > 1)
+        phases.append(
+            RunPhase([*numbers], is_after, spans_ns, *count_phase_requests(view, selected), groups)
+        )
+    return phases
+
+
+def scheduled_faults(view: View) -> list[ScheduledFault]:
+    """Return the plan's faults. For a history that lacks them, they follow from its own faults."""
+    history = view.history
+    if history.schedule:
+        return list(history.schedule)
+    schedule = []
+    for window in view.faults:
+        fault = window.fault
+        start_ns = fault.planned_ns - history.load_start_ns
+        end_ns = min(window.end_ns, history.load_end_ns) - history.load_start_ns
+        end_ns = max(round(end_ns / _END_RESOLUTION_NS) * _END_RESOLUTION_NS, start_ns)
+        schedule.append(ScheduledFault(fault.number, fault.label, start_ns, end_ns, fault.number))
+    return schedule
+
+
+def _faults(view: View) -> list[_Fault]:
+    zero_ns = view.history.load_start_ns
+    windows = {window.fault.number: window for window in view.faults}
+    faults = []
+    for scheduled in scheduled_faults(view):
+        start_ns, end_ns = scheduled.start_ns, scheduled.end_ns
+        window = windows.get(scheduled.number)
+        if window is None and scheduled.is_triggered:
+            continue
+        actual_ns = zero_ns + start_ns, zero_ns + end_ns
+        if window is not None:
+            actual_ns = window.start_ns, window.end_ns
+        if scheduled.is_triggered:
+            start_ns, end_ns = actual_ns[0] - zero_ns, actual_ns[1] - zero_ns
+        planned_ns = start_ns, max(end_ns, start_ns + 1)
+        record = window.fault if window else None
+        faults.append(_Fault(scheduled.first, planned_ns, actual_ns, record))
+    return faults
+
+
+def _intervals(view: View) -> list[_Interval]:
+    """Divide the measured time at each planned injection and healing. Parts may be empty."""
+    history, faults = view.history, _faults(view)
+    intervals = []
+    end_ns = history.load_end_ns
+    # Going backwards lets an injection end the phase of a fault whose healing takes longer.
+    for edge_ns in sorted({ns for fault in faults for ns in fault.planned_ns}, reverse=True):
+        injections_ns = [f.actual_ns[0] for f in faults if f.planned_ns[0] == edge_ns]
+        healings_ns = [f.actual_ns[1] for f in faults if f.planned_ns[1] <= edge_ns]
+        start_ns = min(injections_ns) if injections_ns else max(healings_ns)
+        start_ns = min(max(start_ns, history.measure_start_ns), end_ns)
+        active = [f for f in faults if f.planned_ns[0] <= edge_ns < f.planned_ns[1]]
+        intervals.append(_Interval(start_ns, end_ns, active))
+        end_ns = start_ns
+    intervals.append(_Interval(min(history.measure_start_ns, end_ns), end_ns))
+    return intervals[::-1]
+
+
+def _requests_in(view: View, interval: _Interval) -> Mask:
+    at_ns = view.cached(classify_requests).phase_ns
+    return view.columns.measured & (at_ns >= interval.start_ns) & (at_ns < interval.end_ns)
+
+
+def count_phase_requests(view: View, selected: Mask) -> tuple[PhaseRequests, PhaseRequests]:
+    """Return the figures of the selected writes, and of the selected reads."""
+    classes = view.cached(classify_requests)
+
+    def count(requests: Mask) -> PhaseRequests:
+        failed = requests & ~classes.served
+        return PhaseRequests(
+            count=int(requests.sum()),
+            failed=int(failed.sum()),
+            latency=fault_latency_percentiles(view, requests),
+            blocked=int((requests & classes.blocked).sum()),
+            longest_failure_ms=int(classes.latency_ns[failed].max(initial=0)) / 1e6,
+        )
+
+    return count(selected & view.columns.write), count(selected & ~view.columns.write)
+
+
+def _count_groups(
+    view: View, intervals: Sequence[_Interval], *, has_faults: bool
+) -> list[PhaseGroup]:
+    masks: dict[str, Mask] = {}
+    for interval in intervals:
+        groups = _partition_groups(view, interval.active) if has_faults else _region_groups(view)
+        inside = _requests_in(view, interval)
+        for name, clients in groups.items():
+            masks[name] = inside & view.columns.client_mask(clients) | masks.get(name, False)
+    if len(masks) < 2:
+        return []
+    return [PhaseGroup(name, *count_phase_requests(view, mask)) for name, mask in masks.items()]
+
+
+def _region_groups(view: View) -> Groups:
+    return {f"clients in {name}": clients for name, clients in region_clients(view).items()}
+
+
+def _partition_groups(view: View, active: Sequence[_Fault]) -> Groups:
+    """Group the clients by their sides in all active partitions."""
+    partitions = [_name_sides(view, f.record) for f in active if f.record and f.record.sides]
+    groups: Groups = {}
+    for client in view.columns.clients:
+        sides = dict.fromkeys(side_of.get(client, "other clients") for side_of in partitions)
+        groups.setdefault(", ".join(sides), []).append(client)
+    return dict(sorted(groups.items()))
+
+
+def _name_sides(view: View, fault: FaultRecord) -> dict[str, str]:
+    """Return the name of each client's side: its region if the side is one, or else its size."""
+    sides = partition_sides(view, fault)
+    names = {}
+    for region, local in _region_groups(view).items():
+        for side, clients in sides.items():
+            if clients and {*clients} == {*local} & {*view.columns.clients}:
+                names[side] = region
+    side_of: dict[str, str] = {}
+    for side, clients in sides.items():
+        name = f"{side.removeprefix('the ')} side" if side.startswith("the ") else side
+        if len(names) == len(sides) - 1:
+            name = "clients elsewhere"
+        for client in clients:
+            side_of[client] = "several sides" if client in side_of else names.get(side, name)
+    return side_of

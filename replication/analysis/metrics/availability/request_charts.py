@@ -1,0 +1,89 @@
+"""Aggregates all measured requests for timelines and latency distributions."""
+
+import numpy as np
+from numpy.typing import NDArray
+
+from replication.analysis.metrics.availability.latency import BUCKET_NS, BUCKETS_MAX
+from replication.analysis.metrics.availability.served_requests import (
+    answered_mask,
+    classify_requests,
+)
+from replication.analysis.records.requests import BLOCKED, CONFLICT, RequestCharts, RequestInterval
+from replication.checker.view import FAIL, Mask, View
+
+INTERVALS = 720  # ten for each column of a timeline in a terminal of 80 columns
+_PERMILLES = (*range(0, 990, 5), *range(990, 1001))
+
+
+def request_charts(view: View) -> RequestCharts:
+    requests = view.columns
+    charts = RequestCharts(_intervals(view), {}, {})
+    for name, of_kind in (("reads", ~requests.write), ("writes", requests.write)):
+        charts.results[name] = _results_over_time(view, of_kind & requests.measured)
+        charts.quantiles[name] = _quantiles(view, of_kind & requests.measured)
+    return charts
+
+
+def request_results(view: View) -> NDArray[np.str_]:
+    """Return the result of each request in ``view.columns``. Call this through ``View.cached``."""
+    requests, classes = view.columns, view.cached(classify_requests)
+    conditions = [classes.blocked, requests.ok, classes.served, requests.outcome == FAIL]
+    return np.select(conditions, [BLOCKED, "ok", CONFLICT, "fail"], "unknown")
+
+
+def _intervals(view: View) -> list[RequestInterval]:
+    """Divide the measured time into equal intervals, and again where a fault starts or ends."""
+    classes, measured = view.cached(classify_requests), view.columns.measured
+    start_ns, end_ns = view.history.measure_start_ns, view.history.load_end_ns
+    edges_ns = {start_ns}
+    for index in range(INTERVALS):
+        # Rounded up, so that an edge is never just before the column that begins with it.
+        edges_ns.add(start_ns + (index * (end_ns - start_ns) + INTERVALS - 1) // INTERVALS)
+    for fault in view.faults:
+        edges_ns.update(ns for ns in (fault.start_ns, fault.end_ns) if start_ns < ns < end_ns)
+    starts_ns = sorted(edges_ns)
+    interval = np.searchsorted(starts_ns[1:], classes.phase_ns, side="right")
+    # A request that only the healing released is slow, and has not failed.
+    is_served = measured & view.cached(answered_mask)
+    served = np.bincount(interval[is_served], minlength=len(starts_ns))
+    failed = np.bincount(interval[measured & ~is_served], minlength=len(starts_ns))
+    slowest_ms = np.zeros(len(starts_ns))
+    np.maximum.at(slowest_ms, interval[is_served], classes.latency_ns[is_served] / 1e6)
+    return [
+        RequestInterval(starts_ns[i], int(served[i]), int(failed[i]), float(slowest_ms[i]))
+        for i in np.flatnonzero(served + failed).tolist()
+    ]
+
+
+def _results_over_time(view: View, chosen: Mask) -> dict[str, list[tuple[int, int]]]:
+    classes, origin_ns = view.cached(classify_requests), view.history.load_start_ns
+    results = view.cached(request_results)[chosen]
+    ended_ns = (classes.due_ns + classes.latency_ns)[chosen]
+    buckets = np.clip((ended_ns - origin_ns) // BUCKET_NS, 0, BUCKETS_MAX - 1)
+    over_time = {}
+    for result in sorted(set(results.tolist())):
+        used, counts = np.unique(buckets[results == result], return_counts=True)
+        times_ns = origin_ns + used * BUCKET_NS
+        over_time[result] = list(zip(times_ns.tolist(), counts.tolist(), strict=True))
+    return over_time
+
+
+def _quantiles(view: View, chosen: Mask) -> list[tuple[float, float]]:
+    classes = view.cached(classify_requests)
+    served_ms = (classes.latency_ns[chosen & classes.served] / 1e6).tolist()
+    return latency_quantiles(served_ms, int(np.count_nonzero(chosen & classes.timed_out)))
+
+
+def latency_quantiles(served_ms: list[float], timed_out: int) -> list[tuple[float, float]]:
+    """Return (latency, quantile) at the nearest rank of every 0.5 %, and of every 0.1 % from p99.
+
+    The last quantile is below 1 by the fraction of the requests that ``timed_out``.
+    """
+    if not served_ms:
+        return []
+    ascending_ms, total = sorted(served_ms), len(served_ms) + timed_out
+    ranks = set()
+    for permille in _PERMILLES:
+        rank = (permille * total + 999) // 1000
+        ranks.add(min(max(rank, 1), len(served_ms)))
+    return [(ascending_ms[rank - 1], rank / total) for rank in sorted(ranks)]

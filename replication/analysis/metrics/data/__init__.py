@@ -1,0 +1,1 @@
+"""What became of the data: losses, conflicts and stale reads."""

@@ -1,0 +1,33 @@
+"""The lost writes of a store that applies the updates of counters and sets itself.
+
+No client overwrites another's update there, so the store has dropped every one that is missing.
+"""
+
+from collections.abc import Mapping
+
+from replication.analysis.checks import elements
+from replication.analysis.metrics.data.key_history import key_history
+from replication.analysis.records.data import ConflictReport
+from replication.checker.findings import Finding
+from replication.checker.view import View
+from replication.history import Outcome
+
+
+def report_applied_updates(view: View, findings: Mapping[str, Finding]) -> ConflictReport:
+    """Return the conflict report of a run whose versions do not identify their writes."""
+    report = ConflictReport(example=key_history(view))
+    is_complete = True
+    if counter := findings.get(elements.COUNTER.name):
+        report.lost_count = counter.counts.get("lost")
+        # An increment that timed out and took effect hides a lost one.
+        is_complete = not any(write.outcome is Outcome.UNKNOWN for write in view.writes.values())
+        is_complete &= all(
+            elements.final_counter_value(view, key) is not None for key in view.by_key
+        )
+    elif collection := findings.get(elements.ELEMENTS.name):
+        counts = collection.counts
+        report.lost_count = counts["lost"] + counts.get("resurrected", 0)
+        is_complete = not (counts["late"] or counts["never_read"])
+    if report.lost_count is not None and not is_complete:
+        report.lower_bounds.append("lost_count")
+    return report

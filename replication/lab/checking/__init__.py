@@ -1,0 +1,4 @@
+"""Checks one submission, and explains a failure.
+
+Begin with ``graded_parts``.
+"""

@@ -1,0 +1,1 @@
+"""Reads courses and labs, and writes what a student gets."""

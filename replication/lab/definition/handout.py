@@ -1,0 +1,144 @@
+"""Copies of a course: for a student, a site or an autograder, and the template of a new one.
+
+A file is copied only if a chosen lab names it. So solutions, notes and other labs stay behind.
+"""
+
+from collections.abc import Iterator, Sequence
+from io import BytesIO
+from pathlib import Path
+from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
+
+import msgspec
+
+from replication.errors import ConfigError
+from replication.lab.definition.catalogue import (
+    ANSWERS,
+    FORMAT,
+    LOCK,
+    LOCK_COPY_KEY,
+    SHEET,
+    Lab,
+    LabDefinition,
+    Part,
+    Task,
+)
+from replication.lab.definition.courses import (
+    COURSE_FILE,
+    COURSE_FORMAT,
+    LAB_FILE,
+    STUDENT_COPY,
+    Course,
+)
+from replication.plan.units import to_toml, toml_value
+from replication.util.ownership import is_real_file, require_own, walk, write_atomically
+
+COURSE_ZIP = "course.zip"
+TEMPLATE = Path(__file__).parents[1] / "new_course"
+
+
+def course_files(
+    course: Course, labs: Sequence[Lab], *, with_private: bool = False
+) -> dict[str, bytes]:
+    """Return by relative path the files of a complete course that has only ``labs``.
+
+    A coding lab keeps only the twist of the course's code. Without ``with_private``, a private part
+    keeps only its name and its points.
+    """
+    names = [lab.name for lab in labs]
+    # Students with an earlier release can read only format 1.
+    listing: dict[str, object] = {"format": 1, "title": course.title, "code": course.code or ""}
+    if lock_format := max((lab.set_in_format for lab in labs), default=0):
+        listing |= {"format": COURSE_FORMAT, "lock_format": lock_format}
+    files = {COURSE_FILE: to_toml({**listing, "labs": names}).encode()}
+    for lab in labs:
+        chosen = _choose_parts(lab, course.code or "", with_private)
+        definition = {field: getattr(chosen, field) for field in LabDefinition.__struct_fields__}
+        tables = msgspec.json.decode(msgspec.json.encode(LabDefinition(**definition)))
+        tables = {"extends": "", **tables}
+        files[f"{lab.name}/{LAB_FILE}"] = to_toml(tables).encode()
+        for name in (SHEET, *(path.name for path in lab.files.values()), *_named_files(chosen)):
+            files[f"{lab.name}/{name}"] = lab.path(name).read_bytes()
+    return files
+
+
+def _choose_parts(lab: Lab, code: str, with_private: bool) -> Lab:
+    def withhold(part: Part) -> Part:
+        is_kept = with_private or not part.private
+        return part if is_kept else Part(part.name, part.points, private=True)
+
+    twists = lab.twist
+    if not lab.is_experiment:
+        twists = tuple(filter(None, [Task(lab.name, course=code).twist(lab)]))
+    return msgspec.structs.replace(
+        lab,
+        part=tuple(map(withhold, lab.part)),
+        twist=tuple(msgspec.structs.replace(each, part=withhold(each.part)) for each in twists),
+    )
+
+
+def _named_files(lab: Lab) -> Iterator[str]:
+    for part in lab.all_parts():
+        yield from part.file_names
+        yield from _question_files(lab, part)
+
+
+def _question_files(lab: Lab, part: Part) -> Iterator[str]:
+    """Yield the scenarios of a part's questions, except for the installed ones."""
+    names = (question.scenario.partition(":")[0] for question in part.question)
+    return filter(lab.find, names)
+
+
+def course_zip(course: Course, labs: Sequence[Lab]) -> bytes:
+    """Return a zip of the public part of a course, for students who use the command line."""
+    packed = BytesIO()
+    with ZipFile(packed, "w") as archive:
+        for name, content in course_files(course, labs).items():
+            entry = ZipInfo(f"course/{name}")
+            entry.external_attr = 0o644 << 16
+            archive.writestr(entry, content, ZIP_DEFLATED)
+    return packed.getvalue()
+
+
+def student_files(course: Course, task: Task) -> dict[str, bytes]:
+    """Return by relative path what ``lab start`` writes, except for the sheet."""
+    lab, files = course.lab_of(task), {}
+    for part in (part for part in lab.part if not part.private):
+        for name in filter(None, (part.scenario, *_question_files(lab, part))):
+            files[Path(name).name] = lab.path(name).read_bytes()
+    comment = "Identifies the lab and the student. Submit it unchanged."
+    for name in lab.files:
+        text = lab.starter_text(name)
+        if name == ANSWERS:
+            text += f"\n# {comment}\n{LOCK_COPY_KEY} = {toml_value(task.to_table())}\n"
+        files[name] = text.encode()
+    files[LOCK] = to_toml(task.to_table(), comment).encode()
+    if not course.is_built_in:
+        public = course_files(course, [course.find(task.lab)])
+        files |= {f"{STUDENT_COPY}/{name}": content for name, content in public.items()}
+    return files
+
+
+def write_new_course(folder: Path) -> None:
+    """Copy the template of a course to ``folder``; raise ConfigError if a file is in the way."""
+    paths = [path for path in walk(TEMPLATE) if is_real_file(path) and path.suffix != ".pyc"]
+    files = {path.relative_to(TEMPLATE).as_posix(): path.read_bytes() for path in paths}
+    code = toml_value(folder.resolve().name or "course").encode(errors="replace")
+    files[COURSE_FILE] = files[COURSE_FILE].replace(b"LOCK_FORMAT", b"%d" % FORMAT)
+    files[COURSE_FILE] = files[COURSE_FILE].replace(b'"CODE"', code)
+    if (folder / COURSE_FILE).exists():
+        raise ConfigError([f"{folder} already contains a course; choose another folder"])
+    require_own(folder, files, lambda _: False)
+    for name, content in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        write_atomically(folder / name, content)
+
+
+def starter_warnings(labs: Sequence[Lab]) -> Iterator[str]:
+    """Yield a warning for each starter that gives away the solution of another of ``labs``."""
+    for lab in labs:
+        for solved in labs:
+            if lab.solves and lab.solves in (folder.name for folder in solved.folders[:2]):
+                yield (
+                    f"warning: the starter of {lab.name} contains a solution to {solved.name}; "
+                    "publish it only after that lab is due"
+                )

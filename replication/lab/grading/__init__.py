@@ -1,0 +1,4 @@
+"""Grades a class: unpacks its submissions, and fills in grade sheets.
+
+Begin with ``class_grades``.
+"""

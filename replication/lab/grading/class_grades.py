@@ -1,0 +1,488 @@
+"""Packages students' lab submissions, and grades the submissions of a whole course."""
+
+import csv
+import hashlib
+import io
+import re
+import secrets
+import shlex
+import zipfile
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
+from functools import partial
+from importlib.metadata import distribution
+from pathlib import Path
+
+import msgspec
+
+from replication.batch.digests import code_digests
+from replication.batch.workers import open_workers, submit_in_order
+from replication.errors import ConfigError
+from replication.history.files import write_history
+from replication.lab.checking.graded_parts import (
+    UNCERTAIN_REASON,
+    PartResult,
+    check_lab,
+    encode_results,
+    failure_reasons,
+    total_points,
+)
+from replication.lab.definition.catalogue import (
+    ANSWERS,
+    FORMAT,
+    LOCK,
+    Lab,
+    NewerLock,
+    Task,
+    find_task,
+    read_task,
+)
+from replication.lab.definition.courses import Course, built_in_course, course_of_student
+from replication.lab.definition.handout import course_files
+from replication.lab.grading.grade_sheets import GradeSheet
+from replication.lab.grading.outputs import (
+    GRADE,
+    GRADES,
+    KEY,
+    RESULTS,
+    UPLOAD,
+    open_grades,
+    open_work_folder,
+    record_earlier_submission,
+    submission_name,
+)
+from replication.lab.grading.platforms import Person
+from replication.lab.grading.unpacking import (
+    FILE_BYTES_MAX,
+    describe_oversized_file,
+    find_shared_locks,
+    group_by_person,
+    infer_task,
+    lab_file_names,
+    submission_names,
+    unpack_all,
+)
+from replication.lab.legacy.experiments import other_handout_formats
+from replication.lab.legacy.metrics import LAST_FORMAT_WITH_TOLERANCE
+from replication.lab.legacy.regrading import release_of
+from replication.util.ownership import require_own
+from replication.version import COMMIT_FILE, describe_version, installed_commit
+
+CELL_CHARACTERS_MAX = 500
+_UNOWNED_REASON = (
+    "not graded: several people claim the same run; grade only its owner's submission, or put the "
+    "student id into its name"
+)
+
+
+class Grade(msgspec.Struct, frozen=True):
+    """The grade of one submission. ``points`` holds the score of each lab part."""
+
+    name: str
+    student: str = ""
+    lab: str = ""
+    points: tuple[int, ...] = ()
+    words: str = ""  # the first error in the submission
+    of: str = ""  # digest of what the grade depends on: after a change, it is graded again
+    broke: bool = False  # the score is unknown, through no fault of the submission
+    note: str = ""  # remarks for the lecturer on how it was submitted
+    maximum: int | None = None  # of the points; None if the lab is unknown
+    person: Person | None = None  # known if the submission is from Moodle or Canvas
+    current_points: int | None = None  # by today's rules, if the lock's earlier rules give others
+    earlier_format: int | None = None  # of the lock, if only its own release can grade it
+
+
+def submit(folder: Path) -> tuple[Path, list[str]]:
+    """Zip a student's lab files into ``folder``; return the zip's path and the file names in it."""
+    task = read_task(folder)
+    names = [LOCK, *course_of_student(folder, task).lab_of(task).files]
+    missing = [name for name in names if not (folder / name).is_file()]
+    if missing:
+        raise ConfigError([f"{name} is missing in {folder}" for name in missing])
+    oversized = [name for name in names if (folder / name).stat().st_size > FILE_BYTES_MAX]
+    if oversized:
+        raise ConfigError([describe_oversized_file(name) for name in oversized])
+    packed = io.BytesIO()
+    with zipfile.ZipFile(packed, "w", zipfile.ZIP_DEFLATED, strict_timestamps=False) as archive:
+        for name in names:
+            archive.write(folder / name, name)
+    zip_name = submission_name(task)
+    open_work_folder(folder, zip_name).write({zip_name: packed.getvalue()})
+    return folder / zip_name, names
+
+
+def grade(
+    submissions: Path,
+    out: Path,
+    course: Course | None = None,
+    workers: int | None = None,
+    sheet: GradeSheet | None = None,
+) -> Iterator[Grade]:
+    """Grade every submission in ``submissions``, and yield each grade when it is ready.
+
+    ``out`` caches finished grades for the next call and stores the key of the hidden seeds. The
+    grade ``sheet`` confirms who submitted what. A bad submission does not affect the grading of the
+    others. Raises ConfigError, before any grading, if a file of the user in ``out`` would be
+    overwritten.
+    """
+    course = course or built_in_course()
+    for lab in course.labs:
+        require_private_checks(lab)
+    names = _find_submissions(submissions, out, [sheet.path] if sheet else [])
+    entries = group_by_person(names, course, sheet)
+    people = {entry.name: entry.person for entry in entries}
+    require_own(out, [GRADES], open_grades(out).owns)
+    require_own(out, [KEY], lambda _: True)  # an existing key is only read
+    for name in people:
+        output = open_work_folder(out / name)
+        require_own(out, [f"{name}/{GRADE}", f"{name}/{RESULTS}"], output.owns)
+    for name in people:
+        record_earlier_submission(out / name, lab_file_names(course))
+    errors, notes = {}, {}
+    rules_notes: dict[str, str] = {}
+    for entry in entries:
+        errors[entry.name], note = unpack_all(entry.paths, out / entry.name, course)
+        notes[entry.name] = [entry.note, note]
+    readable = [entry for entry in entries if not errors[entry.name]]
+    _require_their_course([out / entry.name for entry in readable], course)
+    key = _load_or_create_key(out / KEY)
+    shared = find_shared_locks(readable, out, course)
+
+    def annotate(record: Grade) -> Grade:
+        earlier_rules = "" if record.broke else rules_notes.get(record.name)
+        remarks = [_both_scores(record), earlier_rules, *notes[record.name]]
+        note = _one_line("; ".join(filter(None, remarks)))
+        return msgspec.structs.replace(record, note=note, person=people[record.name])
+
+    waiting = []
+    for name, message in errors.items():
+        task, note = (message, "") if message else infer_task(out / name, course)
+        task = shared.borrowed.get(name, task)
+        if isinstance(task, str):
+            # These are the results of an earlier submission with this name.
+            open_work_folder(out / name).write({}, [out / name / GRADE, out / name / RESULTS])
+            yield annotate(_rejected(out / name, task))
+            continue
+        notes[name] += [
+            note,
+            shared.notes.get(name, ""),
+            _describe_course_mismatch(task, course.code),
+        ]
+        task = task.with_course(course.code)
+        lab = course.lab_of(task)
+        rules_notes[name] = _describe_earlier_rules(lab, task)
+        if name in shared.unowned and lab.is_strict and ANSWERS in lab.files:
+            open_work_folder(out / name).write({}, [out / name / GRADE, out / name / RESULTS])
+            yield annotate(_ungraded(out / name, lab, task, _UNOWNED_REASON))
+        elif (cached := _cached_grade(out / name, lab, task, key)) is not None:
+            yield annotate(cached)
+        else:
+            waiting.append((out / name, lab, task))
+    with open_workers(workers, len(waiting)) as graders:
+        work = partial(_grade_submission_job, key=key)
+        for job, result in submit_in_order(graders, work, waiting):
+            try:
+                record = result.result()
+            except ConfigError as error:  # in one of the course's checks
+                record = _ungraded(*job, f"not graded: {error.problems[0]}")
+            except Exception as error:
+                # A bug in the grader, even if a submission triggered it; the next call retries.
+                record = _ungraded(*job, f"not graded, internal error in the grader: {error!r}")
+            yield annotate(record)
+
+
+def _describe_earlier_rules(lab: Lab, task: Task) -> str:
+    if ANSWERS not in lab.files or task.format == FORMAT:
+        return ""
+    if task.accepts_predictions:
+        return "started with an earlier version, so predictions are accepted as answers"
+    if task.format <= LAST_FORMAT_WITH_TOLERANCE:
+        return "started with an earlier version, so its numbers are graded with a tolerance"
+    return "started with an earlier version, so that version's numbers are accepted too"
+
+
+def _both_scores(record: Grade) -> str:
+    if record.current_points is None:
+        return ""
+    return f"{sum(record.points)} points by the earlier rules, {record.current_points} by today's"
+
+
+def _rejected(folder: Path, reason: str) -> Grade:
+    """Return the row of a submission that cannot be checked, with the lab that it claims."""
+    lab, is_newer = "", False
+    try:
+        if (task := find_task(folder)) is not None:
+            lab = _one_line(task.lab)
+    except ConfigError as error:
+        is_newer = isinstance(error, NewerLock)
+    words = _one_line(f"not graded: {reason}" if is_newer else reason)
+    return Grade(folder.name, lab=lab, words=words, broke=is_newer)
+
+
+def _ungraded(folder: Path, lab: Lab, task: Task, reason: str) -> Grade:
+    student, words = _one_line(task.student), _one_line(reason)
+    return Grade(folder.name, student, task.lab, words=words, broke=True, maximum=_maximum(lab))
+
+
+def _maximum(lab: Lab) -> int:
+    return sum(part.points for part in lab.part)
+
+
+def _require_their_course(folders: Sequence[Path], course: Course) -> None:
+    """Raise ConfigError if most submissions are of a course folder, and none was given.
+
+    That is the lecturer's slip, and must not end up in the table as 0 points for the students.
+    """
+    tasks = []
+    for folder in folders if course.is_built_in else ():
+        with suppress(ConfigError):
+            tasks.append(find_task(folder))
+    codes = [task.course for task in tasks if task is not None and task.course_folder]
+    if 2 * len(codes) > len(folders):
+        origin = f'these submissions belong to the course "{_one_line(codes[0])}"'
+        raise ConfigError([f"{origin}, which has its own folder; grade with --course FOLDER"])
+
+
+def require_private_checks(lab: Lab) -> None:
+    """Raise ConfigError if ``lab`` is from a student's copy of a course, which cannot grade it."""
+    for part in (part for part in lab.all_parts() if part.is_withheld):
+        problem = f'the private part "{part.name}" of {lab.name} has no checks'
+        raise ConfigError(
+            [f"{lab.course_folder}: {problem}; use your own folder, not the students'"]
+        )
+
+
+def _find_submissions(submissions: Path, out: Path, ignored: Collection[Path]) -> dict[Path, str]:
+    """Return the name of each submission by path; raise ConfigError if there is none.
+
+    No name makes ``out / name`` a submission or one of the grader's own files.
+    """
+    source, target = submissions.resolve(), out.resolve()
+    if source == target:
+        raise ConfigError([f"--out {out} would overwrite the submissions; choose another folder"])
+    reserved = [GRADES, KEY, UPLOAD]
+    if source.is_relative_to(target):
+        reserved.append(source.relative_to(target).parts[0])
+    others = {path.parent.resolve() / path.name for path in ignored}
+    entries = {
+        path: name
+        for path, name in submission_names(submissions, reserved).items()
+        if not target.is_relative_to(source / path.name) and source / path.name not in others
+    }
+    if not entries:
+        raise ConfigError([f"{submissions} has no submissions, expected zips or folders"])
+    return entries
+
+
+def _describe_course_mismatch(task: Task, course: str | None) -> str:
+    """Return a note if the student started with another course code, and so with other seeds."""
+    if course is None or course == task.course:
+        return ""
+    started = f'the course code "{task.course}"' if task.course else "no course code"
+    return f'started with {started}, graded with "{course}"'
+
+
+def _one_line(text: str) -> str:
+    """Escape the control characters in text from a submission, and shorten it for a table cell."""
+    shown = "".join(
+        character if character.isprintable() else ascii(character)[1:-1]
+        for character in text[:CELL_CHARACTERS_MAX]
+    )
+    return shown + ("..." if len(text) > CELL_CHARACTERS_MAX else "")
+
+
+def _load_or_create_key(path: Path) -> str:
+    if not path.is_file():
+        open_grades(path.parent).write({path.name: secrets.token_hex().encode()})
+    return path.read_text(encoding="utf-8")
+
+
+def _grade_submission_job(submission: tuple[Path, Lab, Task], key: str) -> Grade:
+    return grade_one(*submission, key)
+
+
+def grade_one(folder: Path, lab: Lab, task: Task, key: str) -> Grade:
+    """Grade the submission in ``folder`` on its visible and hidden seeds, and save the grade.
+
+    The hidden seeds are derived from the secret ``key``.
+    """
+    output = open_work_folder(folder)
+
+    def save(results: Sequence[PartResult]) -> None:
+        output.write({RESULTS: encode_results(results)})
+
+    results = check_lab(lab, task, folder, key=key, on_results=save)
+    for result in results:
+        if result.failure is not None and result.failure.tampered_history is not None:
+            evidence = folder / f"forged-{result.number}-{result.seed}"
+            evidence.mkdir(exist_ok=True)
+            write_history(result.failure.tampered_history, evidence)
+    first_error = next((line for result in results for line in failure_reasons(result)), "")
+    uncertain = [str(each.number) for each in results if each.failure and each.failure.is_uncertain]
+    if uncertain:
+        advice = f"grade it with {release_of(task.format).version}"
+        first_error = f"part {', '.join(uncertain)} {UNCERTAIN_REASON}; {advice}"
+    points = tuple(result.score for result in results)
+    current_points = None
+    if any(points) and not uncertain:
+        current_points = _lower_current_points(folder, lab, task, key, sum(points))
+    digest = _grading_digest(folder, lab, task, key)
+    student, words = _one_line(task.student), _one_line(first_error)
+    record = Grade(
+        folder.name,
+        student,
+        lab.name,
+        points,
+        words,
+        digest,
+        bool(uncertain),
+        maximum=_maximum(lab),
+        current_points=current_points,
+        earlier_format=task.format if uncertain else None,
+    )
+    output.write({GRADE: msgspec.json.encode(record)})
+    output.adopt([folder / GRADE])  # it is a cache, so a corrupt one is replaced
+    return record
+
+
+def _lower_current_points(folder: Path, lab: Lab, task: Task, key: str, points: int) -> int | None:
+    """Return the points by today's rules, if earlier rules may apply and give more."""
+    if task.format == FORMAT and not other_handout_formats(lab, task):
+        return None
+    current = msgspec.structs.replace(task, format=FORMAT, course_folder=False)
+    total, _ = total_points(check_lab(lab, current, folder, key=key))
+    return total if total < points else None
+
+
+# Text that a spreadsheet would evaluate as a formula, or reformat as a number or a date.
+_SPREADSHEET_NON_TEXT = re.compile(
+    r"[=+\-@\t\r\n\uff1d\uff0b\uff0d\uff20].*|0\d+|\d{16,}|\d+e\d+|\d+([-/.:]\d+)+",
+    re.IGNORECASE | re.DOTALL,
+)
+
+
+def _escape_spreadsheet_cell(name: str) -> str:
+    """Prefix an apostrophe where needed, so that spreadsheets treat the cell as text."""
+    return f"'{name}" if _SPREADSHEET_NON_TEXT.fullmatch(name) else name
+
+
+def write_grades(out: Path, grades: Sequence[Grade]) -> Path:
+    """Write the grades of a class as CSV. The byte order mark makes Excel read it as UTF-8.
+
+    All text is quoted, because LibreOffice also splits at semicolons and tabs. A grade sheet that
+    was filled in with earlier grades is deleted.
+    """
+    parts = max((len(record.points) for record in grades), default=0)
+    with io.StringIO(newline="") as stream:
+        table = csv.writer(stream, quoting=csv.QUOTE_NONNUMERIC)
+        numbers = [f"part {number}" for number in range(1, parts + 1)]
+        header = ["submission", "student", "lab", "points", *numbers, "why", "note"]
+        table.writerow([*header, "maximum", "platform", "platform id"])
+        for record in grades:
+            padded = [*record.points, *[""] * (parts - len(record.points))]
+            identity = map(_escape_spreadsheet_cell, (record.name, record.student, record.lab))
+            remarks = map(_escape_spreadsheet_cell, (record.words, record.note))
+            total = "" if record.broke else sum(record.points)
+            row = [*identity, total, *padded, *remarks, record.maximum or ""]
+            person = map(_escape_spreadsheet_cell, record.person.key if record.person else ("", ""))
+            table.writerow([*row, *person])
+        open_grades(out).write({GRADES: stream.getvalue().encode("utf-8-sig")}, [out / UPLOAD])
+    return out / GRADES
+
+
+def _grading_digest(folder: Path, lab: Lab, task: Task, key: str) -> str:
+    """Return a hash of everything that a grade depends on, including this package's code."""
+    names = [name for part in lab.part for name in part.file_names]
+    names += [
+        question.scenario.partition(":")[0] for part in lab.part for question in part.question
+    ]
+    files = [*(folder / name for name in lab.files), lab.starter, *map(lab.path, names)]
+    contents = [path.read_bytes() if path.is_file() else None for path in files]
+    inputs = (
+        contents,
+        lab.part,
+        lab.model,
+        lab.applied_twist,
+        lab.set_in_format,
+        task,
+        key,
+        describe_version(),
+        code_digests(()),
+    )
+    return hashlib.sha256(ascii(inputs).encode()).hexdigest()
+
+
+def _cached_grade(folder: Path, lab: Lab, task: Task, key: str) -> Grade | None:
+    try:
+        cached = msgspec.json.decode((folder / GRADE).read_bytes(), type=Grade)
+    except (FileNotFoundError, msgspec.DecodeError):
+        return None
+    return cached if cached.of == _grading_digest(folder, lab, task, key) else None
+
+
+ROOT = Path(__file__).resolve().parents[3]
+PACKAGED_DIRS = ("replication", "leader", "leaderless", "scenarios")  # wheel: replication/scenarios
+SETUP_SCRIPT = """\
+#!/usr/bin/env bash
+set -e
+apt-get update && apt-get install -y python3-pip
+pip3 install uv
+export UV_PYTHON_INSTALL_DIR=/opt/python
+uv venv --python 3.12 /opt/lab
+uv pip install --python /opt/lab/bin/python -r /autograder/source/requirements.txt
+"""
+# Gradescope gives 0 points to a run that reaches its timeout, whatever is in results.json
+# (gradescope/autograder_samples, docs/troubleshooting.md). The margin is for starting and exiting.
+GRADESCOPE_MARGIN_S = 60
+RUN_SCRIPT = """\
+#!/usr/bin/env bash
+# The verdict is in results.json: a failed part is not a failure of the grader.
+cd /autograder/source
+/opt/lab/bin/python -m replication lab check /autograder/submission \\
+  --results /autograder/results/results.json {options} || test $? -eq 1
+"""
+
+
+def pack_autograder(lab: Lab, course: Course, timeout_minutes: int) -> bytes:
+    """Return a Gradescope autograder zip for ``lab``.
+
+    The zip contains the installed ``replication`` code, the lab with its private parts if it is a
+    lecturer's, a setup script and a run script. The run script ends before ``timeout_minutes``,
+    which is the assignment's timeout on Gradescope.
+    """
+    require_private_checks(lab)
+    package = distribution("replication")
+    needed = [
+        requirement for requirement in package.requires or [] if "extra ==" not in requirement
+    ]
+    limit_s = 60 * timeout_minutes - GRADESCOPE_MARGIN_S
+    own_files = {} if course.is_built_in else course_files(course, [lab], with_private=True)
+    chosen = "./course" if own_files else course.code or ""
+    options = shlex.join(
+        ["--lab", lab.name, "--key", "key", "--course", chosen, "--time-limit", str(limit_s)]
+    )
+    packed = io.BytesIO()
+    with zipfile.ZipFile(packed, "w", zipfile.ZIP_DEFLATED) as archive:
+        _add_script(archive, "setup.sh", SETUP_SCRIPT)
+        _add_script(archive, "run_autograder", RUN_SCRIPT.format(options=options))
+        archive.writestr("key", secrets.token_hex())
+        archive.writestr("requirements.txt", "\n".join(needed) + "\n")
+        for name, content in own_files.items():
+            archive.writestr(f"course/{name}", content)
+        for part in PACKAGED_DIRS:
+            for file in sorted((ROOT / part).rglob("*")):
+                if file == ROOT / COMMIT_FILE:
+                    archive.writestr(COMMIT_FILE, installed_commit())
+                elif file.is_file() and "__pycache__" not in file.parts:
+                    archive.write(file, file.relative_to(ROOT))
+        # Backends are found by their entry points.
+        for name in ("METADATA", "entry_points.txt"):
+            folder = f"replication-{package.version}.dist-info"
+            archive.writestr(f"{folder}/{name}", package.read_text(name) or "")
+    return packed.getvalue()
+
+
+def _add_script(archive: zipfile.ZipFile, name: str, text: str) -> None:
+    entry = zipfile.ZipInfo(name)
+    entry.external_attr = 0o755 << 16
+    archive.writestr(entry, text)

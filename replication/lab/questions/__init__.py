@@ -1,0 +1,1 @@
+"""Checks a student's answers to the questions of an experiment."""

@@ -1,0 +1,194 @@
+"""Subprocesses that run untrusted student code, for simulations and scripts.
+
+A browser has no subprocesses. There students check only their own code, which runs in this process.
+"""
+
+import os
+import sys
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager, redirect_stderr, redirect_stdout, suppress
+from multiprocessing import get_context
+from multiprocessing.connection import Connection
+from pathlib import Path
+from typing import Any, TypeVar, cast
+
+import msgspec
+
+from replication.errors import ReplicationError
+from replication.lab.student_code.fork_server import fork_server_context
+from replication.lab.student_code.rules import CPU_S
+from replication.lab.student_code.sandboxed_runs import (
+    OUTPUT_BUFFER,
+    Server,
+    Work,
+    describe_error,
+    run_with_limits,
+    send,
+    send_error,
+)
+from replication.util.module_path import inherited_by_children
+from replication.util.portability import cpu_ticks, is_linux, system_name
+
+IDLE_S = 20.0  # this long without a response and without CPU use counts as a hang
+POLL_STEPS = 20
+ANSWER_BYTES_MAX = 64 << 20  # a history is under 1 MiB
+TERMINATED = "your code terminated its own process"
+HAS_SUBPROCESSES = sys.platform != "emscripten"
+T = TypeVar("T")
+PrintedCallback = Callable[[str], object]
+
+
+class SubmissionError(ReplicationError):
+    """The student's code crashed, hung or sent an invalid result.
+
+    The error message is written for the student.
+    """
+
+
+class Sandbox:
+    """A connection to the subprocess that runs a student's untrusted code."""
+
+    def __init__(
+        self, connection: Connection, pid: int, on_printed: PrintedCallback | None = None
+    ) -> None:
+        self._connection = connection
+        self._pid = pid
+        self._on_printed = on_printed
+
+    def send(self, message: object) -> None:
+        """Send a message. If the subprocess has ended, the next ``receive`` gives the reason."""
+        with suppress(ConnectionError):
+            send(self._connection, message)
+
+    def receive(self, kind: type[T]) -> T:
+        """Wait for the subprocess's next response, and decode it as the type ``kind``.
+
+        Raises SubmissionError if the subprocess exits, blocks or sends invalid data. There is no
+        wall-clock timeout while it uses the CPU, because the machine may be busy; its CPU time is
+        limited instead. Only Linux reports that CPU use; elsewhere the timeout is twice ``IDLE_S``.
+        """
+        if not self._poll():
+            after = cpu_ticks(self._pid)
+            while not self._poll():
+                before, after = after, cpu_ticks(self._pid)
+                if after is None:
+                    raise SubmissionError(f"your code is blocked: no response in {2 * IDLE_S:g} s")
+                if after == before:
+                    raise SubmissionError(
+                        "your code is blocked: it neither responds nor uses the CPU"
+                    )
+        try:
+            packed = self._connection.recv_bytes(ANSWER_BYTES_MAX)
+            response = msgspec.msgpack.decode(packed, type=kind)
+        except (EOFError, OSError):
+            raise SubmissionError(TERMINATED) from None
+        except (msgspec.MsgspecError, ValueError) as error:
+            raise SubmissionError(
+                f"the grader cannot read the record of your run: {error}"
+            ) from None
+        if self._on_printed is not None and (printed := getattr(response, "printed", "")):
+            self._on_printed(printed)
+        return response
+
+    def _poll(self) -> bool:
+        """Wait up to ``IDLE_S`` for a response, in steps: on Windows, no timer ends a wait."""
+        return any(self._connection.poll(IDLE_S / POLL_STEPS) for _ in range(POLL_STEPS))
+
+
+class InProcessConnection:
+    """Runs ``work`` in this process, without limits, and acts as the pipe to it."""
+
+    def __init__(self, work: Work, *arguments: Any) -> None:
+        self._responses = _ResponseQueue()
+        self._server = self._serve(work, arguments)
+        self._resume(None)
+
+    def _serve(self, work: Work, arguments: tuple[Any, ...]) -> Server:
+        connection = cast(Connection, self._responses)
+        try:
+            if (server := work(connection, *arguments)) is not None:
+                yield from server
+        except GeneratorExit:
+            raise
+        except BaseException as error:
+            send_error(connection, describe_error(error))
+
+    def _resume(self, request: bytes | None) -> None:
+        with (
+            redirect_stdout(OUTPUT_BUFFER),
+            redirect_stderr(OUTPUT_BUFFER),
+            suppress(StopIteration),
+        ):
+            next(self._server) if request is None else self._server.send(request)
+
+    def send_bytes(self, request: bytes) -> None:
+        self._resume(request)
+
+    def poll(self, timeout_s: float) -> bool:
+        return True
+
+    def recv_bytes(self, size_max: int) -> bytes:
+        if not self._responses:
+            raise EOFError
+        return self._responses.popleft()
+
+    def close(self) -> None:
+        self._server.close()
+        OUTPUT_BUFFER.take()  # or the next sandbox would report this output
+
+
+class _ResponseQueue(deque[bytes]):
+    send_bytes = deque.append
+
+
+def isolation_warning() -> str:
+    """Return a warning for graders if this system cannot fully isolate student code, else ""."""
+    if is_linux():
+        return ""
+    return (
+        f"warning: student code is not fully isolated on {system_name()}: it has no memory limit, "
+        "and a busy machine can make it time out. Grade on Linux."
+    )
+
+
+@contextmanager
+def sandbox(
+    work: Work,
+    *arguments: Any,
+    cpu_s: int = CPU_S,
+    course: Path | None = None,
+    on_printed: PrintedCallback | None = None,
+) -> Iterator[Sandbox]:
+    """Run ``work(connection, *arguments)`` in a subprocess for the length of a ``with`` block.
+
+    It may use ``cpu_s`` of CPU time, within the other limits of ``run_with_limits``, and cannot
+    read the folder ``course``. ``on_printed`` gets what the student's code prints.
+
+    The subprocess is forked from a fork server, which holds no grading state.
+    A fork of the grader itself would have the hidden seeds in its memory. On macOS and
+    Windows it is a new interpreter.
+    """
+    if not HAS_SUBPROCESSES:
+        with closing(InProcessConnection(work, *arguments)) as connection:
+            yield Sandbox(cast(Connection, connection), os.getpid(), on_printed)
+        return
+    if sys.platform == "linux":
+        context = fork_server_context()
+    else:
+        context = get_context("spawn")  # a second slower
+    ours, theirs = context.Pipe()
+    unreadable = "" if course is None else str(course.resolve())
+    process = context.Process(
+        target=run_with_limits, args=(theirs, cpu_s, unreadable, work, *arguments), daemon=True
+    )
+    with inherited_by_children():
+        process.start()
+    theirs.close()
+    try:
+        assert process.pid is not None, "a started process must have a pid"
+        yield Sandbox(ours, process.pid, on_printed)
+    finally:
+        ours.close()
+        process.kill()
+        process.join()

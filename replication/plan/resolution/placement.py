@@ -1,0 +1,98 @@
+"""Region-aware replica placement: tells a backend which nodes share a region."""
+
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any
+
+from replication.plan.problems import Path, Problems
+from replication.plan.regions import assign_regions
+from replication.plan.resolution.plan_parts import member_names, spare_names
+from replication.plan.schema.parsing import read_document
+from replication.plan.schema.tables import Document
+from replication.promises import REGIONAL_LEVELS
+from replication.protocol import Backend, Family, NodeId
+from replication.values.placement import Regions, format_regions
+
+
+def uses_per_region_placement(tables: dict[str, Any]) -> bool:
+    """Return whether the tables of a valid scenario ask for per-region placement."""
+    document = read_document(tables, Problems(""))
+    return bool(_regional_levels(document, Family.LEADERLESS)) or any(
+        table.get("per_region") for table in document.leaderless.values()
+    )
+
+
+def _regional_levels(document: Document, family: Family) -> list[tuple[str, str]]:
+    """Return (kind of operation, level) for the levels that count the replicas of a region.
+
+    A cluster without regions is one region, in which these levels equal ONE and QUORUM.
+    """
+    levels = getattr(document.workload.consistency, family.value).items()
+    return [pair for pair in levels if pair[1] in REGIONAL_LEVELS and document.cluster.regions]
+
+
+def add_region_placement_settings(
+    document: Document,
+    family: Family,
+    table: Mapping[str, Any],
+    names: Collection[str],
+    path: Path,
+    problems: Problems,
+) -> Mapping[str, Any]:
+    """Return the settings ``table`` with ``per_region`` and ``region_members`` filled in.
+
+    They are filled in if the table sets ``per_region`` or the workload uses a regional level.
+    ``names`` are the settings that the backend has. If ``per_region`` is not among them, the table
+    is returned unchanged, and the check of the levels refuses them.
+    """
+    regional = _regional_levels(document, family)
+    if "per_region" not in names or not (regional or table.get("per_region") is True):
+        return table
+    cause = "per_region"
+    if regional:
+        kind, level = regional[0]
+        cause = f'"{level}"'
+        if table.get("per_region") is False:
+            text = f"{cause} needs replicas in each region, but per_region = false"
+            problems.add(("workload", "consistency", family.value, kind), text)
+            return table
+    if not document.cluster.regions:
+        example = 'cluster.regions = ["us-east", "eu-west"]'
+        text = f"per-region placement needs regions; set for example {example}"
+        problems.add((*path, "per_region"), text)
+        return {**table, "per_region": False}
+    for index, fault in enumerate(document.fault):
+        if fault.kind and fault.kind.spec.changes_members and fault.side in (None, family):
+            reason = f"is not supported with per-region placement ({cause})"
+            problems.add(("fault", index, "kind"), f'"{fault.kind}" {reason}')
+    regions = _group_by_region(document, member_names(document))
+    return {"region_members": format_regions(regions), **table, "per_region": True}
+
+
+def add_spread_settings(
+    document: Document, backend: Backend, table: Mapping[str, Any], names: Collection[str]
+) -> Mapping[str, Any]:
+    """Return the settings ``table`` with ``spread_replicas`` and ``region_members`` filled in.
+
+    Regions imply the spread if one of them has several nodes. A model spreads its replicas only if
+    its product does, and the runs of earlier labs never do.
+    """
+    if "spread_replicas" not in names or table.get("per_region") is True:
+        return table
+    nodes = (*member_names(document), *spare_names(document))
+    regions = _group_by_region(document, nodes)
+    if document.run.lab_format:
+        default = False
+    elif backend.model:
+        default = backend.model.presets.get("spread_replicas", False)
+    else:
+        default = len(regions) < len(nodes)
+    if len(regions) < 2 or table.get("spread_replicas", default) is not True:
+        return table
+    return {"region_members": format_regions(regions), **table, "spread_replicas": True}
+
+
+def _group_by_region(document: Document, nodes: Sequence[NodeId]) -> Regions:
+    members: dict[str, list[NodeId]] = {}
+    for node, region in assign_regions(document.cluster.regions, nodes, {}).items():
+        members.setdefault(region, []).append(node)
+    return tuple(map(tuple, members.values()))

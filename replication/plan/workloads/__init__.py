@@ -1,0 +1,4 @@
+"""The operations that clients issue.
+
+Begin with ``operations``.
+"""

@@ -1,0 +1,1 @@
+"""The rows, columns, names and single sentences that sections share."""

@@ -1,0 +1,1 @@
+"""The notes on a result. Begin with ``collect``."""

@@ -1,0 +1,192 @@
+"""Collects the notes on one or more runs into the list that every output filters."""
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+
+from replication.analysis.findings import RunFindings, SideFindings
+from replication.backends.models import load_models
+from replication.backends.registry import LIKE
+from replication.plan.validation.model_coverage import coverage_note
+from replication.plan.validation.notes import MANUAL_FAILOVER
+from replication.report.documents.formats import sanitize_prose
+from replication.report.documents.model import Block, Bullets, Details, Paragraph
+from replication.report.documents.thresholds import threshold_warning
+from replication.report.labels.shown_seed import runs_of_shown_seed
+from replication.report.labels.variants import columns_of, group_by_variant, split_controls
+from replication.report.notes.caveats import (
+    fault_notes,
+    leader_placement_notes,
+    machine_notes,
+    method_notes,
+)
+from replication.report.notes.clients import client_notes, request_notes
+from replication.report.notes.closed_loop import closed_loop_notes
+from replication.report.notes.explanations import explain_figures
+from replication.report.notes.hosts import describe_hosts
+from replication.report.notes.quoted_metrics import quoted_metrics
+from replication.report.notes.recovery import exclusion_notes, recovery_notes
+from replication.report.notes.scope import scope_warnings
+from replication.report.notes.sharing import describe_sharing
+from replication.report.sections.capacity import capacity_notes
+from replication.report.sections.throughput import ratio_notes, slice_notes
+from replication.wording.notes import Note, Priority, distinct_notes, merge_notes
+
+
+def _had_faults(side: SideFindings) -> bool:
+    return bool(side.faults)
+
+
+def _had_failed_requests(side: SideFindings) -> bool:
+    return any(group.fail or group.unknown for group in side.availability.values())
+
+
+def _lost_its_leader(side: SideFindings) -> bool:
+    return any(failover.old_leader for failover in side.failovers)
+
+
+def _had_leader_failure(side: SideFindings) -> bool:
+    """Return whether a fault affected the leader itself, and not only its followers."""
+    return any(each.old_leader and not each.took_the_majority for each in side.failovers)
+
+
+def _had_extra_elections(side: SideFindings) -> bool:
+    leadership = side.leadership
+    if leadership is None:
+        return _lost_its_leader(side)
+    return bool(leadership.needless or leadership.elections > len(side.failovers))
+
+
+# A scenario's notes are found before the run. One of these kinds is a detail unless the run shows
+# what it predicts. Others state the busy clients and a fault beyond tolerance, with their figures.
+_EVIDENCE: Mapping[str, Callable[[SideFindings], bool]] = {
+    "few-clients": lambda side: False,
+    "wiped-majority": lambda side: False,
+    "short-election-timeout": _had_extra_elections,
+    "short-timeout": _had_failed_requests,
+    MANUAL_FAILOVER: _had_leader_failure,
+    "short-fault": _had_faults,
+    "weak-fault": _had_faults,
+    "partition-sides": _had_faults,
+}
+
+
+def collect_notes(runs: Sequence[RunFindings]) -> list[Note]:
+    """Return all notes on ``runs``, each once, the most important first."""
+    # A note that only one seed gives is of the seed that the summary shows, if possible.
+    shown = {id(run) for run in runs_of_shown_seed(runs)}
+    runs = sorted(runs, key=lambda run: id(run) not in shown)
+    sides = [side for run in runs for side in run.sides.values()]
+    by_variant = {}
+    for name, own in group_by_variant(split_controls(runs)[0]).items():
+        by_variant[name] = variant_notes(own)
+    notes = [
+        *machine_notes(runs),
+        *merge_notes(by_variant),
+        *system_notes(sides),
+        *limit_notes(runs),
+        *scope_warnings(runs),
+        *_threshold_notes(runs),
+        *figure_notes(runs),
+        *request_notes(runs),
+        *client_notes(runs),
+        *_environment_notes(runs, sides),
+    ]
+    if len(runs) == 1:
+        notes += method_notes(runs[0])
+    else:
+        notes += _database_measurements(sides)
+    return distinct_notes(notes)
+
+
+def variant_notes(runs: Sequence[RunFindings]) -> list[Note]:
+    """Return the notes on the scenario and the faults of runs that differ only in their seed."""
+    notes: list[Note] = []
+    for run in runs:
+        notes += _scenario_notes(run)
+        for side in run.sides.values():
+            notes += leader_placement_notes(side)
+            notes += fault_notes(side)
+    return [*notes, *exclusion_notes(runs)]
+
+
+def figure_notes(runs: Sequence[RunFindings]) -> list[Note]:
+    """Return the notes on figures that could mislead."""
+    return [*explain_figures(runs), *closed_loop_notes(runs), *recovery_notes(runs)]
+
+
+def limit_notes(runs: Sequence[RunFindings]) -> list[Note]:
+    """Return what limited each capacity or throughput."""
+    by_variant = {}
+    for name, own in group_by_variant(split_controls(runs)[0]).items():
+        by_variant[name] = [side for run in own for side in run.sides.values()]
+    notes = capacity_notes(by_variant)
+    notes += slice_notes(side for sides in by_variant.values() for side in sides)
+    if len(runs) == 1:
+        notes += ratio_notes(runs[0])
+    return notes
+
+
+def _threshold_notes(runs: Sequence[RunFindings]) -> Iterator[Note]:
+    shown = ((column.series, "fault-failed-or-slow") for column in columns_of(runs))
+    if warning := threshold_warning(shown):
+        yield Note("slow-thresholds", warning)
+
+
+def _scenario_notes(run: RunFindings) -> Iterator[Note]:
+    """Yield the notes that were found before the run, as details if it did not bear them out."""
+    if run.remark and not run.scenario_notes:
+        # Earlier releases stored only the joined text.
+        yield Note("remark", run.remark, Priority.EXPLANATION)
+    for note in run.scenario_notes:
+        sides = [side for family, side in run.sides.items() if note.side in ("", family)]
+        has_evidence = _EVIDENCE.get(note.kind, lambda side: True)
+        if any(map(has_evidence, sides)):
+            yield note
+        elif sides and note.kind != MANUAL_FAILOVER:
+            yield note.as_detail()
+
+
+def system_notes(sides: Iterable[SideFindings]) -> Iterator[Note]:
+    """Yield the configuration of each real database, and what each model does not cover."""
+    for side in sides:
+        if side.is_external:
+            yield Note("database", side.conditions, Priority.EXPLANATION, side.family)
+        elif side.conditions:
+            yield coverage_note(side.conditions, side.family)
+
+
+def _environment_notes(
+    runs: Sequence[RunFindings], sides: Sequence[SideFindings]
+) -> Iterator[Note]:
+    if hosts := describe_hosts(sides):
+        yield Note("hosts", hosts, Priority.EXPLANATION)
+    if sharing := describe_sharing(sides):
+        metrics = quoted_metrics(runs)
+        is_about_speed = any(
+            metric.is_latency or metric.name in ("throughput", "capacity") for metric in metrics
+        )
+        priority = Priority.EXPLANATION if is_about_speed else Priority.DETAIL
+        yield Note("shared-machine", sharing, priority)
+
+
+def _database_measurements(sides: Sequence[SideFindings]) -> Iterator[Note]:
+    """Yield what was once measured on a model's product, if the runs include a real database."""
+    if not any(side.is_external for side in sides):
+        return
+    known = {f"{LIKE}{name}": model.original for name, model in load_models().items()}
+    for side in sides:
+        if original := known.get(side.backend):
+            yield Note("model-original", f"{side.title}: {original}", Priority.DETAIL, side.family)
+
+
+def note_paragraphs(notes: Iterable[Note], priority: Priority) -> Iterator[Paragraph]:
+    """Yield a paragraph for each of the ``notes`` with this priority."""
+    for note in notes:
+        if note.priority is priority:
+            yield Paragraph(sanitize_prose(note.text), "warning" if note.is_warning else "")
+
+
+def collapsed_notes(notes: Iterable[Note]) -> Details:
+    """Return the section of a report for the notes that it shows nowhere else."""
+    lines = [sanitize_prose(note.text) for note in notes]
+    blocks: list[Block] = [Bullets(lines)] if lines else []
+    return Details("Notes", blocks, "trust")

@@ -1,0 +1,131 @@
+"""Notes that keep a reader from drawing the wrong conclusion from a figure of the summary."""
+
+import re
+from collections.abc import Iterator, Sequence
+from itertools import chain, pairwise, permutations
+
+from replication.analysis.findings import RunFindings, SideFindings
+from replication.analysis.metrics.lookup import is_lower_bound, metric_value
+from replication.protocol import Family
+from replication.report.documents.formats import format_time
+from replication.report.labels.verdicts import variant_name
+from replication.wording.amounts import format_duration_ns
+from replication.wording.notes import Note, Priority, distinct_notes
+from replication.wording.phrases import pluralize
+
+_EVENTS = "lease-expired", "no-standby", "leader-region"  # these notes are about one run
+_NUMBERED_FAULT = re.compile(r"\bfault(\d+)-")
+_COUNTS_CONFLICTS = re.compile("discarded|lost-updates")
+_COUNTS_DIVERGENCE = re.compile("converged|differing")
+_LOSSES_ARE_LOWER_BOUNDS = (
+    'A loss with "at least" or "none seen" counts only what reads prove, so it does not rank the '
+    "systems. A later write can hide a loss; more keys make that rarer."
+)
+_BLIND_PUTS = (
+    "A blind put that a later or overlapping put replaces is not lost: a single node overwrites it "
+    "too. To count lost updates, set workload.read_before_write."
+)
+
+
+def explain_figures(runs: Sequence[RunFindings]) -> list[Note]:
+    """Return the notes on all runs. Of several seeds, the first that has a note gives it."""
+    notes: dict[tuple[str, str], Note] = {}
+    has_variants = len({run.name for run in runs if not run.control}) > 1
+    has_seeds = len({run.seed for run in runs}) > 1
+    for run in runs:
+        for side in (side for side in run.sides.values() if not side.problems):
+            for kind, text in chain(
+                _explain_lease(side),
+                _explain_losses(run, side),
+                _explain_durations(run, side),
+                _explain_repair(run, side),
+            ):
+                variant = f"{variant_name(run)}: " if has_variants and kind in _EVENTS else ""
+                seed = f"Seed {run.seed}: " if has_seeds and kind in _EVENTS else ""
+                note = Note(kind, variant + seed + text, Priority.EXPLANATION)
+                notes.setdefault((kind, variant + side.title), note)
+    return distinct_notes(notes.values())
+
+
+def _explain_lease(side: SideFindings) -> Iterator[tuple[str, str]]:
+    """Say why a running primary stopped serving although no other node took over."""
+    if not side.lease_setting:
+        return
+    periods = sorted(side.roles, key=lambda period: (period.node, period.start_ns))
+    for led, after in pairwise(periods):
+        is_demoted = led.role == "leader" and after.role in ("follower", "candidate")
+        if not is_demoted or after.node != led.node or after.start_ns >= side.load_end_ns:
+            continue
+        later = [each for each in periods if each.role == "leader" and each.start_ns > led.start_ns]
+        if min(later, key=lambda period: period.start_ns, default=led).node == led.node:
+            at = format_time(after.start_ns, side.load_start_ns)
+            note = (
+                f"At {at}, the lease of {side.title}'s primary {led.node} expired, because no "
+                "majority of the nodes answered it. Without a lease it serves no request, not even "
+                f"a read. `--set {side.lease_setting}=false` turns the lease off."
+            )
+            yield "lease-expired", note
+
+
+def _explain_losses(run: RunFindings, side: SideFindings) -> Iterator[tuple[str, str]]:
+    conflicts = side.conflicts
+    for metric in ("lost-writes", "lost-updates"):
+        has_loss = any(metric_value(each, metric) for each in run.sides.values())
+        if has_loss and is_lower_bound(side, metric):
+            yield "losses-lower-bound", _LOSSES_ARE_LOWER_BOUNDS
+    for event in side.standbys if conflicts.lost_count else ():
+        if event.asynchronous:
+            at = format_time(event.at_ns, side.load_start_ns)
+            yield (
+                "no-standby",
+                f"At {at}, the primary {event.node} of {side.title} went on without a standby.",
+            )
+    # Conflicts are the question about multi-leader, even if the scenario names no metric.
+    is_asked = side.family == Family.LEADER or _COUNTS_CONFLICTS.search(_quoted_metrics(run))
+    if is_asked and conflicts.dropped_by_timestamp and side.updates is None:
+        yield "dropped-versions", _BLIND_PUTS
+
+
+def _explain_durations(run: RunFindings, side: SideFindings) -> Iterator[tuple[str, str]]:
+    # With regions, the latency depends on where the leader happens to be.
+    if side.leader_regions and not (run.answer_form or run.control):
+        regions = ", then ".join(side.leader_regions)
+        yield "leader-region", f"The leader of {side.title} was in {regions}."
+    if any("longest_outage_ns" in group.lower_bounds for group in side.availability.values()):
+        has_end = all((f.healed_ns or side.load_end_ns) < side.load_end_ns for f in side.faults)
+        advice = "raise run.duration" + ("" if has_end else ", or give the fault an end")
+        yield "unfinished-outage", f"The run ended during an outage. To see the recovery, {advice}."
+    quoted = {*map(int, _NUMBERED_FAULT.findall(_quoted_metrics(run)))}
+    for fault, other in permutations(side.faults if quoted else (), 2):
+        start_ns, end_ns = fault.injected_ns or 0, fault.healed_ns or side.load_end_ns
+        if fault.number in quoted and start_ns < (other.injected_ns or 0) < end_ns:
+            yield (
+                "overlapping-faults",
+                (
+                    f"Fault {other.number} began during fault {fault.number}, whose figures "
+                    "therefore include its effect."
+                ),
+            )
+
+
+def _explain_repair(run: RunFindings, side: SideFindings) -> Iterator[tuple[str, str]]:
+    """Say that replicas did not converge, if the headline and the figures at the end don't."""
+    report, finding = side.convergence, side.findings.get("convergence")
+    settling = [n for at_ns, n in report.watched if side.heal_ns <= at_ns <= side.settle_end_ns]
+    is_quoted = not run.answer_form or _COUNTS_DIVERGENCE.search(_quoted_metrics(run))
+    if not (is_quoted and settling and settling[-1]):
+        return
+    waited = format_duration_ns(side.settle_end_ns - side.load_end_ns)
+    note = (
+        f"{pluralize(settling[-1], 'key')} of {side.title} still differed {waited} after the load."
+    )
+    is_shown = finding is None or finding.promised or "differing-at-end" in _quoted_metrics(run)
+    if run.metric_definitions < 6 and settling[-1] > len(report.differing_at_end):
+        note += " The figures at the end include the repairs during our final reads."
+        yield "final-read-repair", note
+    elif report.differing_at_end and not is_shown:
+        yield "divergence", note
+
+
+def _quoted_metrics(run: RunFindings) -> str:
+    return " ".join([run.answer_form, *run.measures])

@@ -1,0 +1,1 @@
+"""The tables and other blocks from which pages are assembled."""

@@ -1,0 +1,204 @@
+"""Draws the requests of runs with faults as lines of text.
+
+A character stands for the requests of its interval, as ``classify_requests`` assigns them. Its
+height is the latency of the slowest one, on a linear scale that all lines share.
+"""
+
+from bisect import bisect_right
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from itertools import pairwise
+from math import ceil
+
+from rich.cells import cell_len
+
+from replication.analysis.findings import RunFindings
+from replication.analysis.metrics.lookup import have_mixed_disks
+from replication.analysis.records.requests import RequestInterval
+from replication.report.charts.request_data import request_data
+from replication.report.documents.cells import align_left
+from replication.report.documents.model import Block, Drawing, Line, Paragraph, Span
+from replication.report.documents.terminal import BARS, COLUMN_GAP
+from replication.report.labels.shown_seed import runs_of_shown_seed
+from replication.report.sections.timeline_captions import (
+    describe_faults,
+    failover_captions,
+    fault_captions,
+    format_seconds,
+)
+from replication.report.sections.timeline_lanes import Lane, lanes_of
+from replication.wording.amounts import MILLISECOND_NS, format_duration_ns
+from replication.wording.phrases import join_names
+
+SOME_FAILED, ALL_FAILED = "x", "X"
+_WIDTH_MIN = 20  # of a line, without its name
+_REQUESTS_PER_INTERVAL_MIN = 6  # on average; with fewer, many intervals would be empty by chance
+_INTERVALS_MIN = 10
+_SHARED_AXIS_TOLERANCE = 0.03  # of the run's length
+_SHARED_AXIS_FRACTION_MIN = 0.5  # that a shorter run must fill
+
+
+def timeline_blocks(runs: Sequence[RunFindings], width: int) -> Iterator[Block]:
+    """Yield the timeline of each system in each variant; of several seeds, that of one."""
+    lanes = lanes_of(runs_of_shown_seed(runs))
+    # Latencies on simulated disks cannot be compared with those on real disks.
+    is_mixed = have_mixed_disks([lane.side for lane in lanes])
+    drawn = [
+        lane
+        for lane in lanes
+        if lane.side.latency_points and not (is_mixed and lane.side.simulated_disks)
+    ]
+    if drawn:
+        seeds = {run.seed for run in runs}
+        seed = f"Seed {drawn[0].side.seed}. " if len(seeds) > 1 else ""
+        lines, captions = _draw(drawn, width, seed)
+        yield Drawing(lines, [*captions, *map(Span, failover_captions(lanes))])
+    else:
+        yield from (Paragraph(Span(text)) for text in failover_captions(lanes))
+
+
+def _draw(lanes: Sequence[Lane], width: int, prefix: str) -> tuple[list[Line], list[Span]]:
+    """Return the lines of the timeline, and the captions that explain its symbols and faults."""
+    name_width = max(cell_len(lane.name) for lane in lanes) + COLUMN_GAP
+    has_names_above = width - name_width < max(_WIDTH_MIN, width // 2)
+    indent = 0 if has_names_above else name_width
+    length = width - indent
+    peak_ms = _peak_latency_ms(lanes)
+    groups = _group_by_axis(lanes)
+    lines: list[Line] = []
+    faults: list[str] = []
+    symbols: set[str] = set()
+    for group in groups:
+        axis, described = _draw_axis(group, length)
+        lines.append([Span(" " * indent + axis)])
+        if len(groups) > 1:
+            names = join_names([lane.series.full_name for lane in group])
+            described = [f"{names}: {text}" for text in described]
+        faults += described
+        for lane in group:
+            bars = _draw_requests(lane, length, peak_ms)
+            symbols.update(bars)
+            if has_names_above:
+                lines += [[Span(lane.name)], [Span(bars)]]
+            else:
+                lines.append([Span(align_left(lane.name, indent) + bars)])
+    peak = format_duration_ns(round(peak_ms * MILLISECOND_NS))
+    legend = f"{prefix}Height: slowest answer ({BARS[-1]} {peak})."
+    if SOME_FAILED in symbols:
+        legend += f" {SOME_FAILED}: some requests failed."
+    if ALL_FAILED in symbols:
+        legend += f" {ALL_FAILED}: all failed."
+    if any(lane.side.thinned and lane.side.request_charts is None for lane in lanes):
+        legend += " Only a sample of the requests was stored."
+    return lines, [Span(legend, "note"), *map(Span, faults)]
+
+
+def _peak_latency_ms(lanes: Sequence[Lane]) -> float:
+    """Return the latency of a full bar. It is at least that of a slow request, to hide noise."""
+    peak_ms = max(lane.side.slow_request_ns for lane in lanes) / MILLISECOND_NS
+    for lane in lanes:
+        for interval in request_data(lane.side).intervals:
+            peak_ms = max(peak_ms, interval.slowest_ms)
+    return peak_ms
+
+
+def _group_by_axis(lanes: Sequence[Lane]) -> list[list[Lane]]:
+    """Group the runs that have a similar length, and the same faults at about the same times."""
+    groups: list[list[Lane]] = []
+    for lane in lanes:
+        group = next((group for group in groups if _have_same_axis(group[0], lane)), None)
+        if group is None:
+            groups.append([lane])
+        else:
+            group.append(lane)
+    for group in groups:
+        end_ns = max(lane.end_ns for lane in group)
+        group[:] = [replace(lane, axis_end_ns=end_ns) for lane in group]
+    return groups
+
+
+def _have_same_axis(first: Lane, second: Lane) -> bool:
+    if [fault.number for fault in first.faults] != [fault.number for fault in second.faults]:
+        return False
+    shorter_ns, longer_ns = sorted([first.end_ns, second.end_ns])
+    if shorter_ns < _SHARED_AXIS_FRACTION_MIN * longer_ns:
+        return False
+    pairs = [(first.start_ns, second.start_ns)]
+    for ours, theirs in zip(first.faults, second.faults, strict=True):
+        pairs.append((first.injected_ns(ours), second.injected_ns(theirs)))
+        if first.has_end(ours) or second.has_end(theirs):
+            pairs.append((first.healed_ns(ours), second.healed_ns(theirs)))
+    return all(abs(a - b) <= _SHARED_AXIS_TOLERANCE * first.end_ns for a, b in pairs)
+
+
+def _draw_requests(lane: Lane, length: int, peak_ms: float) -> str:
+    """Return a symbol for each column. At a low rate, an interval spans several columns."""
+    parts = request_data(lane.side).intervals
+    requests = sum(part.served + part.failed for part in parts)
+    span = ceil(length * _REQUESTS_PER_INTERVAL_MIN / max(requests, 1))
+    span = max(min(span, length // _INTERVALS_MIN), 1)
+    edges = _interval_edges(lane, length, span)
+    intervals: list[list[RequestInterval]] = [[] for _ in edges[1:]]
+    for part in parts:
+        column = lane.position(part.start_ns - lane.side.load_start_ns, length)
+        intervals[bisect_right(edges, column) - 1].append(part)
+    line = ""
+    for interval, (start, end) in zip(intervals, pairwise(edges), strict=True):
+        line += _symbol(interval, peak_ms) * (end - start)
+    return line
+
+
+def _interval_edges(lane: Lane, length: int, span: int) -> list[int]:
+    """Return the first column of each interval of about ``span`` columns, and then ``length``.
+
+    An interval begins at each fault, so that no effect is drawn before its cause.
+    """
+    injections = (lane.position(lane.injected_ns(fault), length) for fault in lane.faults)
+    edges = []
+    for start, end in pairwise(sorted({0, *injections, length})):
+        count = max((end - start) // span, 1)
+        edges += [start + index * (end - start) // count for index in range(count)]
+    return [*edges, length]
+
+
+def _symbol(parts: Sequence[RequestInterval], peak_ms: float) -> str:
+    if not parts:
+        return " "
+    if any(part.failed for part in parts):
+        return SOME_FAILED if any(part.served for part in parts) else ALL_FAILED
+    height = ceil(len(BARS) * max(part.slowest_ms for part in parts) / peak_ms)
+    return BARS[max(height, 1) - 1]
+
+
+def _draw_axis(group: Sequence[Lane], length: int) -> tuple[str, list[str]]:
+    """Return the line above the requests, and the descriptions of the faults that it numbers.
+
+    A single fault is described in the line itself, if it has room.
+    """
+    lane = group[0]
+    faults = lane.faults
+    columns = [lane.position(lane.injected_ns(fault), length) for fault in faults]
+    text = describe_faults(group, [faults[0].number])
+    if len(lane.side.faults) == 1 and columns[0] + cell_len(text) <= length:
+        axis, described = " " * columns[0] + text, []
+    else:
+        axis, described = _number_faults(lane, columns, length), fault_captions(group)
+    start, end = format_seconds(lane.start_ns), format_seconds(lane.axis_end_ns)
+    if len(start) < min(columns):
+        axis = start + axis[len(start) :]
+    if cell_len(axis) + len(end) < length:
+        axis = align_left(axis, length - len(end)) + end
+    return axis, described
+
+
+def _number_faults(lane: Lane, columns: Sequence[int], length: int) -> str:
+    """Return a line with each fault's number at its start, and dashes until its end."""
+    line = [" "] * length
+    for fault, column in zip(lane.faults, columns, strict=True):
+        if lane.has_end(fault):
+            end = lane.position(lane.healed_ns(fault), length)
+            line[column:end] = "-" * (end - column)
+    for fault, column in zip(lane.faults, columns, strict=True):
+        number = str(fault.number)
+        line[column : column + len(number)] = number
+    return "".join(line[:length]).rstrip()

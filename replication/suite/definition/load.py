@@ -1,0 +1,246 @@
+"""Finds, reads and validates suite files, and builds a suite from a list of scenarios."""
+
+import re
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from replication.analysis.metrics.lookup import measure_problem
+from replication.backends.registry import load_backend
+from replication.batch.runs import load_scenario
+from replication.errors import ConfigError
+from replication.plan.files import read_toml
+from replication.plan.load import find_suite, is_shipped, shipped_suites
+from replication.plan.problems import Problems, did_you_mean
+from replication.plan.resolution.backend_settings import setting_names
+from replication.plan.scenario import Scenario
+from replication.plan.schema.parsing import read_table
+from replication.plan.schema.reference import scenario_keys
+from replication.suite.definition.include import merge_suites, without_name_conflicts
+from replication.suite.definition.report_problems import check_report
+from replication.suite.definition.schema import (
+    OWN_SETUP,
+    SIDES,
+    ChartTable,
+    ExperimentTable,
+    SectionTable,
+    Suite,
+    VariantTable,
+)
+from replication.suite.definition.setup_facts import setup_problem
+
+DEFAULT_SUITE = "comparison"
+VARIANTS_MAX = 150  # in all experiments of a suite together
+
+
+def load_suite(path: Path) -> Suite:
+    """Return the suite in a file; raise ConfigError with every problem of the file.
+
+    A scenario file is looked up next to the suite file first.
+    """
+    own = _read_suite(path)
+    if not own.include:
+        return _checked(own, own, path)
+    included_path = _find_includable(own.include, path)
+    separate = included = _load_included(included_path)
+    if is_shipped(included_path):
+        separate = without_name_conflicts(included, included_path.stem, own)
+    try:
+        return _checked(own, merge_suites(separate, own), path)
+    except ConfigError:
+        # A file that needs the variants of a built-in experiment adjusts that experiment.
+        with suppress(ConfigError):
+            return _checked(own, merge_suites(included, own), path)
+        raise
+
+
+def _checked(own: Suite, suite: Suite, path: Path) -> Suite:
+    """Check ``suite``, which is the file's ``own`` with what it includes, and add its sections."""
+    problems = Problems(path.name)
+    _check_experiments(own, suite, problems)
+    problems.raise_if_any()
+    check_report(suite, problems)
+    problems.raise_if_any()
+    if "section" in suite.model_fields_set:
+        return suite
+    sections = [_default_section(e.name, load_scenario(_scenario_of(e))) for e in suite.experiment]
+    return suite.model_copy(update={"section": sections})
+
+
+def find_included(name: str, including: Path) -> Path | None:
+    """Return the file of an included suite: one next to ``including``, or a built-in one."""
+    return find_suite(str(including.parent / name)) or shipped_suites().get(name)
+
+
+def _read_suite(path: Path) -> Suite:
+    problems = Problems(path.name)
+    suite = read_table(Suite, read_toml(path), problems)
+    problems.raise_if_any()
+    completed = {
+        "title": suite.title or path.stem,
+        "experiment": [_with_paths(experiment, path.parent) for experiment in suite.experiment],
+        "stretch": suite.stretch or is_shipped(path),
+    }
+    return suite.model_copy(update=completed)
+
+
+def _find_includable(name: str, including: Path) -> Path:
+    path, problems = find_included(name, including), Problems(including.name)
+    if path is None:
+        problems.add("include", f'there is no suite "{name}"{did_you_mean(name, shipped_suites())}')
+    elif _read_suite(path).include:
+        problems.add("include", f'"{name}" includes a suite itself, expected one that does not')
+    problems.raise_if_any()
+    assert path is not None
+    return path
+
+
+def _load_included(path: Path) -> Suite:
+    included = load_suite(path)
+    experiments = []
+    for experiment in included.experiment:
+        # The including suite decides what its report shows first.
+        changed: dict[str, object] = {"own_setup": False}
+        # A built-in suite skips some experiments to save time, but the including one may need them.
+        if is_shipped(path) and experiment.repetitions == 0:
+            changed["repetitions"] = None
+        experiments.append(experiment.model_copy(update=changed))
+    return included.model_copy(update={"experiment": experiments})
+
+
+def suite_of_scenarios(names: Sequence[str], control: bool) -> Suite:
+    """Return a suite with one section for each scenario, and one run for each variant and side."""
+    experiments: list[ExperimentTable] = []
+    sections = []
+    for number, source in enumerate(dict.fromkeys(names), 1):
+        if find_suite(source):
+            advice = "run it by itself, or on the setup of one scenario"
+            raise ConfigError([f"{source} is a suite; {advice}"])
+        scenario = load_scenario(source)
+        variants = []
+        for variant_name in scenario.variants or [""]:
+            selected = f"{source}:{variant_name}" if variant_name else source
+            variants += [
+                VariantTable(
+                    name=re.sub(r"[^\w-]", "-", f"{variant_name}-{family}".strip("-"), flags=re.A),
+                    side=family.value,
+                    label=variant_name,
+                    scenario=selected,
+                )
+                for family in load_scenario(selected).plan.families
+            ]
+        name = f"scenario{number}"
+        experiments.append(ExperimentTable(name=name, control=control, variant=variants))
+        sections.append(_default_section(name, scenario))
+    return Suite(title=", ".join(names), seeds=1, experiment=experiments, section=sections)
+
+
+def _default_section(experiment: str, scenario: Scenario) -> SectionTable:
+    """Return a section with the scenario's own metrics, and its writes over time."""
+    metrics = scenario.plan.measures or ("writes-acknowledged", "lost-writes")
+    return SectionTable(
+        title=scenario.question or scenario.title or scenario.name,
+        report="table",
+        of=[experiment],
+        columns={metric: metric for metric in metrics},
+        chart=[ChartTable(kind="writes", title="Writes over time", of=[experiment])],
+    )
+
+
+def _scenario_of(experiment: ExperimentTable) -> str:
+    return experiment.scenario or experiment.variants[0].scenario
+
+
+def _with_paths(experiment: ExperimentTable, folder: Path) -> ExperimentTable:
+    """Resolve the names of scenario files that lie next to the suite file."""
+
+    def resolved(source: str) -> dict[str, str]:
+        stem, suffix, _ = source.partition(".toml")
+        is_local = suffix and (folder / f"{stem}.toml").is_file()
+        return {"scenario": str(folder / source)} if is_local else {}
+
+    variants = [v.model_copy(update=resolved(v.scenario)) for v in experiment.variant]
+    return experiment.model_copy(update={**resolved(experiment.scenario), "variant": variants})
+
+
+def _check_experiments(own: Suite, suite: Suite, problems: Problems) -> None:
+    """Check the experiments of a file, ``own``. ``suite`` also has the keys that they inherit."""
+    if not suite.experiment:
+        problems.add("experiment", "the suite has none, expected at least one [[experiment]]")
+    if (count := sum(len(e.variants) for e in suite.experiment)) > VARIANTS_MAX:
+        problem = f"the suite has {count} variants, expected at most {VARIANTS_MAX}"
+        problems.add("experiment", problem)
+        return
+    checked: set[str] = set()
+    merged = {each.name: each for each in reversed(suite.experiment) if own.include}
+    for index, written in enumerate(own.experiment):
+        here, experiment = problems.at("experiment", index), merged.get(written.name, written)
+        _check_name(written.name, [other.name for other in own.experiment[:index]], here)
+        for path in written.keeps:
+            if problem := _kept_path_problem(path):
+                here.add("keeps", problem)
+        with_side = {v.name for v in experiment.variant if "side" in v.model_fields_set}
+        for position, variant in enumerate(written.variant):
+            earlier = [other.name for other in written.variant[:position]]
+            _check_name(variant.name, earlier, here.at("variant", position))
+            if variant.name not in with_side:
+                here.at("variant", position).add_missing("side", '"leader" or "leaderless"')
+            for fact in OWN_SETUP.findall(variant.label):
+                if problem := setup_problem(fact):
+                    here.at("variant", position).add("label", problem)
+            if variant.needs.metric and (unknown := measure_problem(variant.needs.metric)):
+                here.at("variant", position, "needs").add("metric", unknown)
+            _check_other_variants(variant, experiment, here.at("variant", position))
+        for source in {variant.scenario or experiment.scenario for variant in experiment.variants}:
+            if not source:
+                here.add_missing("scenario", "the name or file of a scenario")
+            elif source not in checked and (problem := _scenario_problem(source)):
+                here.add("scenario", problem)
+            checked.add(source)
+
+
+def _check_other_variants(
+    variant: VariantTable, experiment: ExperimentTable, here: Problems
+) -> None:
+    """Check the keys with which a variant names another one of its experiment."""
+    others = [v for v in experiment.variant if v.name != variant.name and not v.is_for_each_region]
+    leaders = [other for other in others if other.side == "leader"]
+    for key, candidates, noun in (
+        ("relative_to", others, "variant"),
+        ("same_node_as", leaders, "leader-based variant"),
+    ):
+        name, names = getattr(variant, key), [other.name for other in candidates]
+        if name and name not in names:
+            here.add(key, f'the experiment has no other {noun} "{name}"{did_you_mean(name, names)}')
+
+
+def _check_name(name: str, earlier: Sequence[str], here: Problems) -> None:
+    if not name:
+        here.add_missing("name", "letters, digits and hyphens")
+    elif name in earlier:
+        here.add("name", f'"{name}" is used twice')
+
+
+def _kept_path_problem(path: str) -> str:
+    """Return why ``path`` is neither a key nor a table of a scenario; "" if it is one."""
+    keys = [*scenario_keys(), *SIDES]
+    side, _, rest = path.partition(".")
+    if side in SIDES and (system := rest.partition(".")[0]):
+        try:
+            names = setting_names(load_backend(system).settings_type)
+        except ConfigError as error:
+            return error.problems[0]
+        keys += (f"{side}.{system}.{name}" for name in names)
+    if any(f"{key}.".startswith(f"{path}.") for key in keys):
+        return ""
+    return f'"{path}" is not the full path of a key or table{did_you_mean(path, keys)}'
+
+
+def _scenario_problem(source: str) -> str:
+    try:
+        variants = load_scenario(source).variants
+    except ConfigError as error:
+        return error.problems[0]
+    if variants:
+        return f'{source} has variants; select one, such as "{source}:{variants[0]}"'
+    return ""

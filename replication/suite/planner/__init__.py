@@ -1,0 +1,4 @@
+"""Turns a suite and the user's choices into cases.
+
+Begin with ``suite_plan``.
+"""

@@ -1,0 +1,281 @@
+"""The rules of ``adapt``, which fit an experiment's constants to the user's settings.
+
+A rule depends on the plan alone, never on a result, and both sides get the same times and limits.
+For the default settings, every rule gives the constants of the built-in suites.
+"""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from math import ceil, sqrt
+
+from replication.backends.registry import load_backend
+from replication.compat import engine_interface
+from replication.plan.load import overrides_any
+from replication.plan.plan import Plan
+from replication.plan.regions import ROUND_TRIPS_PER_OPERATION_MAX, longest_round_trip_ns
+from replication.plan.resolution.model_settings import subtable
+from replication.plan.units import duration_text, parse_bandwidth, parse_duration_ns
+from replication.plan.workloads.operations import GeneratedWorkload, OpenArrival, Spacing
+from replication.plan.workloads.preload import preloaded_keys_max
+from replication.promises import Election
+from replication.protocol import MILLISECOND_NS, Family
+from replication.suite.definition.schema import Adaptation
+from replication.suite.definition.setup_facts import write_fraction
+
+_SECOND_NS = 1000 * MILLISECOND_NS
+_TIME_STEP_NS = 500 * MILLISECOND_NS
+_WAIT_NS_MAX = 120 * _SECOND_NS  # for enough writes, or for a timer
+_TIMES = ("run.duration", "fault.at", "fault.for", "fault.until")
+FAULT_DURATION = "fault[1].for"
+_FAULT_NS_MAX = 600 * _SECOND_NS
+_SPARE_NS_MAX = 5 * _SECOND_NS  # after a failover: for a second election, and to see the recovery
+# For a database that states only its detection timeout, which may begin with the next heartbeat.
+_DETECTION_PER_TIMEOUT = 1.5
+_PROMOTION_NS = 2 * _SECOND_NS
+# A follower of raftos keeps its vote in a new term, so the first elections after a crash fail.
+_ELECTIONS_OF_LIBRARY = 3
+_WRITES_PER_FAULT = 50
+_WRITES_WITHOUT_FAULT = 30  # for a median
+_CLOSED_LOOP_LATENCY_NS = 5 * MILLISECOND_NS  # within one region
+# The pre-vote, the vote, the first commit, a client's redirection, and its write.
+_ROUND_TRIPS_PER_FAILOVER = 6
+_ROUND_TRIPS_PER_CATCH_UP = 40  # to reconnect, compare Merkle trees or change the members
+# New writes take at most a fifth of a link, so that a catch-up ends.
+_BANDWIDTH_PER_WRITTEN_BYTE = 5
+_WRITTEN_DATA_S = 3  # the preloaded data equals at least the writes of this time
+_CATCH_UP_PER_TRANSFER = 1.85  # the time allowed, over that of sending all data once
+_SNAPSHOT_BYTES_PER_S = 8_000_000  # Raft writes its snapshots faster than this
+_SNAPSHOT_DELAY_NS = 400 * MILLISECOND_NS  # after the node has stopped counting as active
+_SNAPSHOT_MARGIN_NS = 250 * MILLISECOND_NS  # between the finished snapshot and the node's return
+_DEVIATIONS = 3.5  # the margin for a random number of writes, in standard deviations
+_REPAIR_LIMITS = ("hint_bytes_per_s", "anti_entropy_bytes_per_s", "transfer_bytes_per_s")
+
+_Settings = dict[str, int | str]
+
+
+def adapt_experiment(
+    rules: Sequence[Adaptation], base: Plan, plan: Plan, overrides: Sequence[str]
+) -> tuple[list[str], list[str]]:
+    """Return the overrides of ``rules``: those before the user's ``overrides``, and the last ones.
+
+    ``base`` is the experiment's plan without any variant, and ``plan`` is the variant's. No time
+    changes if the user has set one, or if the plan is stretched.
+    """
+    settings: _Settings = {}
+    last: _Settings = {}
+    may_extend = base.stretch == 1 and not overrides_any(overrides, _TIMES)
+    if "failover" in rules and may_extend and not base.scenario.get("fault"):
+        measured_ns = base.timing.duration_ns - base.timing.warmup_ns
+        if missing_ns := _round_up(_time_for_writes_ns(base, _WRITES_WITHOUT_FAULT) - measured_ns):
+            last["run.duration"] = duration_text(plan.timing.duration_ns + missing_ns)
+    elif "for" in _fault_table(base, 0):
+        fault_ns = after_ns = 0
+        if "failover" in rules:
+            fault_ns = _failover_fault_ns(base)
+        if "recovery" in rules and _write_rate(base) and "bandwidth" in _fault_table(base, 1):
+            if not overrides_any(overrides, ["workload.keys.count"]):
+                base, settings = _with_enough_keys(base)
+            limits, after_ns = _repair_limits(base)
+            retention, fault_ns = _log_retention(base, may_extend)
+            settings |= limits | retention
+        if may_extend:
+            last = _longer_times(base, plan, fault_ns, after_ns)
+    if "failover" in rules and plan.faults and not overrides_any(overrides, ["run.settle"]):
+        last |= _settle_time(plan)
+    if "election-timeout" in rules and (election := _raft_election(base)):
+        last["leader.raft.election_timeout_min"] = duration_text(2 * election.timeout_min_ns)
+        last["leader.raft.election_timeout_max"] = duration_text(2 * election.timeout_max_ns)
+    return _as_overrides(settings), _as_overrides(last)
+
+
+def _as_overrides(settings: _Settings) -> list[str]:
+    return [f"{path}={value}" for path, value in settings.items()]
+
+
+def _failover_fault_ns(plan: Plan) -> int:
+    """Return how long a fault has to last to show its whole cost on both sides.
+
+    It outlasts the slower failover, even after a split vote, and the timeout of its first requests.
+    """
+    failover_ns = max(_failover_ns(plan, family) for family in Family)
+    failover_ns += min(failover_ns, _SPARE_NS_MAX) + _ROUND_TRIPS_PER_FAILOVER * _round_trip_ns(
+        plan
+    )
+    timeout_ns = min(plan.timing.operation_timeout_ns, _WAIT_NS_MAX) + _SECOND_NS
+    return max(failover_ns, timeout_ns, _time_for_writes_ns(plan, _WRITES_PER_FAULT))
+
+
+def _failover_ns(plan: Plan, family: Family) -> int:
+    """Return how long a protocol, a model or a database may need to do without a failed node."""
+    choice = plan.backends[family]
+    backend = load_backend(choice.path)
+    election = backend.promises(choice.settings, len(plan.nodes)).election
+    times_ns = [election.failover_ns if election else 0]
+    if backend.hosted:
+        times_ns[0] *= _ELECTIONS_OF_LIBRARY
+    if backend.engine is not None:
+        engine = engine_interface(backend.engine)
+        times_ns.append(engine.failover_time_ns(choice.settings))
+        if not any(times_ns) and (timeout := engine.detection_timeout(choice.settings)):
+            times_ns.append(round(_DETECTION_PER_TIMEOUT * timeout[1]) + _PROMOTION_NS)
+    for name in ("suspect_after_ns", "recovery_timeout_ns"):  # of Dynamo and of EPaxos
+        times_ns.append(getattr(choice.settings, name, 0))
+    return max(times_ns)
+
+
+def _settle_time(plan: Plan) -> _Settings:
+    """Give a database the length of the fault in addition, to take its node back.
+
+    TCP doubles the time between retransmissions, so a connection may stay silent for that long.
+    """
+    if all(load_backend(choice.path).engine is None for choice in plan.backends.values()):
+        return {}
+    settle_ns = plan.timing.settle_ns + _round_up(_failover_fault_ns(plan))
+    return {"run.settle": duration_text(min(settle_ns, _WAIT_NS_MAX))}
+
+
+def _time_for_writes_ns(plan: Plan, count: int) -> int:
+    """Return the time in which clients send so many writes, or reads if they don't write."""
+    workload = plan.workload
+    if not isinstance(workload, GeneratedWorkload):
+        return 0
+    if isinstance(workload.arrival, OpenArrival):
+        rate = workload.arrival.rate_per_s
+    elif plan.closed_loop:
+        latency_ns = _CLOSED_LOOP_LATENCY_NS + ROUND_TRIPS_PER_OPERATION_MAX * _round_trip_ns(plan)
+        rate = len(plan.clients) * _SECOND_NS / (plan.clients[0].think_ns + latency_ns)
+    else:
+        return 0
+    return round(min(count * _SECOND_NS / (rate * (write_fraction(workload) or 1)), _WAIT_NS_MAX))
+
+
+def _with_enough_keys(plan: Plan) -> tuple[Plan, _Settings]:
+    """Return the plan with more data than the writes after a snapshot, and the setting for that."""
+    workload = plan.workload
+    assert isinstance(workload, GeneratedWorkload), "it has a write rate"
+    count = min(ceil(_WRITTEN_DATA_S * _write_rate(plan)), preloaded_keys_max(workload.value_bytes))
+    if count <= workload.keys.count:
+        return plan, {}
+    larger = replace(workload, keys=replace(workload.keys, count=count))
+    return replace(plan, workload=larger), {"workload.keys.count": count}
+
+
+def _repair_limits(plan: Plan) -> tuple[_Settings, int]:
+    """Return the limits of the links and of each repair, and the time that a catch-up may take."""
+    assert isinstance(plan.workload, GeneratedWorkload), "it has a write rate"
+    written = parse_bandwidth(_fault_table(plan, 1)["bandwidth"])
+    rate = _write_rate(plan) * plan.stretch  # the other side is not stretched
+    needed = _BANDWIDTH_PER_WRITTEN_BYTE * rate * plan.workload.value_bytes
+    bandwidth = written * max(1, ceil(needed / written))
+    settings: _Settings = {}
+    if bandwidth > written:
+        settings["fault[2].bandwidth"] = f"{bandwidth}B/s"
+        settings |= {f"leaderless.dynamo.{name}": bandwidth for name in _REPAIR_LIMITS}
+    # With less in flight, Raft could not fill a link.
+    window = 2 * bandwidth * _round_trip_ns(plan) // _SECOND_NS
+    if window > subtable(plan.scenario, "leader", "raft").get("inflight_bytes_max", window):
+        settings["leader.raft.inflight_bytes_max"] = window
+    transfer_ns = _CATCH_UP_PER_TRANSFER * _SECOND_NS * _data_bytes(plan) / bandwidth
+    # With more nodes than copies, a node needs an anti-entropy exchange with most of its peers.
+    interval_ns = getattr(plan.backends[Family.LEADERLESS].settings, "anti_entropy_ns", 0)
+    exchanges_ns = min((len(plan.nodes) - 2) * interval_ns + _SECOND_NS, _WAIT_NS_MAX)
+    messages_ns = _ROUND_TRIPS_PER_CATCH_UP * _round_trip_ns(plan)
+    return settings, max(round(transfer_ns), exchanges_ns) + messages_ns
+
+
+def _log_retention(plan: Plan, may_extend: bool) -> tuple[_Settings, int]:
+    """Return the settings for one snapshot while a node is down, and the outage that this needs.
+
+    Raft's leader keeps the entries of a follower that has responded within an election timeout. So
+    the snapshot has to end later than that, and before the follower returns.
+    """
+    election = _raft_election(plan)
+    if election is None:
+        return {}, 0
+    assert isinstance(plan.workload, GeneratedWorkload), "it has a write rate"
+    rate, (at_ns, for_ns) = _write_rate(plan), _fault_times_ns(plan)
+    inactive_ns = at_ns + election.timeout_max_ns + _round_trip_ns(plan)
+    writes = ceil(rate * (inactive_ns + _SNAPSHOT_DELAY_NS) / _SECOND_NS)
+    while writes - _write_margin(plan, writes) < rate * inactive_ns / _SECOND_NS:
+        writes += 1
+    # An update reads first, and each request may need two round trips.
+    lag_ns = _SNAPSHOT_MARGIN_NS + 4 * _round_trip_ns(plan)
+    lag_ns += _SECOND_NS * _data_bytes(plan) // _SNAPSHOT_BYTES_PER_S
+    return_ns = round(_SECOND_NS * (writes + _write_margin(plan, writes)) / rate) + lag_ns
+    if return_ns > at_ns + for_ns and not may_extend:
+        begin_ns = max(at_ns + for_ns - lag_ns, at_ns + 100 * MILLISECOND_NS)
+        writes = ceil(rate * begin_ns / _SECOND_NS)
+    preloaded = plan.workload.keys.count if plan.preload else 0
+    # The nodes take turns, so all but the first wait longer for their first snapshot.
+    leader = election.first_leader if election.first_leader in plan.nodes else plan.nodes[0]
+    period = 1 + plan.nodes.index(leader) / len(plan.nodes)
+    settings: _Settings = {"leader.raft.snapshot_entries": ceil((preloaded + writes) / period)}
+    missed = ceil(2 * rate * max(return_ns, at_ns + for_ns) / _SECOND_NS)
+    if missed > getattr(plan.backends[Family.LEADER].settings, "snapshot_trailing_entries", 0):
+        settings["leader.raft.snapshot_trailing_entries"] = missed
+    return settings, min(return_ns - at_ns, _WAIT_NS_MAX)
+
+
+def _longer_times(base: Plan, plan: Plan, fault_ns: int, after_ns: int) -> _Settings:
+    """Lengthen ``plan`` by what ``base`` lacks of a fault's duration and of the time after it."""
+    at_ns, for_ns = _fault_times_ns(base)
+    during_ns = _round_up(min(fault_ns, _FAULT_NS_MAX) - for_ns)
+    total_ns = during_ns + _round_up(at_ns + for_ns + after_ns - base.timing.duration_ns)
+    times: _Settings = {}
+    if total_ns:
+        times["run.duration"] = duration_text(plan.timing.duration_ns + total_ns)
+    if during_ns and "for" in _fault_table(plan, 0):
+        times[FAULT_DURATION] = duration_text(_fault_times_ns(plan)[1] + during_ns)
+    return times
+
+
+def _round_up(duration_ns: int) -> int:
+    return max(0, ceil(duration_ns / _TIME_STEP_NS)) * _TIME_STEP_NS
+
+
+def _fault_table(plan: Plan, position: int) -> dict[str, str]:
+    tables = plan.scenario.get("fault", [])
+    return subtable(tables[position]) if position < len(tables) else {}
+
+
+def _fault_times_ns(plan: Plan) -> tuple[int, int]:
+    """Return the start and the duration of the first fault in the scenario's list."""
+    table = _fault_table(plan, 0)
+    return parse_duration_ns(table["at"]), parse_duration_ns(table["for"])
+
+
+def _raft_election(plan: Plan) -> Election | None:
+    """Return the timers of the leader-based side; None unless it runs Raft."""
+    choice = plan.backends[Family.LEADER]
+    backend = load_backend(choice.path)
+    if backend.name != "raft":
+        return None
+    return backend.promises(choice.settings, len(plan.nodes)).election
+
+
+def _round_trip_ns(plan: Plan) -> int:
+    return longest_round_trip_ns(plan.regions, plan.round_trips)
+
+
+def _data_bytes(plan: Plan) -> int:
+    """Return the size of the preloaded values."""
+    if plan.preload and isinstance(plan.workload, GeneratedWorkload):
+        return plan.workload.keys.count * plan.workload.value_bytes
+    return 0
+
+
+def _write_rate(plan: Plan) -> float:
+    """Return the writes per second of an open loop; 0 for any other workload."""
+    workload = plan.workload
+    if isinstance(workload, GeneratedWorkload) and isinstance(workload.arrival, OpenArrival):
+        return workload.arrival.rate_per_s * write_fraction(workload)
+    return 0
+
+
+def _write_margin(plan: Plan, writes: int) -> float:
+    """Return by how much the number of writes in some time may differ from its mean, ``writes``."""
+    workload = plan.workload
+    assert isinstance(workload, GeneratedWorkload), "it has a write rate"
+    is_even = getattr(workload.arrival, "spacing", None) is Spacing.CONSTANT
+    variance = writes * max(0, 1 - write_fraction(workload)) if is_even else writes
+    return _DEVIATIONS * sqrt(variance)

@@ -1,0 +1,86 @@
+"""Resolves the setup of an experiment: its scenario, the user's systems and the user's settings."""
+
+from contextlib import suppress
+from dataclasses import replace
+
+from replication.backends.registry import load_backend
+from replication.batch.runs import load_scenario
+from replication.compat import engine_interface
+from replication.errors import ConfigError
+from replication.plan.load import keeps_times
+from replication.plan.plan import Plan
+from replication.protocol import Family
+from replication.suite.definition.schema import ExperimentTable, Suite, VariantTable
+from replication.suite.user_setup.request import Request
+from replication.suite.user_setup.setup_overrides import setup_overrides
+
+
+def base_plan(
+    experiment: ExperimentTable, variant: VariantTable, request: Request, side: str
+) -> Plan | None:
+    """Return a side's plan without the variant's own settings; None if it is invalid."""
+    overrides = [*experiment.set, *experiment.choices_for(["n1"])[:1]]
+    overrides += (f"cluster.{family}={system}" for family, system in request.systems.items())
+    overrides += cpu_share_overrides(experiment, request)
+    overrides += third_party_overrides(experiment, request, Family(side))
+    overrides += request.overrides_of(experiment, variant)
+    with suppress(ConfigError):
+        return load_scenario(variant.scenario or experiment.scenario, overrides, [side]).plan
+    return None
+
+
+def cpu_share_overrides(experiment: ExperimentTable, request: Request) -> list[str]:
+    """Return the experiment's CPU share, unless a side cannot have one or has its own machines."""
+    if experiment.cpu_share == 1 or request.workers:
+        return []
+    for name in request.systems.values():
+        with suppress(ConfigError):  # an unknown name is reported when the scenario is loaded
+            backend = load_backend(name)
+            if backend.engine or backend.hosted or backend.system:
+                return []
+    return [f"cluster.cpu_share={experiment.cpu_share}"]
+
+
+def third_party_overrides(
+    experiment: ExperimentTable, request: Request, family: Family
+) -> list[str]:
+    """Return what changes for the side ``family`` because the user chose databases or libraries."""
+    overrides: list[str] = []
+    for side, name in request.systems.items():
+        # An unknown name is reported when the scenario is loaded.
+        with suppress(ConfigError):
+            backend = load_backend(name)
+            if backend.engine is not None:
+                overrides += experiment.set_for_databases
+            elif backend.hosted:
+                overrides += experiment.set_for_libraries
+            # An attached cluster keeps its own settings.
+            if backend.engine is not None and backend.engine.site is None and side == family:
+                own = engine_interface(backend.engine).suite_settings
+                overrides += (f"{side}.{backend.name}.{entry}" for entry in own)
+    return [*dict.fromkeys(overrides)]
+
+
+def keep_stretch(
+    request: Request, suite: Suite, experiment: ExperimentTable, variant: VariantTable
+) -> Request:
+    """Return ``request``, changed so that the suite's own times can be stretched for its leader.
+
+    An experiment with the rule "failover" gets a longer fault instead, and keeps its rate.
+    """
+    if "failover" in (*experiment.adapt, *variant.adapt):
+        return request
+    leader = request.systems.get("leader") if variant.side == "leader" else None
+    own = [*experiment.set, *experiment.choices, *variant.set]
+    # The rate of a setup file says nothing about the times of the suite's faults.
+    is_stretchable = suite.stretch if keeps_times(own) else request.setup is not None
+    if not (leader and is_stretchable):
+        return request
+    source = variant.scenario or experiment.scenario
+    from_file = setup_overrides(request.setup, experiment, variant) if request.setup else []
+    of_system = [entry for entry in from_file if entry.startswith(("cluster.", "leader."))]
+    chosen = [f"cluster.leader={leader}", *of_system, *request.overrides]
+    with suppress(ConfigError):  # the scenario may be valid only with the suite's settings
+        if load_scenario(source, chosen, [variant.side]).plan.stretch > 1:
+            return replace(request, overrides=["run.stretch=true", *request.overrides])
+    return request

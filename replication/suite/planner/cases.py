@@ -1,0 +1,65 @@
+"""A case: one variant of an experiment with the user's choices, and the reasons to skip one."""
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from replication.errors import ConfigError
+from replication.plan.scenario import Scenario
+from replication.protocol import Family
+from replication.suite.definition.schema import Design
+
+NEEDS_SEEDS = "it runs only with --seeds"
+REPEATS = "it would repeat another variant"
+NEEDS_SETUP = "it runs only with a setup file"
+NO_REGION = "there is no region to isolate, other than a single node"
+ALIKE_NODES = "all nodes are alike, so another variant stands for it"
+NO_SOURCE = "the variant whose node it loses does not run"
+NO_UPDATES = "the workload has no updates"
+NO_DATA_TYPE = "the store can apply only the updates of counters and sets"
+NO_REMOVALS = "our clients can remove an item of a set only by reading and writing the whole set"
+# With these reasons, a variant has nothing to show for the setup. So no report misses it.
+NEEDLESS = (REPEATS, NEEDS_SETUP, NO_REGION, ALIKE_NODES, NO_SOURCE, NO_UPDATES, NO_DATA_TYPE)
+
+
+@dataclass(frozen=True, slots=True)
+class Case:
+    """One variant of an experiment, for the chosen system."""
+
+    id: str  # "experiment.variant"
+    family: Family
+    system: str  # the system's title
+    label: str
+    scenario: Scenario | None = None
+    control: Scenario | None = None
+    choices: Sequence[Scenario] = ()  # the scenario with each of the experiment's choices
+    redundancy: str = ""  # "3 nodes, 3 copies, tolerates 1 failure"
+    designs: Sequence[Design] = ()  # of the system
+    relative_to: str = ""  # the id of the case that its ratios divide by
+    simulate: bool = False
+    measure: bool = False
+    generic: bool = False  # it runs without the variant's settings, which this system lacks
+    fixed_system: bool = False  # the variant names its own system, whichever the user chose
+    unavailable: str = ""  # why it does not run, or only as ``generic``
+    unshared: bool = False  # each node has a machine instead of its scenario's CPU share
+    priority: int = 2  # 0 if the suite's summary shows it, 1 if its figure does; lowest first
+    # It is measured, and also simulated, because it is compared with a case that is only simulated.
+    is_simulated_baseline: bool = False
+    repetitions: int | None = None  # see ``ExperimentTable``
+    # The leader-based case that chooses the nodes for its faults; "": the experiment's first.
+    target_source: str = ""
+    shows_control: bool = False  # a main table has a row for its control runs
+    is_lengthened: bool = False  # ``adapt`` has made its fault longer
+
+    @property
+    def experiment(self) -> str:
+        return self.id.partition(".")[0]
+
+    @property
+    def runs(self) -> bool:
+        return self.simulate or self.measure
+
+
+def first_problem(error: ConfigError) -> str:
+    """Return the first problem of an error, without the scenario's name in front."""
+    return re.sub(r"^\S+: ", "", error.problems[0], count=1)

@@ -1,0 +1,54 @@
+"""Skips the isolation of a region if an impact table has the same partition in another row."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from replication.plan.faults import TargetRole
+from replication.plan.model import PartitionShape
+from replication.plan.plan import Plan
+from replication.suite.definition.schema import Suite
+from replication.suite.planner.cases import REPEATS, Case
+from replication.suite.planner.section_filter import cases_named_by, cases_of_statement
+from replication.suite.planner.topology import regions_with_nodes
+
+
+def without_repeated_isolations(cases: Sequence[Case], suite: Suite) -> list[Case]:
+    """Return the cases. One that a section or a conclusion needs always runs."""
+    by_id = {case.id: case for case in cases}
+    repeated = set()
+    for chart in suite.main_charts:
+        earlier: list[tuple[Case, Plan]] = []
+        for case_id in suite.case_ids(chart.selectors) if chart.kind == "impact" else ():
+            case = by_id[case_id]
+            if not (case.runs and case.scenario and isolates(case.scenario.plan)):
+                continue
+            plan = case.scenario.plan
+            same_side = [other for each, other in earlier if each.family is case.family]
+            if suite.variant(case_id).region and any(_covers(each, plan) for each in same_side):
+                repeated.add(case_id)
+            earlier.append((case, plan))
+    for section in suite.section if repeated else ():
+        repeated -= cases_named_by(section, suite)
+    for statement in suite.statements if repeated else ():
+        repeated -= cases_of_statement(statement, suite)
+    for case_id in repeated:
+        by_id[case_id] = replace(by_id[case_id], simulate=False, measure=False, unavailable=REPEATS)
+    return [*by_id.values()]
+
+
+def isolates(plan: Plan) -> bool:
+    """Return whether the only fault of a plan isolates some nodes with their clients."""
+    return [fault.shape for fault in plan.faults] == [PartitionShape.ISOLATE]
+
+
+def _covers(other: Plan, of_region: Plan) -> bool:
+    """Return whether the isolation in ``other`` stands for that of a region."""
+    [fault], [own] = other.faults, of_region.faults
+    is_alike = (other.backends, other.placement) == (of_region.backends, of_region.placement)
+    if not is_alike or replace(fault, targets=own.targets) != own:
+        return False
+    regions, targets = regions_with_nodes(other), {*fault.targets.values()}
+    if targets == {TargetRole.LEADER}:
+        # The rows of the leader and of a follower are those of regions then.
+        return len(regions) == len(other.nodes)
+    return len(regions) == 2 and targets.isdisjoint(TargetRole)

@@ -1,0 +1,168 @@
+"""Plans all cases of a suite, and skips those whose runs would show nothing."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from replication.batch.runs import load_scenario
+from replication.errors import ConfigError
+from replication.protocol import Family
+from replication.suite.definition.references import parse_condition
+from replication.suite.definition.schema import ChartTable, ExperimentTable, Suite, VariantTable
+from replication.suite.definition.setup_facts import fill_label
+from replication.suite.planner.base_plan import keep_stretch
+from replication.suite.planner.cases import NEEDLESS, NO_SOURCE, REPEATS, Case, first_problem
+from replication.suite.planner.provenance import measured_alike
+from replication.suite.planner.repeated_isolations import without_repeated_isolations
+from replication.suite.planner.seeds import check_run_count
+from replication.suite.planner.setting_fallbacks import fit_experiment
+from replication.suite.planner.variant_needs import needed_method
+from replication.suite.planner.variant_plan import plan_variant
+from replication.suite.planner.whole_machines import needs_no_cpu_shares, without_cpu_shares
+from replication.suite.user_setup.request import Request
+from replication.suite.user_setup.update_overrides import require_updates
+
+
+def plan_cases(suite: Suite, request: Request, place: str = "") -> list[Case]:
+    """Return a case for every variant, in the order of the file.
+
+    This is the validation of both ``validate`` and a run. It raises ConfigError, with ``place``
+    before each problem, if a variant's settings are invalid or there would be too many runs. A
+    variant that the user's systems or overrides don't fit is skipped, unless that affects a whole
+    side.
+    """
+    fitted = [fit_experiment(each, request.for_experiment(each)) for each in suite.experiment]
+    check_run_count(suite.model_copy(update={"experiment": fitted}), request, place)
+    cases: list[Case] = []
+    problems: list[str] = []
+    errors: dict[str, ConfigError] = {}
+    for written, experiment in zip(suite.experiment, fitted, strict=True):
+        own_request = request.for_experiment(experiment)
+        for variant in experiment.variants:
+            fixed = any(entry.startswith(f"cluster.{variant.side}=") for entry in variant.set)
+            case_id = f"{experiment.name}.{variant.name}"
+            label = fill_label(variant.label, {"method": needed_method(variant.needs)})
+            case = Case(case_id, Family(variant.side), "", label, fixed_system=fixed)
+            case = replace(case, target_source=_target_source(experiment, variant))
+            found: Sequence[str] = ()
+            try:
+                stretching = keep_stretch(own_request, suite, experiment, variant)
+                case = plan_variant(case, experiment, variant, stretching)
+            except ConfigError as error:
+                errors[case_id] = error
+                case = replace(case, unavailable=first_problem(error))
+                found = () if request.changes_settings or request.systems else error.problems
+            is_unchecked = case.scenario is None or case.generic
+            # Without the user's setup, there would be no regions or updates.
+            if not found and is_unchecked and not (variant.needs.updates or variant.has_region):
+                found = _problems_as_written(written, variant)
+            problems += (f"{place}{case_id}: {problem}" for problem in found)
+            cases.append(case)
+        own = slice(len(cases) - len(experiment.variants), None)
+        cases[own] = measured_alike(cases[own], experiment, own_request)
+        if needs_no_cpu_shares(cases[own], own_request):
+            cases[own] = without_cpu_shares(cases[own], experiment, own_request)
+    cases = [*_without_redundant_runs(cases, suite, request.sides)]
+    cases = without_repeated_isolations(cases, suite)
+    for family in request.sides:
+        of_side = [case for case in cases if case.family == family and not case.fixed_system]
+        of_side = [case for case in of_side if case.unavailable not in NEEDLESS]
+        if not problems and of_side and all(case.id in errors for case in of_side):
+            error_of_side = errors[of_side[0].id]
+            if request.setup:
+                raise ConfigError(
+                    [f"{place}with {request.setup.source}: {first_problem(error_of_side)}"]
+                )
+            raise error_of_side
+    if problems:
+        raise ConfigError([*dict.fromkeys(problems)])
+    if not any(case.scenario for case in cases):
+        raise ConfigError([f"{place}no experiment can run: {cases[0].unavailable}"])
+    require_updates(request.overrides, [c.scenario.plan for c in cases if c.scenario], place)
+    titles = {case.family: case.system for case in cases if case.system and not case.fixed_system}
+    baselines = _simulated_baselines(suite, cases)
+    in_summary = _shown_cases(suite, suite.summary, cases)
+    in_figure = _shown_cases(suite, suite.figure, cases)
+    rows = (row for chart in suite.main_charts for row in chart.row if row.control)
+    with_controls = {case_id for row in rows for case_id in row.of}
+    return [
+        replace(
+            case,
+            system=case.system or titles.get(case.family, case.family.title()),
+            priority=0 if case.id in in_summary else 1 if case.id in in_figure else 2,
+            is_simulated_baseline=case.id in baselines,
+            shows_control=case.id in with_controls,
+        )
+        for case in cases
+    ]
+
+
+def _target_source(experiment: ExperimentTable, variant: VariantTable) -> str:
+    if variant.same_node_as:
+        return f"{experiment.name}.{variant.same_node_as}"
+    is_source = any(other.same_node_as == variant.name for other in experiment.variants)
+    return f"{experiment.name}.{variant.name}" if is_source else ""
+
+
+def _shown_cases(suite: Suite, chart: ChartTable | None, cases: Sequence[Case]) -> set[str]:
+    """Return the ids of a chart's cases, and of those that they are relative to."""
+    shown = {*suite.case_ids(chart.selectors if chart else [])}
+    return shown | {case.relative_to for case in cases if case.id in shown}
+
+
+def _simulated_baselines(suite: Suite, cases: Sequence[Case]) -> set[str]:
+    """Return the measured cases that share an experiment or a condition with a simulated one."""
+    only_simulated = {case.id for case in cases if case.simulate and not case.measure}
+    groups = [{*suite.case_ids([experiment.name])} for experiment in suite.experiment]
+    groups += ({r.case_id for r in parse_condition(text).references} for text in suite.conditions)
+    compared = {case_id for group in groups if group & only_simulated for case_id in group}
+    return {case.id for case in cases if case.simulate and case.measure} & compared
+
+
+def _without_redundant_runs(
+    cases: Sequence[Case], suite: Suite, sides: Sequence[str]
+) -> Iterator[Case]:
+    """Yield the cases, but skip those whose runs would show nothing.
+
+    A generic case may repeat another variant, and so may one whose settings the user has given to
+    an earlier variant with the same label. A system that always runs for comparison is useless in
+    an experiment that the chosen systems cannot run.
+    """
+    # A remedy that the user's setup has already is a repetition, whatever its details.
+    of_setup = {experiment.name for experiment in suite.experiment if experiment.needs_setup}
+    running = {case.id for case in cases if case.runs}
+
+    def setup(case: Case) -> object:
+        return case.scenario and replace(case.scenario.plan, scenario={})
+
+    def repeats(case: Case, other: Case) -> bool:
+        is_alike = (other.family, other.label) == (case.family, case.label)
+        is_equal = case.experiment in of_setup or setup(other) == setup(case)
+        return bool(case.label) and other.runs and is_alike and is_equal
+
+    for position, case in enumerate(cases):
+        others = [c for c in cases if c is not case and c.experiment == case.experiment]
+        earlier = [c for c in cases[:position] if c.experiment == case.experiment]
+        chosen = [other for other in others if not other.fixed_system and other.family in sides]
+        if case.generic and any(setup(other) == setup(case) for other in others):
+            yield replace(case, simulate=False, measure=False, generic=False)
+        elif case.runs and any(repeats(case, other) for other in earlier):
+            yield replace(case, simulate=False, measure=False, unavailable=REPEATS)
+        elif case.runs and case.target_source and case.target_source not in running:
+            yield replace(case, simulate=False, measure=False, unavailable=NO_SOURCE)
+        elif case.fixed_system and case.runs and chosen and not any(c.runs for c in chosen):
+            reason = "there is no run to compare it with"
+            yield replace(case, simulate=False, measure=False, unavailable=reason)
+        else:
+            yield replace(case, label="") if case.generic else case
+
+
+def _problems_as_written(experiment: ExperimentTable, variant: VariantTable) -> Sequence[str]:
+    """Return the errors of a variant without the user's choices, on the system that it requires."""
+    source = variant.scenario or experiment.scenario
+    system = [f"cluster.{variant.side}={variant.requires}"] if variant.requires else []
+    try:
+        for choice in [[choice] for choice in experiment.choices_for(["n1"])] or [[]]:
+            load_scenario(source, [*experiment.set, *choice, *system, *variant.set], [variant.side])
+    except ConfigError as error:
+        return error.problems
+    return ()

@@ -1,0 +1,164 @@
+"""Plans one variant: the resolved setup, then the variant's own needs and settings."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from itertools import product
+
+from replication.backends.registry import load_backend
+from replication.batch.runs import CONTROL_OVERRIDE, load_scenario
+from replication.plan.plan import Plan
+from replication.plan.redundancy import redundancy
+from replication.plan.resolution.model_settings import setting_tables
+from replication.protocol import Backend
+from replication.suite.definition.schema import ExperimentTable, NeedsTable, VariantTable
+from replication.suite.definition.setup_facts import describe_setup, fill_label
+from replication.suite.planner.adapted_constants import FAULT_DURATION, adapt_experiment
+from replication.suite.planner.base_plan import (
+    base_plan,
+    cpu_share_overrides,
+    third_party_overrides,
+)
+from replication.suite.planner.cases import (
+    ALIKE_NODES,
+    NEEDS_SEEDS,
+    NEEDS_SETUP,
+    NO_DATA_TYPE,
+    NO_REGION,
+    NO_REMOVALS,
+    NO_UPDATES,
+    Case,
+)
+from replication.suite.planner.provenance import choose_provenance
+from replication.suite.planner.seeds import count_repetitions
+from replication.suite.planner.topology import are_nodes_alike
+from replication.suite.planner.variant_needs import (
+    designs_of,
+    overrides_for,
+    skip_reason,
+    unmet_reason,
+)
+from replication.suite.user_setup.request import Request
+
+_SEARCH_SETTINGS = [
+    f".workload.arrival.{key}" for key in ("bound", "percentile", "rate", "rate_max")
+]
+
+
+def plan_variant(
+    case: Case, experiment: ExperimentTable, variant: VariantTable, request: Request
+) -> Case:
+    """Return ``case`` with its scenario, or with the reason to skip it. Raises ConfigError."""
+    family = case.family
+    if family not in request.sides:
+        is_by_file = request.setup is not None and request.setup.side in request.sides
+        option = "run.side" if is_by_file else "--side"
+        return replace(case, unavailable=f"{option} excludes this side")
+    if needless := _needless_reason(experiment, variant, request):
+        return replace(case, unavailable=needless)
+    chosen = [f"cluster.{family}={request.systems[family]}"] if family in request.systems else []
+    source = variant.scenario or experiment.scenario
+    chosen += cpu_share_overrides(experiment, request)
+    if not case.fixed_system:
+        chosen += third_party_overrides(experiment, request, family)
+    common = [*experiment.set, *experiment.choices[:1], *chosen]
+    users = request.overrides_of(experiment, variant)
+    specific = f"{family}.{variant.requires}."
+    portable = [entry for entry in variant.settings if not entry.startswith(specific)]
+    scenario = load_scenario(source, [*common, *users, *portable], [family])
+    backend = load_backend(scenario.plan.backends[family].path)
+    case = replace(case, system=backend.title)
+    needs = _needs_with_chosen_copies(experiment, variant, backend, users)
+    promises = backend.promises(scenario.plan.backends[family].settings, len(scenario.plan.nodes))
+    if reason := skip_reason(needs, backend, promises):
+        return replace(case, unavailable=reason)
+    reason = unmet_reason(needs, backend, promises)
+    if variant.requires and backend.name != variant.requires:
+        reason = f"the variant changes settings of {variant.requires}"
+    if reason:
+        # The first variant of a side runs with the system's own defaults; the others cannot run.
+        if variant is not next(v for v in experiment.variants if v.side == variant.side):
+            return replace(case, unavailable=reason)
+        case = replace(case, generic=True, unavailable=reason)
+    own = portable if reason else [*overrides_for(needs, backend, promises), *variant.settings]
+    adapted, last = _adapted_settings(experiment, variant, request, scenario.plan)
+    overrides = (*common, *adapted, *users, *own, *last)
+    if overrides != scenario.overrides:
+        scenario = load_scenario(source, overrides, [family])
+    if family not in scenario.plan.families:
+        return replace(case, unavailable=f"the scenario {source} has no {family} side")
+    control = None
+    if experiment.control and scenario.plan.faults:
+        control = load_scenario(source, [*scenario.overrides, CONTROL_OVERRIDE], [family])
+    before, after = experiment.set, scenario.overrides[len(experiment.set) + 1 :]
+    plan = scenario.plan
+    case = replace(
+        case,
+        label=fill_label(variant.label, describe_setup(plan, family)),
+        scenario=scenario,
+        control=control,
+        choices=[load_scenario(source, [*before, c, *after], [family]) for c in experiment.choices],
+        relative_to=variant.relative_to and f"{experiment.name}.{variant.relative_to}",
+        redundancy=str(redundancy(plan, family)),
+        designs=designs_of(backend.promises(plan.backends[family].settings, len(plan.nodes))),
+        repetitions=count_repetitions(experiment, variant, request),
+        is_lengthened=any(entry.startswith(f"{FAULT_DURATION}=") for entry in last),
+    )
+    case = choose_provenance(case, plan, experiment, variant, request)
+    if case.runs and case.repetitions == 0 and len(request.seeds) < 2:
+        if plan.steps and _sets_search(request):
+            return replace(case, repetitions=1)
+        return replace(case, simulate=False, measure=False, unavailable=NEEDS_SEEDS)
+    return case
+
+
+def _needless_reason(experiment: ExperimentTable, variant: VariantTable, request: Request) -> str:
+    """Return why a variant does not apply to this setup; "" if it does."""
+    if experiment.needs_setup and request.setup is None:
+        return NEEDS_SETUP
+    if variant.is_for_each_region:
+        return NO_REGION
+    needs = variant.needs
+    if not (variant.same_node_as or needs.updates):
+        return ""
+    plan = base_plan(experiment, variant, request, variant.side)
+    if plan is None:
+        return ""
+    if variant.same_node_as and are_nodes_alike(plan):
+        return ALIKE_NODES
+    if needs.updates and not getattr(plan.workload, "reads_before_each_write", False):
+        return NO_UPDATES
+    if needs.update in ("atomic", "crdt") and plan.workload.kind not in ("counter", "set"):
+        return NO_DATA_TYPE
+    if needs.update in ("atomic", "crdt") and getattr(plan.workload, "items_max", None):
+        return NO_REMOVALS
+    return ""
+
+
+def _sets_search(request: Request) -> bool:
+    """Return whether the user sets the objective or the rates of a search for the capacity."""
+    keys = (override.partition("=")[0].strip() for override in request.overrides)
+    return any(path.endswith(f".{key}") for key in keys for path in _SEARCH_SETTINGS)
+
+
+def _needs_with_chosen_copies(
+    experiment: ExperimentTable, variant: VariantTable, backend: Backend, overrides: Sequence[str]
+) -> NeedsTable:
+    """Return a variant's needs, without N if the user sets it and the experiment compares none."""
+    keys = [override.partition("=")[0].strip() for override in overrides]
+    paths = [f".{variant.side}.{name}.n" for name in setting_tables(backend.name)]
+    is_chosen = any(path.endswith(f".{key}") for path, key in product(paths, keys))
+    is_compared = len({other.needs.n for other in experiment.variants} - {None}) > 1
+    return variant.needs.model_copy(update={"n": None} if is_chosen and not is_compared else {})
+
+
+def _adapted_settings(
+    experiment: ExperimentTable, variant: VariantTable, request: Request, plan: Plan
+) -> tuple[list[str], list[str]]:
+    """Return the result of ``adapt_experiment`` for a variant with this plan."""
+    rules = [*experiment.adapt, *variant.adapt]
+    if rules and (request.changes_settings or request.systems):
+        # Both sides get their times from the same plan.
+        for side in dict.fromkeys(["leader", variant.side]):
+            if base := base_plan(experiment, variant, request, side):
+                return adapt_experiment(rules, base, plan, request.overrides)
+    return [], []

@@ -1,0 +1,1 @@
+"""Utilities that know nothing about replication: the operating system, asyncio and files."""

@@ -1,0 +1,535 @@
+"""Grades per person, and the grade sheets of Moodle and Canvas."""
+
+import csv
+import io
+import tracemalloc
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from replication.errors import ConfigError
+from replication.lab.checking.graded_parts import PartResult
+from replication.lab.definition.catalogue import FORMAT
+from replication.lab.grading import class_grades
+from replication.lab.grading.class_grades import Grade
+from replication.lab.grading.grade_sheets import CELLS_MAX, COLUMNS_MAX, ROWS_MAX, read_grade_sheet
+from replication.lab.grading.platforms import Person, normalize_name, parse_person
+from replication.lab.grading.upload import write_upload
+from tests.support.archives import make_zip
+from tests.support.harness.small_suite import invoke
+from tests.support.levels import sample_sizes
+
+MOODLE = """\
+Identifier,"Full name",Group,Grade,"Maximum grade","Online text","Last modified (grade)"
+"Participant 71","Zoë Müller","Team A",,100.00,,-
+"Participant 72","José Núñez","Team B",,100.00,"Sorry; ""late"",
+again",-
+"Participant 73","Seán O'Brien","Team B",,100.00,,-
+"Participant 74","No Show","Team B",,100.00,,-
+"""
+GERMAN = """\
+ID,Vollständiger Name,ID-Nummer,Status,Bewertung,Bestwertung,Zuletzt geändert (Bewertung)
+Teilnehmer/in71,Zoë Müller,1001,Abgegeben,,"12,50",-
+Teilnehmer/in72,José Núñez,1002,Abgegeben,"3,00","12,50",-
+"""
+CANVAS = """\
+Student,ID,SIS User ID,SIS Login ID,Section,Quiz (500),Lab 5 (501),Current Score
+,,,,,,Manual Posting,
+    Points Possible,,,,,5.00,10.00,(read only)
+"Rossi, Åse",81,007,rossi,DS,4.50,,90.00
+"Silva, Rui",82,008,silva,DS,,,
+"""
+ZOE = Grade("zoe", points=(3, 4), maximum=10, person=Person("Moodle", "71", "Zoë Müller"))
+ROSSI = Grade("rossi", points=(3, 4), maximum=10, person=Person("Canvas", "81", "rossiåse"))
+
+
+def lock(student, lab="05-quorums", lock_format=5):
+    return f'lab = "{lab}"\nstudent = "{student}"\nformat = {lock_format}\n'
+
+
+def solution(student, passed_parts):
+    return make_zip({"lab.lock": lock(student), "quorum.py": f"# {passed_parts}"})
+
+
+def election(student):
+    return make_zip({"lab.lock": lock(student, "02-election"), "election.py": "# 9"})
+
+
+MOODLE_CLASS = {
+    "Zoë Müller_71_assignsubmission_file/s1-05-quorums.zip": solution("s1", 4),
+    "Zoë Müller_71_assignsubmission_onlinetext/onlinetext.html": "<p>Sorry, late.</p>",
+    "José Núñez_72_assignsubmission_file_/s2-05-quorums.zip": solution("s2", 1),
+    "Seán O'Brien_73_assignsubmission_file_s2-05-quorums.zip": solution("s2", 1),
+}
+CANVAS_CLASS = {
+    "rossiåse_81_901_lab.lock": lock("s3"),
+    "rossiåse_81_902_quorum-1.py": "# 4",
+    "silvarui_LATE_82_903_notes.pdf": "%PDF",
+    "silvarui_LATE_82_904_s4-05-quorums.zip": solution("s4", 1),
+}
+
+
+@pytest.fixture(autouse=True)
+def graded(tmp_path, monkeypatch):
+    """Replace the checks, which take seconds: a solution says how many parts it passes."""
+    names = []
+
+    def check_lab(lab, task, folder, **_):
+        # These locks have an earlier format, so each grading also checks by today's rules.
+        if task.format < FORMAT:
+            names.append(folder.name)
+        passed = int((folder / lab.file).read_text()[2:])
+        results = [PartResult(number, part) for number, part in enumerate(lab.part, 1)]
+        for result in results:
+            result.ran, result.score = True, result.part.points * (result.number <= passed)
+        return results
+
+    monkeypatch.setattr(class_grades, "check_lab", check_lab)
+    monkeypatch.chdir(tmp_path)
+    return names
+
+
+def grade_class(files, *options):
+    for name, content in files.items():
+        path = Path("class", name)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(content.encode() if isinstance(content, str) else content)
+    return invoke("lab", "grade", "class", "--workers", 1, *options)
+
+
+def parse(text):
+    return [*csv.reader(io.StringIO(text, newline=""))]
+
+
+def read_table(path):
+    header, *rows = parse(Path(path).read_bytes().decode("utf-8-sig"))
+    return [dict(zip(header, row, strict=True)) for row in rows]
+
+
+def fill(content, grades, column=None):
+    Path("sheet.csv").write_bytes(content.encode() if isinstance(content, str) else content)
+    sheet = read_grade_sheet(Path("sheet.csv"), column)
+    upload = write_upload(sheet, grades, Path("grades"), "05-quorums")
+    return read_table(upload.path), upload
+
+
+@pytest.mark.parametrize(
+    ("name", "key"),
+    [
+        ("李 明_7004_assignsubmission_file_", ("Moodle", "7004")),
+        ("Participant_7_assignsubmission_onlinetext", ("Moodle", "7")),
+        ("ada_7_assignsubmission_file_bob_8_assignsubmission_file.zip", ("Moodle", "7")),
+        ("ada_7_assignsubmission_file_bob_8_9_lab.zip", ("Moodle", "7")),
+        ("larsena\u030ase_8001_90001_lab_5_6_x.zip", ("Canvas", "8001")),
+        ("kimjun_LATE_8002_90002_bob_8_assignsubmission_file.zip", ("Canvas", "8002")),
+        ("kimjun_8002_text.html", ("Canvas", "8002")),
+        ("LATE_anon_a1B2c_90002_lab.zip", ("Canvas", "anon_a1B2c")),
+        ("ada-05-quorums.zip", None),
+        ("ada_05_quorums.zip", None),
+        ("2026_12_30_ada.zip", None),
+    ],
+)
+def test_person_is_read_from_the_name_that_the_platform_gives(name, key):
+    person = parse_person(name)
+    assert (person and person.key) == key
+
+
+def summarize(*columns):
+    return [tuple(map(row.get, columns)) for row in read_table("grades/grades.csv")]
+
+
+def test_each_person_of_a_moodle_class_gets_one_row_with_the_id_and_the_maximum():
+    assert grade_class(MOODLE_CLASS).exit_code == 0
+    assert summarize("platform", "platform id", "student", "points", "maximum") == [
+        ("Moodle", "72", "s2", "2", "10"),
+        ("Moodle", "73", "s2", "2", "10"),
+        ("Moodle", "71", "s1", "10", "10"),
+    ]
+    jose, sean, zoe = read_table("grades/grades.csv")
+    assert [*zoe][-5:] == ["why", "note", "maximum", "platform", "platform id"]
+    assert jose["note"] == f"shares the lab.lock of s2 with {sean['submission']}"
+    assert sean["note"] == f"shares the lab.lock of s2 with {jose['submission']}"
+    assert zoe["note"] == ""
+
+
+def test_canvas_class_without_a_sheet_names_the_files_that_it_joins():
+    assert grade_class(CANVAS_CLASS).exit_code == 0
+    assert summarize("submission", "platform", "platform id", "student", "points") == [
+        ("rossiåse_81_902_quorum-1", "Canvas", "81", "s3", "10"),
+        ("silvarui_LATE_82_904_s4-05-quorums", "Canvas", "82", "s4", "2"),
+    ]
+    [rossi], [silva] = summarize("note")
+    assert "rossiåse_81_901_lab.lock" in rossi
+    assert "silvarui_LATE_82_903_notes.pdf" in silva
+
+
+@pytest.mark.parametrize(
+    "names",
+    [
+        ("week_3_501_v2.zip", "week_3_502_v2.zip", "week_3_503_v2.pdf"),
+        ("week_3_501_v2.zip", "task_4_502_v2.zip", "week_3_503_v2.pdf"),
+        ("501_a_2026_1130_x.zip", "b_2026_1131_x.zip", "c_2026_1132_x.pdf"),
+        ("a_501_5_lab.zip", "b_502_5_lab.zip", "c_503_5_lab.pdf"),
+        ("lab_5_1130_501.zip", "lab_5_1131_b.zip", "lab_5_1132_c.pdf"),
+    ],
+)
+def test_ordinary_names_hide_neither_a_copy_nor_a_student(names):
+    grade_class(dict(zip(names, (solution("501", 4), solution("501", 4), "%PDF"), strict=True)))
+    expected = [
+        (name[:-4], points, "") for name, points in zip(names, ("10", "0", "0"), strict=True)
+    ]
+    assert summarize("submission", "points", "platform") == sorted(expected)
+
+
+@pytest.mark.parametrize(
+    ("student", "names", "points"),
+    [
+        ("s1", ("s1.zip", "s12.zip"), ("10", "0")),
+        ("s1", ("Ada.zip", "s12.zip"), ("10", "10")),  # neither is known to be the owner
+        ("ada", ("lovelaceada.zip", "turing.zip"), ("10", "0")),
+        ("81", ("rossi_81_1_a.zip", "silva_82_2_a.zip"), ("10", "0")),
+    ],
+)
+def test_owner_of_a_lock_has_its_whole_id_in_the_name(student, names, points):
+    grade_class(dict.fromkeys(names, solution(student, 4)))
+    assert summarize("points") == [(each,) for each in points]
+
+
+def test_lock_of_a_later_release_is_not_graded():
+    later = make_zip({"lab.lock": lock("s4", lock_format=FORMAT + 1), "quorum.py": "# 4"})
+    files = {"rossi_81_1_a.zip": solution("s3", 4), "silva_82_2_a.zip": later, "s.csv": CANVAS}
+    assert grade_class(files, "--grade-sheet", "class/s.csv", "--column", "501").exit_code == 4
+    assert summarize("points") == [("10",), ("",)]
+    assert [row["Lab 5 (501)"] for row in read_table("grades/upload.csv")[1:]] == ["10", ""]
+
+
+@pytest.mark.parametrize(
+    ("title", "labs", "options", "cells"),
+    [
+        ("Homework", "525", (), ["10", "", "10"]),
+        ("Lab 2", "555", (), ["10", "10", "10"]),  # the lecturer's second lab
+        ("Lab 05", "25", (), ["", "10", ""]),
+        ("Quorums", "52", (), ["10", "", ""]),
+        ("Lab 5", "252", ("--lab", "quorums"), ["", "10", ""]),
+        ("Lab 5", "5x5", (), ["10", "", "10"]),
+        ("Lab 5", "252", (), None),
+        ("Lab 5", "2", (), None),
+        ("Homework", "52", (), None),
+    ],
+)
+def test_column_takes_the_grades_of_one_lab(title, labs, options, cells):
+    names = ("ada", "bob", "eve")
+    rows = "".join(f"{name},8{number},DS,\n" for number, name in enumerate(names))
+    files = {"s.csv": f"Student,ID,Section,{title} (7)\nPoints Possible,,,10\n{rows}"}
+    for number, (name, lab) in enumerate(zip(names, labs, strict=False)):
+        unknown = make_zip({"lab.lock": lock(name, "77-other")})
+        content = {"5": solution(name, 4), "2": election(name), "x": unknown}[lab]
+        files[f"{name}_8{number}_9{number}_work.zip"] = content
+    result = grade_class(files, "--grade-sheet", "class/s.csv", *options)
+    entered = [row[f"{title} (7)"] for row in read_table("grades/upload.csv")[1:]]
+    assert (result.exit_code, entered) == ((0, cells) if cells else (2, ["", "", ""]))
+    assert result.stdout.count("Not entered") == len(labs) - entered.count("10")
+
+
+@pytest.mark.parametrize(
+    ("name", "is_entered"),
+    [("åserossi", True), ("rossi├ñse", True), ("lab", False), ("ds", False)],
+)
+def test_canvas_id_counts_only_with_the_name_of_its_person(name, is_entered):
+    grade = Grade("a", points=(7,), maximum=10, person=Person("Canvas", "81", name))
+    assert fill(CANVAS, [grade], "501")[1].entered == is_entered
+
+
+def test_owner_who_renamed_the_zip_does_not_lose_to_a_copy():
+    grade_class({"ada_1_3_lab.zip": solution("s2", 4), "bob_2_4_s2.zip": solution("s2", 4)})
+    assert [row["points"] for row in read_table("grades/grades.csv")] == ["10", "10"]
+
+
+def test_similar_names_of_different_students_stay_separate():
+    names = ("ada", "bob")
+    grade_class({f"lab_5_2026_{name}.zip": solution(name, 4) for name in names})
+    rows = read_table("grades/grades.csv")
+    assert [(row["student"], row["points"], row["note"]) for row in rows] == [
+        (name, "10", "") for name in names
+    ]
+
+
+def test_two_versions_of_one_person_are_left_to_the_lecturer():
+    Path("sheet.csv").write_text(CANVAS, encoding="utf-8")
+    files = {"rossi_81_1_a.zip": solution("s3", 1), "rossi_81_2_b.zip": solution("s3", 4)}
+    result = grade_class(files, "--grade-sheet", "sheet.csv", "--column", "501")
+    first, second = read_table("grades/grades.csv")
+    assert (first["points"], second["points"]) == ("2", "10")
+    assert first["note"] == "submitted more than once: see also rossi_81_2_b"
+    assert read_table("grades/upload.csv")[1]["Lab 5 (501)"] == ""
+    assert "Not entered: rossi_81_1_a: this person has 2 different submissions" in result.stdout
+
+
+def test_files_that_were_not_graded_are_noted():
+    folder = "Ada_1_assignsubmission_file"
+    files = {f"{folder}/a.zip": solution("s1", 1), f"{folder}/b.zip": solution("s1", 4)}
+    bob, eve = "Bob_2_assignsubmission_file", "Eve_5_assignsubmission_file"
+    files |= {f"{bob}_a.zip": "no zip", f"{bob}_b.zip": solution("s2", 4)}
+    grade_class(files | {f"{eve}_a.pdf": "%PDF", f"{eve}_b.zip": "no zip"})
+    ada, bob, eve = read_table("grades/grades.csv")
+    assert ada["note"] == "has several versions of quorum.py: used b.zip/quorum.py"
+    assert bob["note"] == "Bob_2_assignsubmission_file_a.zip is corrupt and cannot be unpacked"
+    assert ada["points"] == bob["points"] == "10"
+    assert eve["why"] == "Eve_5_assignsubmission_file_b.zip is corrupt and cannot be unpacked"
+    assert (eve["points"], eve["maximum"], eve["platform id"]) == ("0", "", "5")
+
+
+@pytest.mark.long
+def test_both_sheets_are_filled_in_without_grading_again(graded):
+    files = MOODLE_CLASS | {
+        "rossi_81_1_a.zip": solution("s3", 4),
+        "silva_82_2_a.zip": solution("s4", 1),
+    }
+    result = grade_class(files | {"sheet.csv": MOODLE}, "--grade-sheet", "class/sheet.csv")
+    assert result.exit_code == 0
+    expected = parse(MOODLE)
+    for row, value in zip(expected[1:], ("100", "20", "20", ""), strict=True):
+        row[3] = value
+    assert parse(Path("grades/upload.csv").read_bytes().decode("utf-8-sig")) == expected
+    assert Path("class/sheet.csv").read_bytes() == MOODLE.encode()
+    assert len(read_table("grades/grades.csv")) == len(graded) == 5
+    assert "Points out of 10 are scaled to the sheet's maximum of 100." in result.stdout
+    assert '3 entered in "Grade", 1 without a submission' in result.stdout
+    assert result.stdout.count("its name has no Moodle id") == 2
+
+    result = grade_class(
+        {"sheet.csv": CANVAS}, "--grade-sheet", "class/sheet.csv", "--column", "lab 5"
+    )
+    assert Path("grades/upload.csv").read_text(encoding="utf-8").splitlines() == [
+        "Student,ID,SIS User ID,SIS Login ID,Section,Lab 5 (501)",
+        "Points Possible,,,,,10.00",
+        '"Rossi, Åse",81,007,rossi,DS,10',
+        '"Silva, Rui",82,008,silva,DS,2',
+    ]
+    assert ("scaled" in result.stdout, len(graded)) == (False, 5)
+    grade_class({})
+    assert not Path("grades/upload.csv").exists(), "it could have other grades than grades.csv"
+
+
+def test_no_file_of_the_lecturer_is_overwritten(graded):
+    upload = Path("grades/upload.csv")
+    upload.parent.mkdir()
+    upload.write_bytes(MOODLE.encode())
+    Path("sheet.csv").write_bytes(MOODLE.encode())
+    for sheet in (upload, "sheet.csv"):
+        assert (grade_class(MOODLE_CLASS, "--grade-sheet", sheet).exit_code, graded) == (2, [])
+    assert grade_class({}).exit_code == 0
+    assert upload.read_bytes() == MOODLE.encode()
+
+
+def test_sheet_of_another_assignment_is_refused_before_grading(graded):
+    Path("sheet.csv").write_bytes(MOODLE.replace("Participant 7", "Participant 8").encode())
+    result = grade_class(MOODLE_CLASS, "--grade-sheet", "sheet.csv")
+    assert (result.exit_code, graded) == (2, [])
+    assert "none of its ids" in result.stderr
+    assert grade_class({}, "--column", "Grade").exit_code == 2
+
+
+def resave(text, separator=",", change=lambda row: row, **options):
+    stream = io.StringIO(newline="")
+    csv.writer(stream, delimiter=separator, **options).writerows(map(change, parse(text)))
+    return stream.getvalue()
+
+
+SAVED = {
+    "semicolons": lambda text: resave(text.replace(".00", "#00"), ";").replace("#", ","),
+    "utf-16": lambda text: resave(text, "\t").encode("utf-16"),
+    "windows-1252": lambda text: text.encode("cp1252"),
+    "quoted": lambda text: "\ufeff" + resave(text, quoting=csv.QUOTE_ALL),
+    "titles": lambda text: f"sep=,\nLab 5,,,\n\n{text},,,\n\n",
+    "total": lambda text: f"{text}Total,,,\n",
+    "exponent": lambda text: text.replace("100.00", "1.00E+02"),
+    "empty columns": lambda text: resave(text, change=lambda row: [*row, "", ""]),
+    "reversed": lambda text: resave(text, change=lambda row: row[::-1]),
+    "capitals": lambda text: text.replace("Grade", "GRADE ").replace("Section", " SECTION"),
+}
+
+
+@pytest.mark.parametrize("save", SAVED.values(), ids=SAVED)
+def test_sheet_is_read_as_spreadsheets_save_it(save):
+    [zoe, _, _, _], _ = fill(save(MOODLE), [ZOE])
+    assert (zoe["Identifier"], zoe["Full name"]) == ("Participant 71", "Zoë Müller")
+    assert zoe["Grade"] == "70"
+    [_, rossi, _], _ = fill(save(CANVAS), [ROSSI], "Lab 5")
+    assert [*rossi.values()] == ["Rossi, Åse", "81", "007", "rossi", "DS", "7"]
+    assert "Section" in rossi
+
+
+def test_worksheet_without_names_is_matched_by_id():
+    rows, _ = fill(resave(MOODLE, change=lambda row: [row[0], *row[2:]]), [ZOE])
+    assert [row["Grade"] for row in rows] == ["70", "", "", ""]
+
+
+def test_worksheet_in_another_language_is_filled_in():
+    for column in (None, "Bewertung"):
+        rows, _ = fill(GERMAN, [ZOE], column)
+        assert [row["Bewertung"] for row in rows] == ["8.75", "3,00"]
+
+
+def test_gradebook_with_first_and_last_names_and_one_assignment_is_filled_in():
+    text = "LastName,FirstName,ID,Section,Lab (5)\n Points Possible,,,,\nRossi,Åse,81,DS,\n"
+    rows, upload = fill(text, [ROSSI])
+    assert (rows[1]["Lab (5)"], upload.scaled_from) == ("7", set())
+
+
+@pytest.mark.parametrize(("cell", "entered"), [("EX", 0), ("N/A", 0), ("9.00", 0), ("7.00", 1)])
+def test_grade_that_the_sheet_has_is_kept(cell, entered):
+    rows, upload = fill(CANVAS.replace("4.50,", f"4.50,{cell}"), [ROSSI], "501")
+    assert rows[1]["Lab 5 (501)"] == ("7" if entered else cell)
+    assert (upload.entered, len(upload.left_out)) == (entered, 1 - entered)
+
+
+def test_grade_is_not_entered_for_a_group_a_stranger_or_an_error_of_the_grader():
+    grades = [
+        Grade("group", points=(7,), maximum=10, person=Person("Moodle", "71", "Team B")),
+        Grade("stranger", points=(7,), maximum=10, person=Person("Moodle", "99", "Ada")),
+        Grade("namesake", points=(7,), maximum=10, person=Person("Moodle", "73", "Ada")),
+        Grade("canvas", points=(7,), maximum=10, person=Person("Canvas", "73", "ada")),
+        Grade("broke", broke=True, maximum=10, person=Person("Moodle", "72", "José Núñez")),
+        Grade("unreadable", person=Person("Moodle", "74", "Participant")),
+    ]
+    rows, upload = fill(MOODLE, grades)
+    assert [row["Grade"] for row in rows] == ["", "", "", "0"]
+    assert upload.left_out.keys() == {"group", "stranger", "namesake", "canvas", "broke"}
+
+
+@pytest.mark.parametrize(
+    ("text", "column", "reason"),
+    [
+        ("", None, "is neither"),
+        ("First name,Last name,ID number,Lab 5\nAda,L,1,-\n", None, "is neither"),
+        (MOODLE.splitlines()[0], None, "no row with a student's id"),
+        (MOODLE.replace("100.00", '"Fail\nPass"'), None, 'grade type to "Point"'),
+        (MOODLE.replace("100.00", "n/a", 1), None, ":2: .* is 'n/a', but '100.00'"),
+        (MOODLE.replace("73", "71"), None, ":5: the id 71 is also in line 2"),
+        (MOODLE + '"Participant 75,', None, ":7: the quotes"),
+        (MOODLE, "Group", "leave out --column"),
+        (GERMAN.replace("12,50", "gut"), None, "with --column"),
+        (CANVAS, None, r'several assignments.*"Quiz \(500\)" and "Lab 5 \(501\)"'),
+        (CANVAS, "Current Score", "has no assignment"),
+        (CANVAS.replace("Points Possible", ""), "501", 'no row "Points Possible"'),
+        (CANVAS.replace("10.00", "ten"), "501", ':3: .* are "ten"'),
+        (CANVAS.replace('"', ""), "501", ":4: this row has more cells"),
+    ],
+    ids=range(14),
+)
+def test_unusable_sheet_is_refused_with_the_cause(text, column, reason):
+    with pytest.raises(ConfigError, match=reason):
+        fill(text, [], column)
+
+
+@pytest.mark.parametrize(
+    ("columns", "rows", "limit"),
+    [
+        (COLUMNS_MAX, 9_000, "columns"),
+        pytest.param(COLUMNS_MAX - 4, 9_000, "cells", marks=pytest.mark.long),
+        (CELLS_MAX, 1, "cells"),
+        pytest.param(0, ROWS_MAX + 1, "rows", marks=pytest.mark.extended),
+    ],
+)
+def test_oversized_sheet_is_refused_before_it_is_expanded(columns, rows, limit):
+    people = "".join(f"P {number}\n" for number in range(rows))
+    Path("s.csv").write_text(f"Identifier,Name,Grade,Maximum grade{',c' * columns}\n{people}")
+    tracemalloc.start()
+    try:
+        with pytest.raises(ConfigError, match=f"limit of [0-9,]+ {limit}"):
+            read_grade_sheet(Path("s.csv"))
+        assert tracemalloc.get_traced_memory()[1] < 100e6
+    finally:
+        tracemalloc.stop()
+
+
+FIRST_NAMES = ("Ada", "Zoë", "Li", "Seán", "明")
+LAST_NAMES = ("Rossi", "O'Brien", "van der Berg", "李")
+ORDINARY_NAMES = (
+    "{student}-05-quorums",
+    "lab_5_{student}_final",
+    "lab_5_{serial}_{student}",
+    "s{student}_20261103_{serial}_lab",
+    "s{student}_202611{day}_{serial}_lab",
+    "{last}_{student}_5_lab",
+    "{first} {last} {student}",
+)
+
+
+def draw_class(rng, platform):
+    """Return the files of a class, its sheet, and each person's points in lab 5 by their id."""
+    files, points, rows = {}, {}, []
+    patterns = rng.sample(ORDINARY_NAMES, rng.randint(1, 3))
+    count = rng.randint(5, 7)
+    serials = iter(rng.sample(range(1000, 2400), 3 * count))
+    for number, person_id in enumerate(rng.sample(range(20, 60), count)):
+        first, last, student = rng.choice(FIRST_NAMES), rng.choice(LAST_NAMES), str(7001 + number)
+        kind = "own" if number < 3 else rng.choice(("own", "other lab", "pdf", "copy"))
+        passed = rng.choice((0, 1, 4))
+        work = {
+            "own": [(".zip", solution(student, passed))],
+            "other lab": [(".zip", election(student))],
+            "pdf": [(".pdf", "%PDF")],
+            "copy": [(".zip", solution("7001", passed))],
+        }[kind]
+        if platform and kind == "own" and rng.random() < 0.4:
+            work = [("_lab.lock", lock(student)), ("_quorum.py", f"# {passed}")]
+        if platform and rng.random() < 0.4:
+            work.append(("_notes.pdf", "%PDF"))
+        late = rng.choice(("", "LATE_"))
+        for ending, content in work:
+            serial, day = next(serials), rng.randint(10, 30)
+            name = rng.choice(patterns).format(
+                student=student, first=first, last=last, serial=serial, day=day
+            )
+            if platform == "Moodle":
+                name = f"{first} {last}_{person_id}_assignsubmission_file{rng.choice('_/')}{name}"
+            elif platform == "Canvas":
+                name = f"{normalize_name(last + first)}_{late}{person_id}_{serial}_{name}"
+            files[name + ending] = content
+        scored = {"pdf": "0", "other lab": ""}.get(kind, {0: "0", 1: "2", 4: "10"}[passed])
+        if platform:
+            points[str(person_id)] = scored
+        else:
+            points[name] = "0" if kind == "copy" else scored
+        moodle_row = f"Participant {person_id},{first} {last},,10"
+        rows.append(moodle_row if platform == "Moodle" else f'"{last}, {first}",{person_id},DS,')
+    header = "Student,ID,Section,Grade (7)\nPoints Possible,,,10"
+    if platform == "Moodle":
+        header = "Identifier,Full name,Grade,Maximum grade"
+    return files, "\n".join([header, *rows]), points
+
+
+@pytest.mark.long
+@sample_sizes(12, 150)
+def test_every_person_has_one_row_and_no_grade_of_another_person_or_lab(
+    size, tmp_path, monkeypatch
+):
+    for seed in range(size):
+        (tmp_path / str(seed)).mkdir()
+        monkeypatch.chdir(tmp_path / str(seed))
+        platform = ("Moodle", "Canvas", "")[seed % 3]
+        files, sheet, expected = draw_class(Random(seed), platform)
+        Path("sheet.csv").write_text(sheet, encoding="utf-8")
+        for options in ((), ("--grade-sheet", "sheet.csv"))[: 2 if platform else 1]:
+            exit_code = grade_class(files, *options).exit_code
+            if exit_code == 2 and list(expected.values()).count("") > 1:
+                rows = read_table("grades/upload.csv")
+                assert not any(
+                    row.get("Grade") or (row.get("ID") and row["Grade (7)"]) for row in rows
+                )
+                exit_code = grade_class({}, *options, "--lab", "5").exit_code
+            assert exit_code == 0, seed
+            rows = summarize("platform id" if platform else "submission", "lab", "points")
+            found = [(key, "" if lab == "02-election" else points) for key, lab, points in rows]
+            assert sorted(found) == sorted(expected.items()), seed
+        if platform == "Moodle":
+            rows = read_table("grades/upload.csv")
+            assert {row["Identifier"].split()[1]: row["Grade"] for row in rows} == expected, seed
+        elif platform == "Canvas":
+            rows = read_table("grades/upload.csv")[1:]
+            assert {row["ID"]: row["Grade (7)"] for row in rows} == expected, seed
+        else:
+            assert grade_class({}, "--grade-sheet", "sheet.csv").exit_code == 2, seed

@@ -1,0 +1,120 @@
+"""Every number in the tables of docs/reference/limits.md equals the constant that enforces it."""
+
+import re
+from pkgutil import resolve_name
+
+import pytest
+
+from leaderless.dynamo.settings import DynamoSettings
+from replication.plan.schema.tables import RunSection
+from tests.support.paths import ROOT
+
+PAGE = (ROOT / "docs/reference/limits.md").read_text(encoding="utf-8")
+UNITS = {"": 1, "bytes": 1, "kB": 10**3, "MB": 10**6, "GB": 10**9, "MiB": 2**20, "GiB": 2**30}
+UNITS |= {"ms": 10**6, "s": 10**9, "hours": 3_600 * 10**9, "days": 86_400 * 10**9}
+
+
+def constant(name: str) -> int:
+    return resolve_name(f"replication.{name}")
+
+
+# The start of a row's first cell, and its limit in bytes, nanoseconds or items.
+LIMITS = {
+    "key,": constant("protocol:KEY_BYTES_MAX"),
+    "value,": constant("protocol:VALUE_BYTES_MAX"),
+    "each `expected`": constant("protocol:VALUE_BYTES_MAX"),
+    "`context`": constant("protocol:CONTEXT_BYTES_MAX"),
+    "`client_id`": constant("protocol:CLIENT_ID_BYTES_MAX"),
+    "`sequence`": constant("protocol:SEQUENCE_MAX"),
+    "keys of a transaction": constant("protocol:TRANSACTION_KEYS_MAX"),
+    "encoded request": constant("protocol:REQUEST_BYTES_MAX"),
+    "operations in one": constant("host.message_limits:PIPELINE_OPERATIONS_MAX"),
+    "gRPC message": constant("host.config:MESSAGE_BYTES_MAX"),
+    "reply to": constant("host.message_limits:REPLY_BYTES_MAX"),
+    "siblings of a key in Dynamo": DynamoSettings().siblings_max,
+    "siblings of a key in multi-leader": resolve_name("leader.multi_leader.keys:SIBLINGS_MAX"),
+    "time for an operation": constant("host.node:DEFAULT_TIMEOUT_NS"),
+    "node name": constant("protocol:NODE_NAME_BYTES_MAX"),
+    "injected delay": constant("node.link_faults:FAULT_NS_MAX"),
+    "`run.duration`": RunSection().duration_max,
+    "operations of one side": RunSection().operations_max,
+    "values that an open loop": constant("plan.validation.run_size:VALUES_BYTES_MAX"),
+    "any duration": constant("plan.units:DURATION_NS_MAX"),
+    "operations per second": constant("plan.units:RATE_PER_S_MAX"),
+    "nodes of one side in a simulation": constant("plan.schema.tables:NODES_MAX"),
+    "nodes of one side as real": constant("plan.schema.tables:PROCESSES_MAX"),
+    "spare nodes": constant("plan.schema.tables:SPARES_MAX"),
+    "different regions": constant("plan.regions:REGIONS_MAX"),
+    "`[[fault]]`": constant("plan.validation.run_size:FAULTS_MAX"),
+    "`[[variant]]`": constant("plan.validation.run_size:VARIANTS_MAX"),
+    "`swarm.faults`": constant("plan.schema.simulation:SWARM_FAULTS_MAX"),
+    "`weight`": constant("plan.schema.simulation:PROFILE_WEIGHT_MAX"),
+    "error messages": constant("plan.problems:MESSAGES_MAX"),
+    "clients": constant("plan.model:CLIENTS_MAX"),
+    "keys": constant("plan.schema.tables:KEYS_MAX"),
+    "`swarm.keys`": constant("plan.schema.simulation:SWARM_KEYS_MAX"),
+    "accounts": constant("plan.workloads.transfers:ACCOUNTS_MAX"),
+    "preloaded keys": constant("plan.workloads.preload:PRELOAD_KEYS_MAX"),
+    "preloaded values": constant("plan.workloads.preload:PRELOAD_BYTES_MAX"),
+    "runs of one": constant("cli.compare:RUNS_MAX"),
+    "runs of a suite": constant("suite.planner.seeds:RUNS_MAX"),
+    "variants of": constant("suite.definition.load:VARIANTS_MAX"),
+    "seeds of a suite": constant("suite.definition.schema:SEEDS_MAX"),
+    "round-trip time": constant("addons.decide.needs:ROUND_TRIP_MS_MAX") * UNITS["ms"],
+    "line;": constant("checker.formats.sources:RECORD_BYTES_MAX"),
+    "gzip file": constant("checker.formats.sources:UNPACKED_BYTES_MAX"),
+    "nesting depth": constant("util.nesting:DEPTH_MAX"),
+    "steps of the search": constant("checker.formats.loader:_STEPS_MAX"),
+    "file size": constant("plan.files:FILE_BYTES_MAX"),
+    "size of a YCSB": constant("plan.ycsb.scenario_text:PROPERTY_FILE_BYTES_MAX"),
+    "entries of a YCSB": constant("plan.ycsb.scenario_text:PROPERTIES_MAX"),
+    "digits of an integer": constant("plan.units:INTEGER_DIGITS_MAX"),
+    "values of a YAML": constant("addons.engines.attach.discovery:YAML_VALUES_MAX"),
+    "port in a Compose": constant("addons.engines.attach.discovery.compose_project:PORT_MAX"),
+    "lab file": constant("lab.grading.unpacking:FILE_BYTES_MAX"),
+    "characters of": constant("lab.definition.student_toml:CHARACTERS_MAX"),
+    "one archive": constant("lab.grading.archives:ARCHIVE_BYTES_MAX"),
+    "all archives": constant("lab.grading.archives:UNPACKED_BYTES_MAX"),
+    "files in all archives": constant("lab.grading.archives:ENTRIES_MAX"),
+    "archives within": constant("lab.grading.archives:DEPTH_MAX"),
+    "nodes of a real database": constant("addons.service.launcher:DATABASE_NODES_MAX"),
+    "part of a request": constant("addons.service.wire.parser:MESSAGE_BYTES_MAX"),
+    "unanswered requests": constant("addons.service.wire.parser:PENDING_BYTES_MAX"),
+}
+ROWS = [
+    row
+    for table in re.findall(r"^\| what \| limit \|\n.*\n((?:\|.*\n)+)", PAGE, re.MULTILINE)
+    for row in re.findall(r"^\| (.*) \| (.*) \|$", table, re.MULTILINE)
+]
+
+
+def parse_amount(text: str) -> int:
+    number, _, unit = text.partition(" ")
+    return int(number.replace(",", "")) * UNITS[unit]
+
+
+def test_each_row_states_its_constant() -> None:
+    used = set()
+    for subject, amount in ROWS:
+        starts = [start for start in LIMITS if subject.startswith(start)]
+        assert starts, f"add the constant of the row {subject!r} to LIMITS"
+        start = max(starts, key=len)
+        assert parse_amount(amount) == LIMITS[start], subject
+        used.add(start)
+    assert used == set(LIMITS)
+
+
+@pytest.mark.parametrize(
+    ("pattern", "name"),
+    [
+        (r"a latency of (\S+ ms)", "plan.validation.run_size:CLOSED_LOOP_LATENCY_NS"),
+        (
+            r"at most (\S+) operations per second",
+            "plan.validation.run_size:CLOSED_LOOP_RATE_PER_S_MAX",
+        ),
+        (r"less than (\S+ bytes) per written", "plan.validation.run_size:MEMORY_PER_WRITTEN_BYTE"),
+        (r"A run needs (\S+ MB)", "report.storage.run_directory:RUN_BYTES"),
+    ],
+)
+def test_the_text_states_its_constants(pattern: str, name: str) -> None:
+    assert [*map(parse_amount, re.findall(pattern, PAGE))] == [constant(name)]

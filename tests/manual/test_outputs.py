@@ -1,0 +1,105 @@
+"""The outputs in the README and the guide are those of today's commands.
+
+A simulation is executed again. Measured figures vary, so only their wording is compared.
+"""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from replication.suite.report.impact_rows import table_rows
+from replication.suite.results import start_results
+from replication.suite.user_setup.request import Request
+from tests.support.harness.suites import plan_suite, shipped_suite
+from tests.support.page_outputs import OUTPUT, with_current_outputs
+from tests.support.pages import DOCS, all_pages, page_id
+from tests.support.paths import files_in
+from tests.support.published import PUBLISH, REPORT_PARTS, read_stored
+
+WITH_OUTPUT = [page for page in all_pages() if OUTPUT.search(page.read_text(encoding="utf-8"))]
+
+
+@pytest.mark.parametrize("page", files_in(DOCS / "guide", ".md"), ids=page_id)
+def test_a_page_of_the_guide_opens_with_a_checked_output(page: Path) -> None:
+    opening = page.read_text(encoding="utf-8").partition("<!-- end -->")[0]
+    assert re.search("<!-- (output|published)", opening)
+    assert opening.count("\n## ") <= 1
+
+
+@pytest.mark.long
+@pytest.mark.core_cases("README.md", "docs/guide/getting-started.md")
+@pytest.mark.parametrize("page", WITH_OUTPUT, ids=page_id)
+def test_simulated_outputs_are_current(page: Path) -> None:
+    text = page.read_text(encoding="utf-8")
+    assert with_current_outputs(text) == text, (
+        "run: uv run python tests/support/manual.py --measure"
+    )
+
+
+def pattern(text: str) -> str:
+    """Return a regular expression for a suite's text, with any value for each reference."""
+    return ".+?".join(map(re.escape, re.split(r"\{[^{}]*\}", " ".join(text.split()))))
+
+
+def _wording(label: str) -> str:
+    """Return a label without the references at its start, which would match any text."""
+    return re.sub(r"^\{[^{}]*\}", "", label)
+
+
+def test_the_published_conclusions_have_the_current_wording_of_the_comparison() -> None:
+    stored = read_stored()
+    conclusions = {f"**{each.topic}**": each for each in shipped_suite("comparison").conclusion}
+    for line in stored["answer"]:
+        [(topic, conclusion)] = (item for item in conclusions.items() if line.startswith(item[0]))
+        clauses = "".join(f"( {pattern(clause.text)})?" for clause in conclusion.clause)
+        # A conclusion without clauses ends with the source of its figures.
+        ending = clauses or r" \(measured, medians of \d+ runs\)"
+        assert re.fullmatch(f" {pattern(conclusion.text)}{ending}", line.removeprefix(topic)), line
+
+
+def test_the_published_table_has_the_current_rows_and_sentences_of_the_quick_suite() -> None:
+    quick, printed = shipped_suite("quick"), " ".join(" ".join(read_stored()["quick"]).split())
+    advice = f"publish the table again, on an idle machine: {PUBLISH.format('quick')}"
+    # One expression for all texts would backtrack for minutes if the last one differs.
+    labels = [row.label for row in quick.figure.row if not row.label.startswith("Clients in")]
+    for text in (*map(_wording, labels), quick.figure.caption):
+        found = re.search(pattern(text), printed)
+        assert found, advice
+        printed = printed[found.end() :]
+    sentences = ""
+    for conclusion in quick.conclusion:
+        sentences += " " + pattern(f"{conclusion.topic} {conclusion.text}")
+        sentences += "".join(f"( {pattern(clause.text)})?" for clause in conclusion.clause)
+    is_current = re.fullmatch(sentences, printed) is not None
+    assert is_current, advice
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", REPORT_PARTS)
+def test_a_published_report_has_the_current_rows_and_sentences_of_its_suite(name: str) -> None:
+    suite = shipped_suite(name)
+    paragraphs = "\n".join(read_stored()["reports"][name]).split("\n\n")
+    # An impact table follows the setup, and has one part for writes and one for reads.
+    table, sentences, *_ = paragraphs[2:] if suite.figure.is_impact else paragraphs
+    advice = f"publish the report again, on an idle machine: {PUBLISH.format(name)}"
+    printed = " ".join(table.split())
+    texts = [suite.figure.title, *(row.label for row in suite.figure.row)]
+    if suite.figure.is_impact:
+        results = start_results(suite, Request("", False, {}), plan_suite(suite))
+        texts = [*dict.fromkeys(row.heading for row in table_rows(suite.figure, results))]
+    for text in texts:
+        found = re.search(pattern(text), printed)
+        assert found, advice
+        printed = printed[found.end() :]
+    conclusions = [
+        f"{re.escape(each.topic)}:? {pattern(text)}"
+        + "".join(f"( {pattern(clause.text)})?" for clause in each.clause)
+        + r"( \(measured\).*)?"
+        for each in suite.conclusion
+        for text in filter(None, (each.text, each.otherwise))
+    ]
+    if suite.figure.is_impact:
+        conclusions.append(r"Data loss \(RPO\): .*")
+    for sentence in re.split(r"\n(?! )", sentences):
+        assert any(re.fullmatch(each, " ".join(sentence.split())) for each in conclusions), advice

@@ -1,0 +1,191 @@
+"""The manual is complete and current, and its examples work.
+
+Fenced examples in ``docs/``, README and CONTRIBUTING are tested where that is cheap: scenarios and
+suites are validated, SQL runs on the results of a short run, and Python must compile and resolve
+its imports. ``test_commands.py`` tests the commands, ``test_outputs.py`` their output,
+and ``test_links.py`` the links.
+"""
+
+import ast
+import re
+import sqlite3
+import tomllib
+from collections.abc import Iterator
+from contextlib import closing
+from importlib import import_module
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from replication import api
+from replication.addons.decide.needs import make_needs
+from replication.addons.engines.attach.system import attached
+from replication.analysis.checks import CHECKS
+from replication.cli import main
+from replication.plan.metrics import METRICS
+from replication.plan.model import DiskEffect, FaultKind, PartitionShape
+from replication.suite.definition import schema
+from tests.support import manual
+from tests.support.lab_pages import FORMAT_PAGE, TEACHING
+from tests.support.paths import files_in
+
+SUBPAGE_FOLDERS = (TEACHING / "labs", manual.DOCS / "add-ons/record")
+PAGES = [page for page in files_in(manual.DOCS, ".md") if page.parent not in SUBPAGE_FOLDERS]
+TEXTS = [*PAGES, manual.ROOT / "README.md", manual.ROOT / "CONTRIBUTING.md"]
+ALL = "\n".join(page.read_text(encoding="utf-8") for page in PAGES)
+HOW_TO_REGENERATE = "run: uv run python tests/support/manual.py"
+FENCED = re.compile(r"^```(\w*)\n(.*?)^```$", re.DOTALL | re.MULTILINE)
+# The manual says to install these, or they belong to the reader's application.
+OPTIONAL = {"matplotlib", "pandas", "alembic", "django", "sqlalchemy", "shop"}
+WRITTEN_BY_THE_READER = {"replication/analysis/metrics/missed_targets.py"}
+# Required parts of a scenario, which an example may omit.
+REQUIRED_PARTS = {
+    "title": 'title = "t"\n',
+    "question": 'question = "q"\n',
+    "workload": '\n[workload]\narrival = { kind = "closed" }\n',
+}
+
+
+def examples(language: str) -> list[object]:
+    return [
+        pytest.param(found[2], id=f"{page.stem}-{number}")
+        for page in TEXTS
+        for number, found in enumerate(FENCED.finditer(page.read_text(encoding="utf-8")))
+        if found[1] == language
+    ]
+
+
+@pytest.fixture(scope="session")
+def run(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return manual.simulate_small_run(tmp_path_factory.mktemp("runs"))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)
+def test_generated_parts_are_current(page: Path) -> None:
+    text = page.read_text(encoding="utf-8")
+    assert manual.regenerate(text) == text, HOW_TO_REGENERATE
+
+
+@pytest.mark.long
+def test_lab_pages_are_current() -> None:
+    paths = [TEACHING / "labs-for-lecturers.md", TEACHING / FORMAT_PAGE]
+    paths += files_in(TEACHING / "labs")
+    pages = {path.relative_to(TEACHING).as_posix(): path.read_text("utf-8") for path in paths}
+    assert pages == manual.lab_pages(), HOW_TO_REGENERATE
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "names",
+    [
+        [path for path, _ in manual.commands()],
+        [check.name for check in CHECKS],
+        [metric.name for metric in METRICS],
+        [*FaultKind, *PartitionShape, *DiskEffect],
+    ],
+    ids=["commands", "checks", "measures", "faults"],
+)
+def test_every_name_is_documented(names: list[str]) -> None:
+    assert [name for name in names if not re.search(rf"`{re.escape(name)}[` ]", ALL)] == []
+
+
+def test_every_key_of_a_suite_file_is_documented() -> None:
+    text = (manual.DOCS / "reference/suites.md").read_text(encoding="utf-8")
+    tables = [table for name, table in vars(schema).items() if name.endswith(("Table", "Suite"))]
+    keys = {key for table in tables for key in table.model_fields}
+    assert "simulated_only" in keys
+    assert [key for key in keys if not re.search(rf"[`\[.]{key}[`\]]", text)] == []
+
+
+def test_a_file_is_named_after_its_title() -> None:
+    # The index has the name that GitHub shows, and `replication record` names its own page.
+    for page in (page for page in PAGES if page.name not in ("README.md", "record.md")):
+        title = page.read_text(encoding="utf-8").partition("\n")[0]
+        assert page.stem == "-".join(re.findall(r"\w+", title.lower()))
+
+
+def test_only_the_changelog_and_the_upgrade_page_name_an_earlier_release() -> None:
+    changelog = (manual.ROOT / "CHANGELOG.md").read_text(encoding="utf-8")
+    earlier = set(re.findall(r"^## (\d\S+)", changelog, re.MULTILINE)[1:])
+    assert earlier
+    # A database result names the release that measured it.
+    for page in (page for page in TEXTS if page.name not in ("upgrading.md", "record.md")):
+        versions = re.findall(r"\b\d+\.\d+\.\d+\b", page.read_text(encoding="utf-8"))
+        assert earlier.isdisjoint(versions), page.name
+
+
+def names_of_files(folder: Path) -> set[str]:
+    return {path.name for path in folder.rglob("*") if path.is_file()}
+
+
+def undocumented(names: set[str]) -> list[str]:
+    text = (manual.DOCS / "reference/files-of-a-run.md").read_text(encoding="utf-8")
+    return sorted(name for name in names if not re.search(rf"[`/]{re.escape(name)}`", text))
+
+
+def test_every_file_of_a_run_is_documented(run: Path) -> None:
+    assert undocumented(names_of_files(run.parent)) == []
+
+
+@pytest.mark.long
+@pytest.mark.processes
+def test_every_file_of_a_real_run_is_documented(tmp_path: Path) -> None:
+    short = ["run.duration=1s", "run.warmup=0s", "run.settle=0s", "cluster.nodes=3"]
+    api.run(api.load_scenario("steady", short), [manual.Family.LEADER], runs=tmp_path)
+    assert undocumented(names_of_files(tmp_path)) == []
+
+
+@pytest.mark.parametrize("query", examples("sql"))
+def test_sql_examples_run(run: Path, query: str) -> None:
+    with closing(sqlite3.connect(run.parent / "results.db")) as database:
+        database.execute(query).fetchall()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("text", examples("toml"))
+def test_toml_examples_are_valid_scenarios_suites_or_clusters(text: str, tmp_path: Path) -> None:
+    path, found = tmp_path / "example.toml", tomllib.loads(text)
+    if found.keys() & {"labs", "part", "twist", "model"}:
+        return  # tests/lab/definition/test_courses.py builds a course from these
+    if "engine" in found:
+        path.write_text(text, encoding="utf-8")
+        assert attached(str(path)).engine is not None
+        return
+    if "longest_outage" in found:
+        make_needs(found, "example")
+        return
+    if "suite" in found:
+        path.write_text(text, encoding="utf-8")
+        result = CliRunner().invoke(main, ["validate", str(path)])
+        assert result.exit_code == 0, result.output
+        return
+    first = "".join(REQUIRED_PARTS[key] for key in ("title", "question") if key not in found)
+    rest = "" if "workload" in found else REQUIRED_PARTS["workload"]
+    path.write_text(first + text + rest, encoding="utf-8")
+    api.load_scenario(path)
+
+
+def imported(text: str) -> Iterator[tuple[str, list[str]]]:
+    for node in ast.walk(ast.parse(text)):
+        if isinstance(node, ast.Import):
+            yield from ((alias.name, []) for alias in node.names)
+        elif isinstance(node, ast.ImportFrom):
+            yield node.module or "", [alias.name for alias in node.names]
+
+
+@pytest.mark.parametrize("text", examples("python"))
+def test_python_examples_compile_and_resolve_their_imports(text: str) -> None:
+    compile(text, "example", "exec")
+    for module, names in imported(text):
+        if module.partition(".")[0] not in OPTIONAL:
+            found = import_module(module)
+            __import__(found.__name__, fromlist=names)  # a name may be a submodule
+            assert [name for name in names if not hasattr(found, name)] == []
+
+
+@pytest.mark.parametrize("page", TEXTS, ids=lambda page: page.stem)
+def test_source_paths_exist(page: Path) -> None:
+    paths = re.findall(r"`((?:replication|tests|protos|\.ci)/[\w/.-]+)`", page.read_text("utf-8"))
+    assert {path for path in paths if not (manual.ROOT / path).exists()} <= WRITTEN_BY_THE_READER

@@ -1,0 +1,81 @@
+"""The README's examples run as they are printed.
+
+``.ci/run`` runs the two commands at the top, and ``tests/manual/test_outputs.py`` checks the
+outputs.
+"""
+
+import re
+import shlex
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner, Result
+
+from replication.cli import main
+from tests.support.harness.own_setup import plan_main_table
+from tests.support.paths import ROOT
+from tests.support.published_failover import (
+    FAILOVER_PICTURE,
+    SCENARIO,
+    failover_svg,
+    simulate_failover,
+)
+
+README = (ROOT / "README.md").read_text(encoding="utf-8")
+FENCED = re.findall(r"^```(\w*)\n(.*?)^```$", README, re.DOTALL | re.MULTILINE)
+COMMANDS = re.findall(r"(?:^|`)(replication [^`#\n]+)", README, re.MULTILINE)
+
+
+def example(language: str) -> str:
+    [text] = (text for name, text in FENCED if name == language)
+    return text
+
+
+def command(start: str) -> str:
+    """Return the README's only command that begins with these arguments."""
+    [line] = (line for line in COMMANDS if line.startswith(f"replication {start}"))
+    return line
+
+
+def run(line: str) -> Result:
+    return CliRunner().invoke(main, shlex.split(line)[1:], catch_exceptions=False)
+
+
+@pytest.fixture(autouse=True)
+def empty_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.mark.extended
+@pytest.mark.processes
+def test_the_scenario_shows_its_outage_on_real_processes() -> None:
+    Path("mine.toml").write_text(example("toml"), encoding="utf-8")
+    result = run(command("compare mine.toml"))
+    # On a busy machine, the verdict of real processes is unknown.
+    assert result.exit_code in (0, 3), result.output
+    assert "write outage" in result.stdout
+    assert Path("runs/latest/report.html").is_file()
+
+
+@pytest.mark.long
+def test_the_picture_shows_the_run_of_its_command() -> None:
+    assert command(f"simulate {SCENARIO}").split()[2:] == [SCENARIO]
+    is_current = FAILOVER_PICTURE.read_text(encoding="utf-8") == failover_svg(simulate_failover())
+    assert is_current, "draw it again: uv run python -m tests.support.published_failover"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("report", ["failover", "conflicts"])
+def test_the_scenario_means_the_same_alone_and_in_a_report(report: str, tmp_path: Path) -> None:
+    assert command(f"compare {report} mine.toml")
+    results, _ = plan_main_table(tmp_path, report, example("toml"))
+    remedies = "yours.cas", "yours.paxos"
+    own = [case for name, case in results.cases.items() if case.setup and name not in remedies]
+    assert {case.family for case in own} == {"leader", "leaderless"}
+    assert [(case.added, case.replaced) for case in own] == [({}, {})] * len(own)
+
+
+def test_the_source_map_names_folders_that_exist() -> None:
+    folders = re.findall(r"`([\w/]+/)`", README)
+    assert "leaderless/dynamo/" in folders
+    assert [folder for folder in folders if not (ROOT / folder).is_dir()] == []

@@ -1,0 +1,86 @@
+"""``workload.update`` chooses the write of every read-modify-write."""
+
+import pytest
+
+from replication import api
+from replication.analysis.metrics.lookup import metric_value
+from replication.errors import ConfigError
+from replication.history import OperationKind
+from replication.plan.guarantees import effective_quorums
+from replication.plan.load import load_scenario
+from replication.promises import Promises
+from replication.protocol import Family
+from replication.suite.planner.suite_plan import plan_cases
+from replication.suite.user_setup.request import Request
+from tests.support.harness.suites import part_of_suite
+
+COMPARE = "workload.update.leader=compare-and-set"
+CAS, GET, PUT = OperationKind.COMPARE_AND_SET, OperationKind.GET, OperationKind.PUT
+EDITS = """
+run = { duration = "1s", warmup = "0s", side = "leader" }
+cluster.nodes = 3
+
+[workload]
+arrival = { kind = "open", rate = "30/s", think = "100ms" }
+mix = { put = 1 }
+keys.count = 2
+read_before_write = true
+"""
+
+
+def kinds_sent(plan, family):
+    operations = plan.workload.operations(plan.seed, 0, plan.timing.duration_ns)
+    return {operation.kind for operation in plan.adapt_operations(operations, family)}
+
+
+@pytest.mark.parametrize(
+    ("overrides", "leader", "leaderless"),
+    [
+        ([], PUT, PUT),
+        (["cluster.leaderless=epaxos"], PUT, PUT),
+        ([COMPARE], CAS, PUT),
+        (["workload.update.leaderless=compare-and-set", "cluster.leaderless=epaxos"], PUT, CAS),
+    ],
+)
+def test_read_before_write_puts_unless_a_side_names_its_method(overrides, leader, leaderless):
+    plan = load_scenario("leader-crash", overrides).plan
+    for family, write in zip(Family, (leader, leaderless), strict=True):
+        assert kinds_sent(plan, family) - {OperationKind.DELETE} == {GET, write}
+
+
+@pytest.mark.parametrize(
+    ("source", "override", "problem"),
+    [
+        ("leader-crash:blind-writes", COMPARE, "or with read_before_write"),
+        ("leader-crash", "workload.update.leader=type", "applies only to kind"),
+    ],
+)
+def test_a_method_that_the_workload_cannot_use_is_refused(source, override, problem):
+    with pytest.raises(ConfigError, match=problem):
+        load_scenario(source, [override])
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("method", "loses"), [("put", True), ("compare-and-set", False)])
+def test_compare_and_set_prevents_the_lost_updates_of_read_before_write(tmp_path, method, loses):
+    path = tmp_path / "edits.toml"
+    path.write_text(f'{EDITS}update.leader = "{method}"')
+    side = api.simulate(path, 1, runs=None).sides["leader"]
+    assert (metric_value(side, "lost-updates") > 0) is loses
+    assert (metric_value(side, "refused-conflicts") > 0) is not loses
+
+
+@pytest.mark.long
+def test_a_suite_gives_the_method_to_its_experiments_with_updates():
+    request = Request("", False, {}, [COMPARE])
+    cases = plan_cases(part_of_suite("failover", ["crash.leader", "partition.leader"]), request)
+    methods = {case.id: case.scenario.plan.update_kinds.get(Family.LEADER) for case in cases}
+    assert methods == {"crash.leader": None, "partition.leader": CAS}
+    with pytest.raises(ConfigError, match="no experiment has updates"):
+        plan_cases(part_of_suite("failover", ["crash.leader"]), request)
+
+
+def test_the_read_of_an_update_counts_for_the_quorums():
+    overrides = ["workload.mix={put=1}", "workload.consistency.leaderless.get=one"]
+    plan = load_scenario("leader-crash", overrides).plan
+    assert effective_quorums(plan, Family.LEADERLESS, Promises("", n=3, r=2, w=2)) == (1, 2)

@@ -1,0 +1,180 @@
+"""The timeline of a summary shows slow and failed requests where they were, next to the faults."""
+
+import re
+from copy import deepcopy
+from dataclasses import replace
+from io import BytesIO, TextIOWrapper
+
+import pytest
+from rich.console import Console
+
+from replication.analysis.records.service import LatencyPoint, StepName
+from replication.history.schedule import ScheduledFault
+from replication.report import outputs
+from replication.report.documents.html import to_html_fragment
+from replication.report.documents.markdown import blocks_to_markdown
+from replication.report.documents.terminal import blocks_to_text
+from replication.report.sections.terminal_timeline import timeline_blocks
+from tests.support import findings_sample as sample
+from tests.support.own_scenarios import simulate_text, summary_text
+
+MS = 1_000_000
+WIDTH = 48  # 8 columns for the names, and 40 of 100 ms each
+
+
+def crash(step_ms=10):
+    """Return a run of 4 s with a crash at 1 s. Raft then stalls, and Dynamo fails requests."""
+    run = sample.leader_crash()
+    run.sides["leaderless"].title = "Dynamo"
+    for side in run.sides.values():
+        side.load_start_ns = side.measure_start_ns = 500 * MS
+        side.load_end_ns = 4_500 * MS
+        side.faults = [replace(side.faults[0], injected_ns=1_500 * MS, healed_ns=None)]
+        side.schedule = [ScheduledFault(1, "leader killed", 1_000 * MS, 4_000 * MS, 1)]
+        side.latency_points = [
+            LatencyPoint((500 + due) * MS, 2, "ok", "put", due) for due in range(0, 4_000, step_ms)
+        ]
+    for raft, dynamo in zip(*(side.latency_points for side in run.sides.values()), strict=True):
+        if 1_000 <= raft.operation < 1_400:
+            raft.latency_ms = 1_400 - raft.operation
+        if dynamo.operation == 1_000 or 3_000 <= dynamo.operation < 3_200:
+            dynamo.result = "fail"
+    return run
+
+
+def draw(*runs, width=WIDTH):
+    return blocks_to_text(timeline_blocks(runs, width), width).rstrip().splitlines()
+
+
+def test_requests_are_drawn_at_their_time_below_the_fault():
+    assert draw(crash())[:3] == [
+        "        0 s       1 s: leader killed (n3)    4 s",
+        "Raft    ▁▁▁▁▁▁▁▁▁▁█▆▄▂▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁",
+        "Dynamo  ▁▁▁▁▁▁▁▁▁▁x▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁XX▁▁▁▁▁▁▁▁",
+    ]
+    assert "(█ 400 ms)" in draw(crash())[3]
+
+
+def test_at_a_low_rate_no_effect_is_drawn_before_its_fault():
+    axis, raft, *_ = draw(crash(step_ms=125))
+    assert raft.index("█") == axis.index("1 s")
+    assert " " not in raft[8:]
+
+
+@pytest.mark.parametrize("encoding", ["ascii", "cp1252", "cp437"])
+def test_an_output_without_block_characters_gets_ascii(encoding):
+    stream = TextIOWrapper(BytesIO(), encoding=encoding)
+    outputs.print_runs([crash()], Console(file=stream, width=WIDTH))
+    lines = stream.buffer.getvalue().decode(encoding).splitlines()
+    assert f"Raft    {'_' * 10}#+-.{'_' * 26}" in lines
+
+
+def test_several_faults_are_numbered_and_described():
+    run = crash()
+    for side in run.sides.values():
+        times = {"injected_ns": 3_500 * MS, "healed_ns": 4_000 * MS}
+        side.faults.append(replace(side.faults[0], number=2, **times))
+        side.schedule.append(ScheduledFault(2, "<b> paused", 3_000 * MS, 3_500 * MS, 2))
+    lines = draw(run)
+    assert lines[0] == "        0 s       1                   2----  4 s"
+    assert "Fault 2, 3 s to 3.5 s: <b> paused (n3)." in lines
+    blocks = [*timeline_blocks([run], WIDTH)]
+    assert "<b>" not in to_html_fragment(blocks)
+    assert f"<pre>{lines[0]}\n{lines[1]}\n" in to_html_fragment(blocks)
+    assert f"```\n{lines[0]}\n{lines[1]}\n" in blocks_to_markdown(blocks)
+
+
+def test_a_fault_on_other_nodes_is_described_for_each_side():
+    run = crash()
+    run.sides["leaderless"].faults[0].nodes = ["n1"]
+    assert "leader killed (Raft: n3; Dynamo: n1)" in draw(run, width=100)[0]
+    for side in run.sides.values():
+        side.schedule = []
+    assert "kill n3 with Raft; kill n1 with Dynamo" in " ".join(draw(run, width=100))
+
+
+def test_a_partition_of_the_same_nodes_is_described_once():
+    run = crash()
+    for side, client in zip(run.sides.values(), ("c1.1", "c1.2"), strict=True):
+        side.faults[0].sides = [["n3", client], ["n1", "n2"]]
+        side.faults[0].words = f"isolate n3 and {client}"
+        side.schedule = [replace(side.schedule[0], label="n3 isolated")]
+    assert "1 s: n3 isolated  " in draw(run, width=80)[0]
+
+
+def test_repeated_faults_share_a_line_and_so_do_their_failovers():
+    run = crash()
+    for side in run.sides.values():
+        for number in (2, 3):
+            at_ns = (500 + 1_000 * number) * MS
+            side.faults.append(replace(side.faults[0], number=number, injected_ns=at_ns))
+            side.schedule.append(replace(side.schedule[0], number=number))
+            side.failovers.append(replace(side.failovers[0], fault=number))
+    assert draw(run, width=80)[4:] == [
+        "Faults 1 to 3, at 1 s, 2 s and 3 s: leader killed (n3).",
+        "Raft, faults 1 to 3: a new leader after 198 ms",
+    ]
+
+
+def test_a_leader_that_regains_its_role_is_no_failover():
+    run = crash()
+    [failover] = run.sides["leader"].failovers
+    failover.old_leader = "n1"
+    assert draw(run, width=80)[4:] == ["Raft: the leader regained its role after 198 ms"]
+    failover.took_the_majority = True
+    assert draw(run, width=80)[4:] == []
+
+
+def test_variants_with_faults_at_other_times_have_their_own_axis():
+    runs = [replace(deepcopy(crash()), name=f"demo:{name}") for name in "ab"]
+    assert sum("leader killed" in line for line in draw(*runs, width=80)) == 1
+    for side in runs[1].sides.values():
+        side.faults[0].injected_ns = 2_500 * MS
+    axes = [line for line in draw(*runs, width=80) if "leader killed" in line]
+    assert ["1 s: " in axes[0], "2 s: " in axes[1]] == [True, True]
+
+
+@pytest.mark.parametrize(("end_ms", "axes"), [(3_500, 1), (2_000, 2)])
+def test_a_run_that_ended_a_little_earlier_shares_the_axis(end_ms, axes):
+    run = crash()
+    short = run.sides["leader"]
+    short.load_end_ns = end_ms * MS
+    short.latency_points = [point for point in short.latency_points if point.at_ns < end_ms * MS]
+    lines = draw(run, width=88)
+    assert sum("1 s: " in line for line in lines) == axes
+    if axes == 1:
+        assert lines[0].endswith("4 s")
+        assert [len(line.rstrip()) for line in lines[1:3]] == [68, 88]
+
+
+def test_a_run_without_an_injected_fault_has_no_timeline():
+    run = crash()
+    for side in run.sides.values():
+        side.faults[0].injected_ns = None
+    assert draw(run) == []
+
+
+def test_only_the_observed_steps_of_a_failover_are_given():
+    run = crash()
+    steps = {step.name: step for step in run.sides["leader"].failovers[0].steps}
+    expected = "Raft's failover: detected after 171 ms, n1 elected 198 ms, first write 347 ms"
+    assert expected in draw(run, width=80)
+    steps[StepName.DETECTED].at_ns = steps[StepName.FIRST_WRITE].at_ns = None
+    assert "Raft's failover: n1 elected after 198 ms" in draw(run, width=80)
+    steps[StepName.ELECTED].at_ns = None
+    assert "failover" not in " ".join(draw(run))
+
+
+@pytest.mark.long
+def test_a_crash_with_blind_writes_has_a_short_sentence_for_each_side(tmp_path):
+    text = """
+run = { duration = "2s", warmup = "500ms" }
+workload = { arrival = { kind = "open", rate = "100/s" }, mix = { put = 1 }, keys = { count = 2 } }
+fault = [{ kind = "kill", target = "leader", at = "1s" }]
+"""
+    [run] = simulate_text(tmp_path, text)
+    assert re.match(
+        r"Failed writes: Raft 0, Dynamo 0\..* outage: Raft \d+ ms, Dynamo n", run.answer
+    )
+    [elected] = [s for s in run.sides["leader"].failovers[0].steps if s.name == StepName.ELECTED]
+    assert f", {elected.detail.split()[0]} elected " in summary_text(run)

@@ -1,0 +1,71 @@
+"""The printed timeline of a drawn scenario equals a recount of its history."""
+
+import re
+from math import ceil
+
+import pytest
+
+from replication.analysis.analyse import RunHeader, analyse_run
+from replication.analysis.findings import findings_from_json, findings_to_json
+from replication.analysis.metrics.availability import latency_points
+from replication.simulation.execute import simulate
+from replication.wording.amounts import format_duration_ns
+from tests.support import reports
+from tests.support.oracle.scenarios import draw_scenario, read_plan
+from tests.support.recount import recount
+
+BARS = "▁▂▃▄▅▆▇█"
+
+
+def symbol_of(requests, peak_ns):
+    if not requests:
+        return " "
+    if any(request.has_failed for request in requests):
+        return "X" if all(request.has_failed for request in requests) else "x"
+    return BARS[max(ceil(8 * max(request.latency_ns for request in requests) / peak_ns), 1) - 1]
+
+
+def matching_length(line, columns, peak_ns):
+    """Return how much of a line can be divided into intervals that have the right symbol.
+
+    An interval is one column if a column has six requests on average, and else a few.
+    """
+    longest = 2 * ceil(6 * len(columns) / sum(map(len, columns))) - 1
+    edges = {0}
+    for start in range(len(columns)):
+        if start not in edges:
+            continue
+        requests = []
+        for end, column in enumerate(columns[start : start + longest], start + 1):
+            requests += column
+            if set(line[start:end]) == {symbol_of(requests, peak_ns)}:
+                edges.add(end)
+    return max(edges)
+
+
+@pytest.mark.quick_cases("4", "5")
+@pytest.mark.core_cases("4", "5", *map(str, range(11, 400, 68)))
+@pytest.mark.parametrize("seed", [4, 5, *range(11, 400, 17)])
+def test_the_timeline_equals_a_recount_of_all_requests(seed, monkeypatch):
+    # The points are then a small sample, as in a long run.
+    for name, count in {"POINTS_MAX": 8, "_FAILURES_MAX": 2, "_SLOWEST_MAX": 1}.items():
+        monkeypatch.setattr(latency_points, name, count)
+    plan = read_plan(draw_scenario(seed))
+    history = simulate(plan, plan.families[0]).history
+    run = analyse_run(RunHeader("drawn", "Drawn", "", seed, 0, {}, ""), {history.family: history})
+    run = findings_from_json(findings_to_json(run))
+    if all(fault.injected_ns is None for fault in history.faults):
+        assert "Height" not in reports.terminal(run)
+        return
+    requests, name = recount(history), f"{history.title}  "
+    peak_ns = max([history.slow_request_ns, *(r.latency_ns for r in requests if not r.has_failed)])
+    measured_ns = history.load_end_ns - history.measure_start_ns
+    for length in (36, 72):
+        printed = reports.terminal(run, width=len(name) + length)
+        [(line, peak)] = re.findall(rf"^{re.escape(name)}(.*)\nHeight.*█ (.*?)\)", printed, re.M)
+        columns = [[] for _ in range(length)]
+        for request in requests:
+            at_ns = request.phase_ns - history.measure_start_ns
+            columns[at_ns * length // measured_ns].append(request)
+        assert peak == format_duration_ns(peak_ns)
+        assert matching_length(line.ljust(length), columns, peak_ns) == length, printed

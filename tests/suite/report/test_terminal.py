@@ -1,0 +1,272 @@
+"""The terminal always has the numbers, and gets each row as soon as it is final."""
+
+import io
+from dataclasses import replace
+from itertools import cycle
+
+import pytest
+from rich.cells import cell_len
+from rich.console import Console
+
+from replication.analysis.metrics.lookup import metric_value
+from replication.checker.findings import Verdict
+from replication.cli.suite_progress import SuiteDisplay
+from replication.protocol import Family
+from replication.report.documents.model import Span, plain_text
+from replication.report.documents.tables import metric_label
+from replication.runner.execute import Progress, Stage
+from replication.suite.definition.schema import ChartTable, SectionTable
+from replication.suite.execute import SuiteProgress
+from replication.suite.report.charts import draw_chart, metrics_shown, plan_grid
+from replication.suite.report.impact_tables import PENDING
+from replication.suite.report.terminal import AnswerPrinter
+from replication.suite.report.text_grid import NO_VALUE, text_grid
+from replication.suite.report.verdicts import count_verdicts, judge_claims
+from replication.suite.results import read_results, start_results
+from replication.suite.user_setup.request import Request
+from tests.support.harness.suites import plan_suite, shipped_suite
+
+BOTH = ["crash.leader", "crash.w2"]
+FIGURE = ChartTable(
+    kind="grid",
+    title="Figure",
+    column=[{"title": "{leader}"}, {"title": "{leaderless}"}],
+    row=[
+        {"label": "Elected", "metric": "elected", "of": ["crash.leader", ""]},
+        {"label": "Outage", "metric": "write-outage", "of": BOTH},
+        {"label": "Writes", "metric": "acknowledged-writes", "draw": "total"},
+        {"label": "Durable", "metric": "durability", "draw": "check"},
+    ],
+)
+
+
+@pytest.fixture
+def results(finished):
+    results = read_results(finished[1])
+    results.suite = results.suite.model_copy(update={"figure": FIGURE})
+    return results
+
+
+def answer(results, **options):
+    console = Console(file=io.StringIO(), width=80, color_system=None, **options)
+    AnswerPrinter(results, console).print_answer("report.html")
+    return console.file.getvalue()
+
+
+def progress(pending, running=()):
+    return SuiteProgress("measuring", 0, 6, 0, 1, {*pending}, running)
+
+
+def test_a_pipe_gets_each_row_once_as_soon_as_it_is_final(results, capsys, monkeypatch):
+    monkeypatch.setenv("COLUMNS", "80")
+    display, parts = SuiteDisplay(results, prints_rows=True, quiet=True), []
+    with display as update:
+        for pending in (BOTH, ["crash.w2"], []):
+            update(progress(pending))
+            parts.append(capsys.readouterr().out)
+    display.printer.print_answer("report.html")
+    assert parts[0] == ""
+    assert parts[1].splitlines()[-1].startswith("Elected")
+    assert parts[2].startswith("Outage")
+    assert "".join(parts) + capsys.readouterr().out == answer(results)
+
+
+def test_a_table_is_printed_again_if_a_printed_row_has_changed(results, capsys):
+    display = SuiteDisplay(results, prints_rows=True, quiet=True)
+    with display as update:
+        update(progress(["crash.w2"]))
+        del results.series["crash.leader"].simulated[0]
+        update(progress([]))
+    first, second = (row for row in capsys.readouterr().out.splitlines() if "Elected" in row)
+    assert first != second
+    assert second.endswith(results.series["crash.leader"].figure("elected").text)
+
+
+@pytest.mark.parametrize("prints_rows", [True, False])
+def test_a_terminal_shows_the_unfinished_table_the_requests_and_the_fault(
+    results, prints_rows, capsys, monkeypatch
+):
+    monkeypatch.setenv("TTY_COMPATIBLE", "1")
+    monkeypatch.setenv("TERM", "xterm")
+    running = Progress(Family.LEADERLESS, Stage.LOADING, 0, 1, ok=123, fault="kill n2")
+    with SuiteDisplay(results, prints_rows=prints_rows, quiet=False) as update:
+        update(progress(["crash.w2"], [("crash.w2", running)]))
+    out, err = capsys.readouterr()
+    outage = results.series["crash.leader"].figure("write-outage").text
+    assert out == ""
+    assert all(text in err for text in (outage, PENDING, "123 ok", "kill n2"))
+
+
+@pytest.mark.long
+def test_the_table_is_on_the_last_screen_however_long_the_text_is(results):
+    results.suite = results.suite.model_copy(update={"conclusion": results.suite.conclusion * 30})
+    assert "Figure" in answer(results, force_terminal=True).splitlines()[-23:]
+
+
+def test_the_text_follows_the_table_if_the_screen_has_room_for_both(results):
+    assert answer(results, force_terminal=True, height=200).startswith("Figure")
+
+
+def test_the_comparison_prints_its_tables_then_its_conclusions_and_no_claims(results):
+    chart = FIGURE.model_copy(update={"title": "Second table"})
+    sections = [*results.suite.section, SectionTable(title="More", terminal=True, chart=[chart])]
+    results.suite = results.suite.model_copy(update={"section": sections})
+    heading = count_verdicts(judge_claims(results.suite.section, results))
+    assert heading in " ".join(answer(results).split())
+    results.request = replace(results.request, sources=["comparison"])
+    text = " ".join(answer(results, force_terminal=True, height=10).split())
+    topic = results.suite.conclusion[0].topic
+    assert text.index("Figure") < text.index("Second table") < text.rindex(topic)
+    assert heading not in text
+
+
+def test_the_failed_writes_follow_a_row_of_outages(results):
+    lines = answer(results).splitlines()
+    [position] = (number for number, line in enumerate(lines) if line.startswith("Outage"))
+    figures = [results.series[case].figure("unserved-writes") for case in BOTH]
+    counts = [figure.text + figure.denominator(with_noun=False) for figure in figures]
+    assert lines[position + 1].split() == " ".join(["failed writes", *counts]).split()
+    assert f"{counts[0]} writes failed" in draw_chart(FIGURE, results).html
+
+
+def test_a_row_with_a_missing_ratio_is_not_reported_as_zero(results):
+    def are_zero(metric):
+        chart = ChartTable(kind="grid", column=[{"metric": metric}], of=["crash.leader"])
+        return [cell.is_zero for _, [cell] in plan_grid(chart, results).rows]
+
+    results.series["crash.leader"].relative_to = results.series["crash.w2"]
+    assert results.series["crash.leader"].figure("ratio.lost-writes") is None
+    assert are_zero("lost-writes") == [True]
+    assert are_zero("ratio.lost-writes") == [False]
+
+
+def test_the_label_of_a_path_names_its_region_or_failover():
+    assert metric_label("regions.0.writes.p50_ms") == "Write latency, median, from region 1"
+    assert metric_label("regions.*.writes.p50_ms").endswith("from the slowest region")
+    assert metric_label("failovers.1.write_outage_ns").endswith("(failover 2)")
+
+
+def test_a_total_counts_each_run_once_and_a_check_gives_the_worst_verdict(results):
+    results.series["crash.w2"].runs[1].side.findings["durability"].verdict = Verdict.UNKNOWN
+    *_, (_, totals), (_, verdicts) = plan_grid(FIGURE, results).rows
+    samples = results.series["crash.leader"].figure("acknowledged-writes").samples
+    assert int(totals[0].value.text) == sum(sample.value for sample in samples)
+    assert [cell.value.text for cell in verdicts] == ["passed", "unknown"]
+
+
+def test_a_run_without_the_settings_of_its_row_gives_no_value(results):
+    results.cases["crash.w2"].generic = True
+    [row] = (line for line in answer(results).splitlines() if line.startswith("Outage"))
+    assert row.endswith(NO_VALUE)
+
+
+def test_sections_without_runs_are_one_line_before_the_path(results):
+    results.series["crash.w2"].simulated.clear()
+    del results.cases["crash.w2"].runs["simulated"]
+    sections = [SectionTable(title=t, report="failover", of=["crash.w2"]) for t in ("Aa", "Bb")]
+    results.suite = results.suite.model_copy(update={"section": sections, "figure": None})
+    text = answer(results)
+    assert text.splitlines()[-3].endswith("Aa; Bb")
+    assert text.count("Aa") == 1
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", ["quick", "comparison", "failover", "conflicts"])
+def test_80_by_24_has_the_headings_and_the_first_pending_row_of_a_built_in_table(name):
+    suite = shipped_suite(name)
+    results = start_results(suite, Request("", True, {}), plan_suite(suite))
+    last = [case for case in suite.case_ids(suite.figure.selectors) if results.cases[case].setup][
+        -1
+    ]
+    grid = text_grid(suite.figure, results, 80, {last})
+    assert max(len(plain_text(line)) for line in grid.lines) <= 80
+    lines = grid.excerpt(24 - 5)
+    assert len(lines) <= 19
+    assert all(heading in lines for heading in grid.compact[: grid.heading_count])
+    assert any(PENDING in plain_text(line) for line in lines)
+
+
+@pytest.mark.parametrize("width", [50, 80])
+@pytest.mark.parametrize(
+    "label",
+    ["确认的写入", "E\u0301critures", "確認された書き込み" * 5],
+    ids=["wide", "combining", "wrapped"],
+)
+def test_columns_are_aligned_by_terminal_cells(label, width, results):
+    rows = [{"label": text, "metric": "acknowledged-writes", "of": BOTH} for text in ("A", label)]
+    columns = [{"title": "리더"}, {"title": "リーダーなしの複製"}]
+    chart = ChartTable(kind="grid", title="Wide", column=columns, row=rows)
+    grid = text_grid(chart, results, width)
+    *_, heading, plain, wide = map(plain_text, grid.compact)
+    assert cell_len(heading) == cell_len(plain) == cell_len(wide) <= width
+    assert max(cell_len(plain_text(line)) for line in grid.lines) <= width
+
+
+def printed_with(texts, chart, results, monkeypatch):
+    """Return the lines of a table at 80 columns, whose cells have these texts in turn."""
+    cells = cycle(texts)
+    monkeypatch.setattr("replication.suite.report.text_grid._short", lambda _: Span(next(cells)))
+    return [*map(plain_text, text_grid(chart, results, 80).compact)]
+
+
+@pytest.mark.parametrize(
+    ("duration", "short"), [("115 ms", "≥115 ms"), ("14.3 ms", "≥14.3ms"), ("1.25 s", "≥1.25 s")]
+)
+def test_a_lower_bound_does_not_shift_its_row(duration, short, results, monkeypatch):
+    metric = "fault-client-downtime"
+    columns = [{"title": title, "metric": metric, "draw": "requests"} for title in "AB"]
+    chart = ChartTable(kind="grid", title="T", column=columns, row=[{"label": "R", "of": BOTH}])
+    heading, row = printed_with([f"at least {duration}"], chart, results, monkeypatch)
+    assert cell_len(heading) == cell_len(row)
+    assert row.count(f" {short}") == 2
+
+
+def test_a_value_that_is_wider_than_its_column_does_not_shift_the_next(results, monkeypatch):
+    columns = [{"title": title, "metric": "write-p50"} for title in ("A", "A wide heading")]
+    chart = ChartTable(kind="grid", title="T", column=columns, row=[{"label": "R", "of": BOTH}])
+    heading, row = printed_with(["2 ms (9 % refused)", "3 ms"], chart, results, monkeypatch)
+    assert cell_len(heading) == cell_len(row)
+
+
+def test_a_count_in_a_row_of_its_own_has_its_denominator(results):
+    del results.series["crash.leader"].simulated[1:]
+    [run] = results.series["crash.leader"].runs
+    row = {"label": "Failed", "metric": "unserved-writes", "of": ["crash.leader"]}
+    chart = ChartTable(kind="grid", column=[{"title": "A"}], row=[row])
+    failed = metric_value(run.side, "unserved-writes")
+    expected = f"{failed:.0f} of {metric_value(run.side, 'availability.writes.due'):.0f}"
+    [(_, [cell])] = plan_grid(chart, results).rows
+    heading, line = map(plain_text, text_grid(chart, results, 80).compact)
+    assert cell.value.text == expected
+    assert line.endswith(expected)
+    assert len(line) == len(heading)
+
+
+@pytest.mark.parametrize(("other_setup", "verdict"), [(False, "violated"), (True, "passed")])
+def test_a_check_leaves_out_the_runs_of_another_setup(other_setup, verdict, results):
+    results.series["crash.w2"].runs[0].side.findings["durability"].verdict = Verdict.VIOLATED
+    rows = [
+        {"metric": "write-p50", "of": ["crash.leader"]},
+        {"metric": "write-p50", "of": ["crash.w2"], "other_setup": other_setup},
+        {"label": "Durable", "metric": "durability", "draw": "check"},
+    ]
+    *_, (_, [cell]) = plan_grid(ChartTable(kind="grid", column=[{}], row=rows), results).rows
+    assert cell.value.text == verdict
+
+
+def test_a_row_says_which_columns_guarantee_a_check(results):
+    row = {"label": "Guaranteed", "metric": "linearizability", "draw": "guarantee", "of": BOTH}
+    chart = ChartTable(kind="grid", column=[{}, {}], row=[row])
+    [(_, cells)] = plan_grid(chart, results).rows
+    assert [cell.value.text for cell in cells] == ["yes", "no"]
+    assert [*metrics_shown(chart, results)] == []
+
+
+def test_the_note_of_a_column_is_text_in_every_format(results):
+    note = "<b>{crash.leader.setup.conflicts}"
+    chart = ChartTable(kind="grid", column=[{"title": "A", "note": note}], row=FIGURE.row[2:3])
+    drawn = draw_chart(chart, results)
+    assert "&lt;b&gt;ordered writes" in drawn.html
+    assert "<b>" not in drawn.html
+    assert "A, <b>ordered writes" in drawn.as_table().columns
+    assert plain_text(text_grid(chart, results, 80).compact[1]).strip() == "<b>ordered writes"

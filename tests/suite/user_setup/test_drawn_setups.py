@@ -1,0 +1,218 @@
+"""For drawn setups, a cell of the main table is a single run of that setup with its fault."""
+
+from collections import Counter
+from random import Random
+
+import pytest
+
+from replication import api
+from replication.analysis.headline.impact import describe_affected
+from replication.analysis.metrics.lookup import metric_value
+from replication.errors import ConfigError
+from replication.plan.units import toml_value
+from replication.suite.report.impact_rows import table_rows, whole_rows
+from replication.suite.report.region_loss import Survival, killed_region, survival
+from tests.support.harness.own_setup import count, main_tables, plan_main_table, run_main_table
+
+FAULTS = {
+    "crash": {"kind": "kill"},
+    "pause": {"kind": "pause"},
+    "slow": {"kind": "delay", "delay": "120ms"},
+    "isolation": {"kind": "partition", "shape": "isolate"},
+    "region": {"kind": "partition", "shape": "isolate"},
+    "region-loss": {"kind": "kill"},
+}
+LEADERS = ("raft", "raft", "primary_backup", "like:etcd", "like:mongodb", "like:postgresql")
+
+
+def draw_setup(seed):
+    """Return the text of a setup file. Each key may be omitted."""
+    rng = Random(seed)
+    leader, nodes = rng.choice(LEADERS), rng.choice([3, 3, 4, 5])
+    lines = [f"cluster.nodes = {nodes}", f'cluster.leader = "{leader}"']
+    regions = rng.sample(["Frankfurt", "Dublin", "London", "Paris"], rng.choice([0, 0, 2, 3]))
+    lines.append(f"cluster.regions = {toml_value(regions)}")
+    if rng.random() < 0.3:
+        lines.append('cluster.leaderless = "like:cassandra"')
+    else:
+        lines.append(f"leaderless.dynamo = {{ w = {rng.randint(1, 3)}, r = {rng.randint(1, 3)} }}")
+    # A slow failover has its 50 writes at a low rate too.
+    rates = [4, 8] if leader in LEADERS[-2:] else [12, 30, 50]
+    lines.append(f'workload.arrival = {{ kind = "open", rate = "{rng.choice(rates)}/s" }}')
+    optional = [
+        'workload.consistency.leaderless = { get = "one", put = "quorum" }',
+        "workload.mix = { get = 0.2, put = 0.8 }",
+        "workload.read_before_write = true",
+        'workload.placement = ["n1", "n2"]',
+        f'run.operation_timeout = "{rng.choice([300, 2000])}ms"',
+    ]
+    if leader == "raft":
+        optional.append(
+            'leader.raft = { election_timeout_min = "1s", election_timeout_max = "2s" }'
+        )
+    return "\n".join([*lines, *(line for line in optional if rng.random() < 0.35)])
+
+
+def single_run(folder, stored, case, side, *, is_control):
+    """Simulate the user's file, with only what the report says it adds, and one fault."""
+    [planned] = case.scenario.plan.faults
+    target = planned.targets[case.family]
+    if case.family == "leaderless" and not case.experiment.startswith("region") and not is_control:
+        target = side.faults[0].nodes[0]
+    times = {"at": "500ms", "for": f"{planned.until_ns - planned.at_ns}ns"}
+    fault = {**FAULTS[case.experiment], **times, "target": target}
+    overrides = [f"{path}={value}" for path, value in stored.added.items()]
+    overrides += [f"run.duration={planned.until_ns}ns", "run.warmup=200ms", "run.settle=3s"]
+    overrides += [f"fault=[{toml_value(fault)}]", f"run.control={toml_value(is_control)}"]
+    overrides.append(f"run.side={case.family}")
+    scenario = api.load_scenario(folder / "mine.toml", overrides)
+    return api.simulate(scenario, seed=side.seed, runs=None).sides[case.family]
+
+
+def check_row(row, single, cells):
+    for kind, columns in zip(("writes", "reads"), cells, strict=False):
+        failed, slow, *_ = columns.values()
+        if row.is_isolated is None:
+            assert [failed, slow] == [
+                describe_affected(single, kind, h) for h in ("failed", "slow")
+            ]
+    [run] = row.series.runs
+    if row.is_isolated is None:
+        names = ["lost-writes", "lost-updates", "stale-reads", "write-outage", "read-outage"]
+        for name in (*names, "slowest-phase-write-p50", "slowest-phase-read-p50"):
+            assert metric_value(run.side, name) == metric_value(single, name), name
+
+
+@pytest.mark.long
+@pytest.mark.core_cases("1")
+@pytest.mark.parametrize("seed", range(1, 13))
+def test_each_cell_is_a_single_run_and_every_leader_fails_over(seed, tmp_path):
+    text = draw_setup(seed)
+    results, cases = run_main_table(tmp_path, "failover", text, controls=True, seed=seed)
+    tables = main_tables(results)
+    singles, sums = {}, {}
+    for row in table_rows(results.suite.figure, results):
+        if row.region is not None:
+            continue
+        case, [run] = cases[row.case_id], row.series.runs
+        if row.pending_id not in singles:
+            stored = results.cases[row.case_id]
+            singles[row.pending_id] = single_run(
+                tmp_path, stored, case, run.side, is_control=row.is_control
+            )
+        cells = [table[row.heading, row.label] for table in tables]
+        check_row(row, singles[row.pending_id], cells)
+        if row.is_isolated is not None:
+            failed, slow, _, _, lost, *_ = cells[0].values()
+            sums.setdefault(row.case_id, []).append([*map(count, (failed, slow, lost))])
+    for case_id, parts in sums.items():
+        names = "unserved-writes", "slow-writes", "lost-writes"
+        totals = [sum(column) for column in zip(*parts, strict=True)]
+        assert totals == [metric_value(singles[case_id], name) for name in names], case_id
+    for name in ("crash", "pause", "isolation"):
+        side = singles[f"{name}.leader"]
+        assert metric_value(side, "leader-changes") > 0, name
+        elected_ns = side.faults[0].injected_ns + metric_value(side, "elected")
+        assert elected_ns < side.load_end_ns, name
+        assert metric_value(side, "requested-writes") >= 30
+        assert side.faults[0].nodes == singles[f"{name}.leaderless"].faults[0].nodes
+
+
+WORKLOADS = (
+    "",
+    "workload.read_before_write = true",
+    'workload.kind = "counter"',
+    'workload.kind = "counter"\nworkload.update = { leader = "type", leaderless = "type" }',
+    'workload.kind = "set"\nworkload.update = { leader = "type", leaderless = "type" }',
+    'workload.kind = "set"\nworkload.items_max = 4',
+    'workload.kind = "transfers"',
+)
+
+
+def draw_regions(rng):
+    """Return a setup, the region of each node, the regions with clients, and Dynamo's quorum.
+
+    Every node has every key, so a quorum is a number of nodes. "local" is a majority of a region.
+    """
+    names = rng.sample(["Frankfurt", "Dublin", "London", "Paris"], rng.choice([2, 2, 3]))
+    is_local = rng.random() < 0.3
+    sizes = [2] * len(names) if is_local else [rng.randint(1, 3) for _ in names]
+    regions = [name for name, size in zip(names, sizes, strict=True) for _ in range(size)]
+    homes = rng.sample(range(len(regions)), rng.choice([1, 2, len(regions)]))
+    lines = [
+        f"cluster = {{ nodes = {len(regions)}, regions = {toml_value(regions)} }}",
+        f"workload.placement = {toml_value([f'n{home + 1}' for home in homes])}",
+        'workload.arrival = { kind = "open", rate = "40/s" }',
+        # A sum of many accounts would time out in a distant region, although that has a quorum.
+        "workload.keys.count = 10",
+    ]
+    if is_local:
+        quorum = "local"
+        lines.append("leaderless.dynamo.n = 2")
+        lines.append(
+            'workload.consistency.leaderless = { get = "local-quorum", put = "local-quorum" }'
+        )
+    else:
+        quorum = rng.randint(1, len(regions))
+        lines.append(f"leaderless.dynamo = {{ n = {len(regions)}, w = {quorum}, r = {quorum} }}")
+        lines.append(rng.choice(WORKLOADS))
+    return "\n".join(lines), regions, {regions[home] for home in homes}, quorum
+
+
+def survival_by_quorums(lost, regions, with_clients, quorum):
+    if quorum != "local":
+        remaining = len(regions) - Counter(regions)[lost]
+        return Survival.ALL if remaining >= quorum else Survival.NONE
+    if lost not in with_clients:
+        return Survival.ALL
+    return Survival.OTHER_REGIONS if with_clients - {lost} else Survival.NONE
+
+
+@pytest.mark.long
+@pytest.mark.core_cases("1", "2")
+@pytest.mark.parametrize("seed", range(1, 25))
+def test_a_design_survives_the_loss_of_a_region_if_a_quorum_remains(seed, tmp_path):
+    text, regions, with_clients, quorum = draw_regions(Random(seed))
+    results, _ = run_main_table(tmp_path, "failover", text, ["region-loss"], seed=seed)
+    found, expected = {}, {}
+    for row in whole_rows(results.suite.figure, results):
+        if lost := killed_region(row, results):
+            found[row.series.family, lost] = survival(row, lost)
+    for side, needed in (("leader", len(regions) // 2 + 1), ("leaderless", quorum)):
+        for lost in regions:
+            expected[side, lost] = survival_by_quorums(lost, regions, with_clients, needed)
+    assert found == expected, text
+
+
+def draw_defaults(rng):
+    """Return a file that relies on a scenario's defaults, which the reports' may contradict."""
+    lines = [
+        rng.choice(WORKLOADS),
+        rng.choice(["", "leaderless.dynamo = { n = 5, w = 3, r = 3 }", "leaderless.dynamo.w = 1"]),
+        rng.choice(["", 'workload.placement = ["n1", "n5"]', 'leader.raft.priority = "n4"']),
+        rng.choice(["", 'cluster.regions = ["Paris", "London", "Dublin", "Frankfurt"]']),
+        rng.choice(["", "workload.clients = 4", 'workload.arrival.kind = "closed"']),
+    ]
+    return "\n".join(lines)
+
+
+@pytest.mark.long
+@pytest.mark.core_cases("1", "2", "3")
+@pytest.mark.parametrize("seed", range(1, 21))
+def test_a_file_that_runs_alone_on_both_sides_has_both_in_each_report(seed, tmp_path):
+    rng, path = Random(seed), tmp_path / "alone.toml"
+    while True:
+        path.write_text(text := draw_defaults(rng) if seed % 4 else draw_regions(rng)[0])
+        try:
+            api.load_scenario(path)
+            break
+        except ConfigError:
+            continue
+    for name, experiments in (
+        ("failover", FAULTS.keys() - {"region", "region-loss"}),
+        ("conflicts", ["yours"]),
+    ):
+        _, cases = plan_main_table(tmp_path, name, text)
+        running = {case.id for case in cases if case.runs}
+        wanted = {f"{each}.{side}" for each in experiments for side in ("leader", "leaderless")}
+        assert wanted <= running, text

@@ -1,0 +1,464 @@
+"""The standard reports answer for a user's setup: its faults, its figures and its labels."""
+
+import io
+import re
+from dataclasses import replace
+
+import pytest
+from rich.console import Console
+
+from replication.analysis.metrics.lookup import metric_value
+from replication.plan.outline import fault_schedule
+from replication.report.documents.model import Heading, plain_text
+from replication.suite import pipeline
+from replication.suite.execute import SuiteProgress
+from replication.suite.report.charts import grid_columns, grid_rows
+from replication.suite.report.compose import compose
+from replication.suite.report.impact_rows import table_rows
+from replication.suite.report.region_loss import describe_region_losses
+from replication.suite.report.setup_text import setup_paragraphs
+from replication.suite.report.terminal import AnswerPrinter
+from replication.suite.report.text_grid import text_grid
+from replication.suite.results import read_results
+from tests.support.harness.own_setup import (
+    conclusions,
+    count,
+    main_tables,
+    plan_main_table,
+    run_main_table,
+)
+from tests.support.harness.small_suite import findings_only, invoke
+
+pytestmark = pytest.mark.long
+SECOND_NS = 10**9
+SIDES = "its own clients", "clients elsewhere"
+TWO_SITES = """
+cluster = { nodes = 4, regions = ["Paris", "Stockholm"] }
+leaderless.dynamo.n = 2
+workload.keys.count = 10
+workload.consistency.leaderless = { get = "local-quorum", put = "local-quorum" }
+"""
+WITNESS = """
+cluster = { nodes = 3, regions = ["London", "Dublin", "Paris"] }
+leader.raft.priority = "London"
+workload.placement = ["n1", "n2"]
+"""
+ZONES = """
+[cluster]
+regions = ["a", "b", "c"]
+round_trips = { a = { b = "1ms", c = "2ms" }, b = { c = "1ms" } }
+"""
+EDITS = """
+[leaderless.dynamo]
+w = 1
+r = 2
+versions = "lww"
+[workload]
+arrival = { kind = "open", rate = "40/s", think = "40ms" }
+mix = { put = 1 }
+keys = { count = 4 }
+read_before_write = true
+"""
+
+
+def setup_text(results):
+    return " ".join(plain_text(paragraph.line) for paragraph in setup_paragraphs(results))
+
+
+def fault_ns(case):
+    [fault] = case.scenario.plan.faults
+    return fault.until_ns - fault.at_ns
+
+
+def test_an_asynchronous_model_fails_over_and_loses_writes(tmp_path):
+    text = 'cluster.leader = "like:postgresql"\nworkload.arrival.rate = "6/s"'
+    results, cases = run_main_table(tmp_path, "failover", text, ["isolation.leader"])
+    [run] = results.series["isolation.leader"].runs
+    lost = run.side.conflicts.lost_count
+    assert metric_value(run.side, "elected") < fault_ns(cases["isolation.leader"])
+    writes = main_tables(results)[0]
+    own, others = (
+        writes[f"Node isolated, {clients}", "like:postgresql, leader"] for clients in SIDES
+    )
+    assert (count(own["lost"]), count(others["lost"])) == (lost, 0)
+    assert lost > 10
+    assert (
+        "lost acknowledged writes with the leader isolated"
+        in conclusions(results)["Data loss (RPO)"]
+    )
+    assert len({fault_ns(case) for case in cases.values() if case.scenario}) == 1
+
+
+def test_writes_that_need_a_killed_replica_fail_although_there_is_no_outage(tmp_path):
+    text = "cluster.nodes = 6\nleaderless.dynamo = { w = 3, r = 1 }\n"
+    text += "workload.mix = { get = 0.7, put = 0.3 }"
+    results, _ = run_main_table(tmp_path, "failover", text, ["crash.leader", "crash.leaderless"])
+    writes, reads = main_tables(results)
+    raft, dynamo = (
+        count(writes["Node killed", label]["failed"]) for label in ("Raft, leader", "Dynamo")
+    )
+    assert dynamo > 10 > 2 * raft
+    assert count(reads["Node killed", "Dynamo"]["failed"]) == 0
+    assert f"{dynamo} of " in conclusions(results)["Without a leader,"]
+
+
+def test_two_regions_are_separated_once_and_each_sides_clients_have_their_own_rows(tmp_path):
+    only = ["region.leader-1", "region.leaderless-1"]
+    results, cases = run_main_table(tmp_path, "failover", TWO_SITES, only)
+    isolations = [case for case in cases.values() if case.experiment == "region"]
+    labels = [fault_schedule(case.scenario.plan)[0].label for case in isolations if case.runs]
+    assert labels == ["Paris isolated"] * 2
+    writes = main_tables(results)[0]
+    for clients in SIDES:
+        raft, dynamo = (writes[f"Paris isolated, {clients}", name] for name in ("Raft", "Dynamo"))
+        assert "100 %" in raft["failed"]
+        assert raft["total outage"].startswith("≥")
+        assert (dynamo["failed"], dynamo["total outage"]) == ("0", "none")
+    texts = conclusions(results)
+    assert texts["No write until the fault ended"].startswith(": Raft with Paris isolated")
+    assert "Dynamo accepted puts on both sides" in texts["Data loss (RPO)"]
+    assert "Dynamo had stale reads with Paris isolated" in texts["Stale reads"]
+    assert "Paris isolated, its own clients" in to_text(results)
+
+
+def to_text(results):
+    lines = [*map(plain_text, text_grid(results.suite.figure, results, 80).lines)]
+    assert max(map(len, lines)) <= 80
+    return "\n".join(lines)
+
+
+def test_both_sides_lose_the_same_nodes_if_the_nodes_differ(tmp_path):
+    results, _ = run_main_table(tmp_path, "failover", WITNESS, ["isolation"])
+
+    def node(name):
+        [run] = results.series[f"isolation.{name}"].runs
+        return run.side.faults[0].nodes
+
+    assert node("leader") == node("leaderless") == ["n1"]
+    assert node("follower") == node("leaderless-follower") != ["n1"]
+    rows = [(row.heading, row.label) for row in table_rows(results.suite.figure, results)]
+    assert ("Leader isolated (n1 in London), its own clients", "Dynamo") in rows
+    assert not [heading for heading, _ in rows if heading.startswith("London isolated")]
+
+
+@pytest.mark.parametrize(("text", "variants"), [(ZONES, 18), (WITNESS, 22), (TWO_SITES, 18)])
+def test_only_nodes_and_regions_that_differ_get_further_runs(tmp_path, text, variants):
+    _, cases = plan_main_table(tmp_path, "failover", text)
+    assert sum(case.runs for case in cases) == variants
+
+
+@pytest.mark.parametrize("name", [pytest.param("quick", marks=pytest.mark.extended), "failover"])
+@pytest.mark.parametrize(
+    ("text", "seconds"),
+    [
+        ('workload = { arrival = { rate = "4/s" }, mix = { get = 0.75, put = 0.25 } }', 50),
+        ('workload = { clients = 5, arrival = { kind = "closed", think = "495ms" } }', 8.5),
+        ('run.operation_timeout = "4s"', 5),
+        ('leaderless.dynamo.suspect_after = "3s"', 6),
+    ],
+)
+def test_a_fault_covers_50_writes_the_timeout_and_either_sides_failover(
+    tmp_path, name, text, seconds
+):
+    _, cases = plan_main_table(tmp_path, name, text)
+    assert {fault_ns(case) for case in cases if case.experiment == "crash" and case.runs} == {
+        seconds * SECOND_NS
+    }
+
+
+def test_long_measurements_are_announced(tmp_path):
+    results, cases = plan_main_table(tmp_path, "failover", 'workload.arrival.rate = "2/s"')
+    measured = [replace(case, measure=case.runs) for case in cases]
+    notices = [
+        pipeline._duration_notice(results, measured, SuiteProgress("", 0, 1, 0, s))
+        for s in (60, 600)
+    ]
+    assert notices[0] == ""
+    assert all(text in notices[1] for text in ("42 s", "10 min"))
+
+
+def test_the_setup_line_has_the_timeout_and_marks_the_defaults_of_the_report(tmp_path):
+    text = 'run.operation_timeout = "200ms"\nworkload.keys.count = 9'
+    results, _ = plan_main_table(tmp_path, "failover", text)
+    assert "timeout 200 ms" in setup_text(results)
+    assert results.cases["crash.leaderless"].added == {
+        "cluster.nodes": "3",
+        "leaderless.dynamo.versions": '"lww"',
+        "workload.arrival.rate": '"70/s"',
+        "workload.arrival.spacing": '"constant"',
+        "workload.initial_clients": "30",
+        "workload.mix": "{ get = 0.4, put = 0.6 }",
+    }
+    assert 'versions = "lww"' in setup_text(results)
+
+
+def test_an_isolated_follower_is_no_outage_for_the_other_clients_of_a_pool(tmp_path):
+    text = 'workload = { clients = 12, arrival = { kind = "closed", think = "150ms" } }'
+    results, _ = run_main_table(tmp_path, "failover", text, ["isolation.follower"])
+    row = main_tables(results)[0]["Node isolated, clients elsewhere", "Raft, follower"]
+    assert (row["failed"], row["total outage"]) == ("0", "none")
+
+
+def test_a_system_without_followers_has_no_rows_for_them(tmp_path):
+    results, _ = plan_main_table(tmp_path, "failover", 'cluster.leader = "multi_leader"')
+    assert {row.label for row in table_rows(results.suite.figure, results)} == {
+        "Multi-leader",
+        "Dynamo",
+    }
+
+
+def test_the_quick_table_has_only_the_setup_with_all_its_regions_and_the_copies_that_ran(tmp_path):
+    results, _ = plan_main_table(tmp_path, "quick", TWO_SITES)
+    figure = results.suite.figure
+    rows = grid_rows(figure, results)
+    assert [row.label for _, row in rows[:3]] == [
+        "All regions",
+        "Clients in Paris",
+        "Clients in Stockholm",
+    ]
+    assert {case.partition(".")[0] for written, _ in rows for case in written.of}.isdisjoint(
+        {"wan", "writers"}
+    )
+    assert [column.note for column in grid_columns(figure, results)] == [
+        "4 copies",
+        "4 copies",
+        "2 copies",
+    ]
+
+
+def test_the_conflict_report_opens_with_the_users_quorums_and_then_the_remedies(tmp_path):
+    results, cases = run_main_table(tmp_path, "conflicts", EDITS, controls=True)
+    for case in cases.values():
+        if case.runs and case.family == "leaderless":
+            settings = case.scenario.plan.backends[case.family].settings
+            assert (settings.w, settings.r, case.scenario.plan.workload.keys.count) == (1, 2, 4)
+    [table] = main_tables(results)
+    lost = {key: count(row["lost updates"]) for key, row in table.items()}
+    assert [key for key, amount in lost.items() if amount] == [*lost][:4]
+    assert [label for heading, label in lost if heading == "No fault, with a remedy"] == [
+        "Raft, compare-and-set",
+        "Dynamo, compare-and-set",
+        "Dynamo, siblings",
+    ]
+    assert count(table["No fault, with a remedy", "Raft, compare-and-set"]["writes refused"]) > 0
+    assert count(table["No fault, with a remedy", "Dynamo, siblings"]["sibling sets"]) > 0
+    assert "even without a fault" in conclusions(results)["Lost updates"]
+    to_text(results)
+
+
+def test_with_regions_the_conflict_report_separates_them_also_for_a_remedy(tmp_path):
+    text = TWO_SITES + "workload.read_before_write = true"
+    only = ["yours.leader", "yours.leaderless", "yours.siblings"]
+    results, _ = run_main_table(tmp_path, "conflicts", text, only)
+    isolated = {(*results.series[case].runs[0].side.faults[0].nodes,) for case in only}
+    assert isolated in ({("n1", "n3")}, {("n2", "n4")})
+    [table] = main_tables(results)
+    plain = table["Region isolated, your setup", "Dynamo, last-write-wins"]
+    remedy = table["Region isolated, with a remedy", "Dynamo, siblings"]
+    assert count(plain["lost updates"]) > 10 > count(remedy["lost updates"]) == 0
+    assert plain["isolated writes accepted"] == "100 %"
+
+
+def test_the_cost_of_a_remedy_is_that_of_an_update_with_its_retries(tmp_path):
+    text = """[workload]
+    clients = 8
+    arrival = { kind = "closed", think = "100ms" }
+    mix = { put = 1 }
+    keys = { count = 1 }
+    read_before_write = true"""
+    only = ["yours.leader", "yours.cas"]
+    results, _ = run_main_table(tmp_path, "conflicts", text, only, controls=True)
+    [table] = main_tables(results)
+    put = table["No fault, your setup", "Raft, plain put"]
+    cas = table["No fault, with a remedy", "Raft, compare-and-set"]
+    done, requested = map(int, cas["updates done"].split(" of "))
+    assert done < requested < count(put["updates done"])
+    assert (put["update median"], cas["update p99"][-2:]) == ("100 ms", " s")
+
+
+@pytest.mark.core_cases("set")
+@pytest.mark.parametrize(
+    ("workload", "topic"),
+    [
+        pytest.param('kind = "set"\nitems_max = 4', "Removed items that came back", id="set"),
+        pytest.param('kind = "counter"', "Missing increments", id="counter"),
+        pytest.param('kind = "transfers"', "Wrong final total of all accounts", id="transfers"),
+    ],
+)
+def test_the_remedies_fit_80_columns_and_the_conclusions_have_their_wrong_data(
+    tmp_path, workload, topic
+):
+    text = f"leaderless.dynamo = {{ w = 1, r = 1 }}\n[workload]\nkeys.count = 5\n{workload}"
+    results, cases = run_main_table(tmp_path, "conflicts", text)
+    assert to_text(results).count("Node isolated, your setup") == 1
+    assert topic in conclusions(results)
+    for case in cases.values():
+        assert "workload." not in case.unavailable
+        assert case.label
+
+
+DR_SITE = """
+cluster = { nodes = 3, regions = ["Paris", "Stockholm"] }
+leader.raft.priority = "Paris"
+workload.placement = ["n1", "n3"]
+"""
+
+
+def test_the_conclusion_names_the_regions_that_each_design_survives(tmp_path):
+    results, _ = run_main_table(tmp_path, "failover", DR_SITE, ["region-loss"])
+    sentences = "survived the loss of Stockholm. Without Paris, it served no write."
+    assert conclusions(results)["Loss of a region"] == f": Raft {sentences} Dynamo {sentences}"
+
+
+@pytest.mark.parametrize("seed", [1, 2, 3])
+def test_the_follower_that_fails_is_the_one_that_writes_wait_for(tmp_path, seed):
+    only = ["crash.follower", "crash.leaderless-follower"]
+    results, _ = run_main_table(tmp_path, "failover", DR_SITE, only, seed=seed)
+    [follower], [node] = (results.series[case].runs[0].side.faults[0].nodes for case in only)
+    assert follower == node in ("n1", "n3")
+
+
+def test_a_region_that_is_the_isolated_node_has_no_row_of_its_own(tmp_path):
+    text = DR_SITE.replace('priority = "Paris"', 'priority = "Stockholm"')
+    results, _ = run_main_table(tmp_path, "failover", text, ["isolation.leader", "region.leader-1"])
+    rows = [row for row in table_rows(results.suite.figure, results) if row.series.runs]
+    assert {row.case_id for row in rows} == {"isolation.leader"}
+
+
+def test_a_region_may_have_a_comma_in_its_name(tmp_path):
+    text = 'cluster.regions = ["Ashburn, VA", "Dublin"]\n'
+    text += 'cluster.round_trips = { "Ashburn, VA" = { Dublin = "70ms" } }'
+    results, _ = run_main_table(tmp_path, "failover", text, ["region-loss.leaderless-1"])
+    assert results.series["region-loss.leaderless-1"].runs[0].side.faults[0].nodes == ["n1", "n3"]
+    assert ("Ashburn, VA killed", "Dynamo") in main_tables(results)[0]
+
+
+def test_the_rows_without_a_fault_have_the_median_of_each_region(tmp_path):
+    text = DR_SITE.replace('"n3"', '"n2"')
+    results, cases = run_main_table(tmp_path, "failover", text, ["crash.leader"], controls=True)
+    near, far = (
+        float(main_tables(results)[0]["No fault", f"Raft, from {name}"]["median"].split()[0])
+        for name in ("Paris", "Stockholm")
+    )
+    round_trip_ms = cases["crash.leader"].scenario.plan.round_trips["Paris", "Stockholm"] / 1e6
+    assert far - near == pytest.approx(round_trip_ms, abs=2)
+
+
+def test_a_lost_region_fits_80_columns_next_to_the_lost_updates(tmp_path):
+    text = TWO_SITES + "workload.read_before_write = true"
+    only = ["crash.leader", "region-loss.leader-1"]
+    results, _ = run_main_table(tmp_path, "failover", text, only, controls=True)
+    assert to_text(results).splitlines().count("Paris killed") == 2  # for writes and for reads
+
+
+def test_the_control_run_is_shown_if_only_it_was_simulated(tmp_path):
+    text = "cluster.nodes = 3"
+    results, _ = run_main_table(tmp_path, "failover", text, ["crash.leader"], controls=True)
+    series = results.series["crash.leader"]
+    series.measured, series.simulated = series.simulated, []
+    series.measured[0].side.simulated = False
+    assert main_tables(results)[0]["No fault", "Raft"]["failed"] == "0"
+
+
+def test_the_setup_line_has_the_think_time_and_the_limit_of_semi_sync(tmp_path):
+    text = EDITS + '[cluster]\nleader = "primary_backup"\n[leader.primary_backup]\n'
+    text += 'mode = "semi_sync"\nasync_after = "500ms"'
+    results, _ = plan_main_table(tmp_path, "conflicts", text)
+    assert all(part in setup_text(results) for part in ("think time 40 ms", "async after 500 ms"))
+
+
+def test_a_failover_without_a_total_outage_has_a_conclusion(tmp_path):
+    text = 'cluster = { nodes = 5, leader = "sharded" }\n'
+    text += 'leader.sharded = { split_at = "k0020, k0040", replicas = 3, round_robin = true }'
+    results, _ = run_main_table(tmp_path, "failover", text, ["crash.leader"])
+    assert re.match(r" killing a node failed \d+ of", conclusions(results)["With a leader,"])
+
+
+def test_a_counter_has_the_remedies_that_it_lacks(tmp_path):
+    results, _ = plan_main_table(tmp_path, "conflicts", 'workload.kind = "counter"')
+    rows = [row for row in table_rows(results.suite.figure, results) if row.is_control]
+    assert [row.label for row in rows] == [
+        *("Raft, compare-and-set", "Dynamo, last-write-wins"),
+        *("Dynamo, compare-and-set", "Dynamo, siblings", "Raft, atomic update", "Dynamo, CRDT"),
+    ]
+
+
+def test_a_workload_without_updates_has_no_remedies_and_says_so(tmp_path):
+    results, cases = run_main_table(tmp_path, "conflicts", "cluster.nodes = 3", ["yours.leader"])
+    assert [case.id for case in cases.values() if case.scenario] == [
+        "yours.leader",
+        "yours.leaderless",
+    ]
+    assert "read_before_write" in conclusions(results)["Updates"]
+
+
+SUITE = """
+suite = 1
+seeds = 1
+figure = { kind = "impact", of = ["mine"] }
+conclusion = [
+  { text = "Of the setup.", when = ["mine.v.requested-writes > 0"] },
+  { text = "Of the stress test.", when = ["stress.v.requested-writes > 0"] },
+]
+section = [
+  { title = "Hot", terminal = true, chart = [
+    { title = "Stressed", metric = "write-p50", of = ["stress"] },
+  ] },
+  { title = "Plain", chart = [{ metric = "write-p50", of = ["mine"] }] },
+]
+[[experiment]]
+name = "mine"
+scenario = "single-fault:leader-crash"
+set = ["expect=[]", "fault=[]", "run.duration=700ms"]
+variant = [{ name = "v", side = "leaderless" }]
+[[experiment]]
+name = "stress"
+scenario = "single-fault:leader-crash"
+set = ["expect=[]", "fault=[]", "run.duration=700ms"]
+keeps = ["workload.keys"]
+own_setup = true
+variant = [{ name = "v", side = "leaderless" }]
+"""
+
+
+def simulate(folder, *arguments):
+    (folder / "suite.toml").write_text(SUITE)
+    (folder / "mine.toml").write_text("workload.keys.count = 7")
+    with findings_only():
+        result = invoke(
+            "simulate", folder / "suite.toml", *arguments, "--workers", 1, "--out", folder
+        )
+    assert result.exit_code == 0, result.output
+    return read_results(folder / "latest")
+
+
+@pytest.mark.parametrize("has_file", [False, True])
+def test_experiments_that_ignore_the_file_come_last_and_not_in_the_terminal(tmp_path, has_file):
+    results = simulate(tmp_path, *([tmp_path / "mine.toml"] if has_file else []))
+    console = Console(file=io.StringIO(), width=80)
+    AnswerPrinter(results, console).print_answer("report.html")
+    printed = console.file.getvalue()
+    assert "Of the setup." in printed
+    assert ("Of the stress test." in printed, "Stressed" in printed) == (not has_file,) * 2
+    anchors = [block.anchor for block in compose(results).blocks if isinstance(block, Heading)]
+    assert anchors == (["plain", "own-setup", "hot"] if has_file else ["hot", "plain"])
+
+
+def test_the_main_table_can_run_alone(tmp_path):
+    results = simulate(tmp_path, "--section", "main")
+    assert ([*results.cases], results.suite.section) == (["mine.v"], [])
+    assert [conclusion.text for conclusion in results.suite.conclusion] == ["Of the setup."]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("nodes", "is_concluded"), [(3, True), (4, False)])
+def test_no_region_is_said_to_be_survived_beyond_the_sizes_of_a_model(
+    tmp_path, nodes, is_concluded
+):
+    text = f"""
+run.side = "leader"
+cluster = {{ nodes = {nodes}, leader = "like:postgresql", regions = ["London", "Paris"] }}
+"""
+    results, _ = run_main_table(tmp_path, "failover", text, ["region-loss.leader-2"])
+    rows = table_rows(results.suite.figure, results)
+    assert bool(describe_region_losses(rows, results)) is is_concluded

@@ -7,7 +7,7 @@ from replication.plan.plan import Plan
 
 T = TypeVar("T")
 # Loaded by name and on demand, like a backend: other runs do not depend on the labs.
-_SUBSTITUTES = "replication.lab.legacy.releases:substitutes"
+_SUBSTITUTES = "replication.lab.legacy.substitutes:substitutes"
 
 
 def implementation(plan: Plan, default: T) -> T:

@@ -4,7 +4,9 @@ A submission is graded by simulating its student's seed, so any change to a hist
 its grade. Answers with an earlier ``lab.lock`` format are therefore also checked against the runs
 of their own release. The scenarios that grade code set ``run.lab_format``, so they never change.
 
-releases     what differs in each release: CPU costs, links, forwarding, Raft's timer, scenarios
+releases     the lock format of each release, and the settings and scenarios that it had
+substitutes  the table of the classes and functions that replace today's
+protocols    the earlier forwarding of Dynamo, and the earlier timer and resending of Raft
 experiments  the scenario of lab 6 up to lock format 9
 faults       overlapping faults up to lock format 10
 client       the routing and retry policy of lock formats 1 to 4

@@ -4,7 +4,7 @@
                                           ▲
                                       user_setup
 
-Begin with ``pipeline``, which has these steps in order.
+Begin with ``pipeline``, which has these steps in order. ``schedule`` orders the runs of the cases.
 
 ``docs/reference/suites.md`` describes the file format.
 """

@@ -24,6 +24,7 @@ from replication.suite.planner.section_filter import MAIN, find_sections, select
 from replication.suite.planner.setup_variants import fit_suite
 from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.results import Results, start_results
+from replication.suite.schedule import Schedule
 from replication.suite.user_setup.request import NODES, Request
 from replication.suite.user_setup.setup_file import read_setup_file, split_sources
 from replication.util.portability import is_linux, shell_join, sigterm_interrupts
@@ -136,7 +137,8 @@ def execute_suite(
     with locked(folder), sigterm_interrupts():
         if options.resume:
             prepare_to_resume(folder, results)
-        execution = Execution(results, cases, folder)
+        execution = Execution(Schedule(results.suite, results.request, cases), results, folder)
+        execution.resume()
         if notice := _duration_notice(results, cases, execution.progress()):
             notify(notice)
         try:

@@ -7,10 +7,9 @@ import pytest
 from replication.batch.capacity import UTILISATION_MAX, Resources
 from replication.cli import suites
 from replication.plan.outline import fault_schedule
-from replication.suite import execute
 from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.report.charts import grid_columns, grid_rows
-from replication.suite.results import start_results
+from replication.suite.schedule import Schedule
 from replication.suite.user_setup.request import Request
 from tests.support import published
 from tests.support.harness.sentences import chosen_results, printed_sentences
@@ -96,11 +95,10 @@ def test_the_labels_and_notes_name_the_regions_that_ran():
 @pytest.mark.needs("linux")
 def test_two_slow_cores_measure_the_suite_in_twelve_rounds(monkeypatch, tmp_path):
     monkeypatch.setattr("replication.batch.capacity.core_speed", lambda: 1)
-    monkeypatch.setattr(execute, "machine_capacity", lambda: Resources(2 * UTILISATION_MAX, 4096))
     suite, request = shipped_suite("quick"), Request("", True, {})
     cases = plan_cases(suite, request)
-    execution = execute.Execution(start_results(suite, request, cases), cases, tmp_path)
-    assert [len(each.runs) for each in execution._expected_rounds] == [3] * 7 + [1] + [2] * 4
+    rounds = Schedule(suite, request, cases).rounds(Resources(2 * UTILISATION_MAX, 4096))
+    assert [len(each.runs) for each in rounds] == [3] * 7 + [1] + [2] * 4
 
 
 def test_the_table_is_published_without_a_run_of_the_comparison(monkeypatch):

@@ -15,6 +15,7 @@ from replication.suite.report.charts import plan_grid
 from replication.suite.report.compose import compose, compose_markdown, conclusion_paragraphs
 from replication.suite.report.impact_rows import table_rows
 from replication.suite.results import start_results
+from replication.suite.schedule import Schedule
 from replication.suite.user_setup.request import Request
 from tests.support.harness.small_suite import findings_only
 from tests.support.harness.suites import shipped_suite
@@ -106,7 +107,7 @@ def simulate(name, options, folder):
         for case in plan_cases(suite, request)
     ]
     results = start_results(suite, request, cases)
-    execution = Execution(results, cases, folder)
+    execution = Execution(Schedule(results.suite, results.request, cases), results, folder)
     with findings_only():
         execution.run(1, lambda progress: None)
     assert execution.errors == []

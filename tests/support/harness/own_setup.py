@@ -13,6 +13,7 @@ from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.report.charts import draw_charts
 from replication.suite.report.compose import conclusion_paragraphs
 from replication.suite.results import start_results
+from replication.suite.schedule import Schedule
 from tests.support.harness.small_suite import findings_only
 from tests.support.harness.suites import shipped_suite
 
@@ -42,7 +43,7 @@ def run_main_table(folder, name, text, only=None, *, controls=False, seed=1):
             cases[position] = replace(case, simulate=False)
         elif not controls:
             cases[position] = replace(case, control=None)
-    execution = Execution(results, cases, folder)
+    execution = Execution(Schedule(results.suite, results.request, cases), results, folder)
     with findings_only():
         execution.run(1, lambda progress: None)
     assert execution.errors == []

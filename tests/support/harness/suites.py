@@ -9,6 +9,7 @@ from replication.suite.execute import Execution
 from replication.suite.planner.cases import NEEDLESS
 from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.results import start_results
+from replication.suite.schedule import Schedule
 from replication.suite.user_setup.request import Request
 from tests.support.harness.small_suite import findings_only
 
@@ -53,7 +54,7 @@ def run_suite(suite, folder, overrides=(), seeds=(), measure_only=False, **syste
     ]
     results = start_results(suite, request, cases)
     folder.mkdir(parents=True, exist_ok=True)
-    execution = Execution(results, cases, folder)
+    execution = Execution(Schedule(results.suite, results.request, cases), results, folder)
     with findings_only():
         execution.run(1, lambda progress: None)
     assert execution.errors == []

@@ -55,6 +55,7 @@ MODULES: Final = {
     "replication.formats": "replication.checker.formats",
     "replication.gate": "replication.node.link_faults",
     "replication.history_files": "replication.history.files",
+    "replication.lab.fault_model": "replication.lab.crash_points",
     "replication.legs": "replication.history.delays",
     "replication.models": "replication.backends.models",
     "replication.operations": "replication.node.messages",
@@ -182,6 +183,10 @@ NAMES: Final = {
     "replication.checker.formats": {
         "FORMATS": "replication.checker.formats.export:FORMATS",
         "parse_history": "replication.checker.formats.loader:parse_history",
+    },
+    "replication.lab.crash_points": {
+        "OUTAGE_MS": "replication.lab.system_model:OUTAGE_MS",
+        "OUTAGE_TEXT": "replication.lab.system_model:OUTAGE_TEXT",
     },
     "replication.lab.scripted": {
         "RESTARTS": "replication.lab.scripted:RESTART_STEP",

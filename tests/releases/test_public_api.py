@@ -5,6 +5,7 @@ new parameter or dataclass field keyword-only, or, if the old meaning no longer 
 reason in ``tests/earlier/exceptions.toml`` and tell users in ``docs/upgrading.md``.
 """
 
+import re
 import sqlite3
 import tomllib
 from collections.abc import Iterator
@@ -19,7 +20,7 @@ from replication import compat
 from replication.report.storage.results_db import import_run
 from tests.support import api_snapshot as snapshot
 from tests.support import findings_sample
-from tests.support.paths import TESTS
+from tests.support.paths import ROOT, TESTS, files_in
 
 EARLIER = TESTS / "earlier"
 RELEASES = sorted(path.parent.name for path in EARLIER.glob("*/api.txt"))
@@ -157,6 +158,18 @@ def test_no_new_column_makes_a_join_ambiguous(release: str, current: Items) -> N
 
 def test_an_ambiguous_column_is_detected(current: Items) -> None:
     assert "availability, sides: ok" in new_ambiguities(load("9aa0de6"), current)
+
+
+def test_the_files_of_a_course_import_only_modules_of_a_snapshot() -> None:
+    """Students and lecturers keep copies of these files, so their imports must never move."""
+    released = {name.rpartition(".")[0] for release in RELEASES for _, name in load(release)}
+    imported = set()
+    for folder in ("course", "new_course"):
+        for path in files_in(ROOT / "replication/lab" / folder, ".py"):
+            text = path.read_text(encoding="utf-8")
+            imported.update(re.findall(r"^ *(?:from|import) (replication[\w.]*)", text, re.M))
+    assert "replication.lab.quorums" in imported
+    assert imported <= released
 
 
 def test_every_release_has_a_snapshot() -> None:

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from replication.backends.registry import load_addon
+from tests.support.packages import PACKAGES
 from tests.support.paths import FOLDERS, ROOT, files_in, project_files
 
 PURE = (
@@ -126,6 +127,20 @@ def relative_path(path: Path) -> str:
 def test_listed_packages_and_exemptions_exist() -> None:
     assert all(source_files(place) for place in PURE)
     assert [name for name in (*PURE, *SHELLS) if not (ROOT / name).exists()] == []
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("place", PURE)
+def test_pure_packages_use_no_clock_randomness_or_network(place: str) -> None:
+    for path in source_files(place):
+        if relative_path(path) in SHELLS:
+            continue
+        for module, names in imports_in(path):
+            top = module.split(".")[0]
+            # A seeded generator that is passed in is deterministic.
+            if top == "random" and names == ["Random"]:
+                continue
+            assert top not in IMPURE_MODULES, f"{relative_path(path)} imports {module}"
 
 
 @pytest.mark.parametrize(("family", "other"), [("leader", "leaderless"), ("leaderless", "leader")])
@@ -250,6 +265,33 @@ def test_the_entries_of_a_folder_form_no_cycle(place: str) -> None:
                 depth += 1
             uses.setdefault(own[:depth], set()).add(other[:depth])
     list(TopologicalSorter(uses).static_order())
+
+
+def listed_package(path: Path) -> str | None:
+    """Return the innermost folder of ``PACKAGES`` that contains a file."""
+    folders = (relative_path(folder) for folder in path.parents if folder.is_relative_to(ROOT))
+    return next((folder for folder in folders if folder in PACKAGES), None)
+
+
+def test_the_manual_lists_every_package() -> None:
+    patterns = ("leader*", "leader*/databases", "replication/*", "replication/addons/*")
+    found = {relative_path(p.parent) for each in patterns for p in ROOT.glob(f"{each}/__init__.py")}
+    assert found - {"replication/addons", "replication/v1"} == set(PACKAGES)
+
+
+@pytest.mark.long
+def test_a_package_imports_only_those_that_the_manual_lists_after_it() -> None:
+    order = [*PACKAGES]
+    wrong = set()
+    for path in source_files("replication", "leader", "leaderless"):
+        # The template is a user's file, which imports the public names.
+        if relative_path(path) == "replication/addons/engines/template.py":
+            continue
+        for target in filter(None, map(module_file, dependencies(path))):
+            user, used = listed_package(path), listed_package(target)
+            if user and used and order.index(used) < order.index(user):
+                wrong.add((user, used))
+    assert wrong == set()
 
 
 def test_each_report_package_imports_only_those_below_it() -> None:

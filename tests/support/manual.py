@@ -50,6 +50,7 @@ from replication.plan.metrics import METRICS, Metric, PreferredDirection, Unit, 
 from replication.protocol import Backend, Family
 from replication.report.storage import old_columns, results_db
 from tests.support.lab_pages import TEACHING, lab_pages, lab_rows
+from tests.support.packages import PACKAGES
 from tests.support.page_outputs import with_current_outputs
 from tests.support.pages import DOCS, table
 from tests.support.paths import ROOT
@@ -434,20 +435,12 @@ def format_rows() -> Iterator[str]:
 
 
 def package_rows() -> Iterator[str]:
-    """Yield the packages of each layer, each with the summary of its docstring."""
-    interfaces = ["replication/engines", "replication/testing"]
-    addons = [*ROOT.glob("replication/addons/*"), *ROOT.glob("leader*/databases")]
-    addons += [ROOT / name for name in interfaces]
-    checker = [ROOT / "replication/checker"]
-    others = [*addons, *checker, ROOT / "replication/addons"]
-    core = {ROOT / "leader", ROOT / "leaderless", *ROOT.glob("replication/*")} - {*others}
+    """Yield the packages in the order of their dependencies, with their docstrings' summaries."""
     rows = []
-    for layer, packages in (("core", core), ("checker", checker), ("add-on", addons)):
-        for package in sorted(packages):
-            if (init := package / "__init__.py").is_file():
-                summary = ast.get_docstring(ast.parse(init.read_text())).partition("\n\n")[0]
-                text = " ".join(summary.split()).replace("``", "`")
-                rows.append([layer, f"`{package.relative_to(ROOT)}/`", text])
+    for package, layer in PACKAGES.items():
+        source = (ROOT / package / "__init__.py").read_text(encoding="utf-8")
+        summary = ast.get_docstring(ast.parse(source)).partition("\n\n")[0]
+        rows.append([layer, f"`{package}/`", " ".join(summary.split()).replace("``", "`")])
     return table(("layer", "folder", "contents"), rows)
 
 

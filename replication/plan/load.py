@@ -183,8 +183,9 @@ PLAN_FILE = "plan.json"  # in the folder of a run
 _PACKAGE_FOLDER = Path(__file__).resolve().parents[1]
 # A wheel has the scenarios in the package, a checkout next to it.
 SCENARIO_FOLDERS = (_PACKAGE_FOLDER / "scenarios", _PACKAGE_FOLDER.parent / "scenarios")
-# Their subfolder for the scenarios of this release that the next one restructured.
-RESTRUCTURED_RELEASE = "0.5.0"
+# Each of these subfolders has the scenarios of a release whose experiment the next release changed.
+# The newest release comes first.
+EARLIER_RELEASES = ("0.8.0", "0.5.0")
 
 
 @dataclass(frozen=True, slots=True)
@@ -239,7 +240,7 @@ def find_scenario(name_or_path: str | Path) -> Path:
     path = Path(name_or_path)
     if path.is_file():
         return path
-    if path.parent.name == RESTRUCTURED_RELEASE and (earlier := _earlier_version(path.stem)):
+    if earlier := earlier_versions(path.stem).get(path.parent.name):
         return earlier
     shipped = _shipped_scenarios()
     name = _shipped_name(str(name_or_path))
@@ -275,7 +276,8 @@ def load_scenario(
     Raises ConfigError with every problem of the file. See ``read_scenario`` for the names that
     expectations may use.
 
-    If ``overrides`` fit only the earlier version of a built-in scenario, that is loaded instead.
+    If ``overrides`` do not fit a built-in scenario, the newest earlier version that they fit is
+    loaded instead, with a note.
     """
     name, variant = str(name_or_path), ""
     if not Path(name).is_file():
@@ -286,31 +288,38 @@ def load_scenario(
         scenario = _load_file(path, variant, overrides, families, known_checks, measure_problem)
         return replace(scenario, source=str(name_or_path))
 
-    earlier = _earlier_version(path.stem) if overrides and is_shipped(path) else None
-    if earlier is None or earlier == path:
+    versions = earlier_versions(path.stem) if overrides and is_shipped(path) else {}
+    if not versions or path.parent.name in versions:
         return load(path)
     try:
         scenario = load(path)
     except ConfigError:
-        with suppress(ConfigError):
-            reason = "because the settings do not fit today's version"
-            return _with_version_note(load(earlier), f"This is {_earlier_name(path)}, {reason}.")
+        for release, earlier in versions.items():
+            with suppress(ConfigError):
+                reason = "because the settings do not fit today's version"
+                return _with_version_note(
+                    load(earlier), f"This is {release}/{path.stem}, {reason}."
+                )
         raise
-    count, earlier_count = (len(read_toml(each).get("fault", ())) for each in (path, earlier))
-    if count != earlier_count and any(text.lstrip().startswith("fault[") for text in overrides):
-        change = f"{path.stem} had {earlier_count} faults in {RESTRUCTURED_RELEASE}, not {count}."
-        advice = f"If your settings are for that release, run {_earlier_name(path)}."
-        return _with_version_note(scenario, f"{change} {advice}")
+    if any(text.lstrip().startswith("fault[") for text in overrides):
+        count = len(read_toml(path).get("fault", ()))
+        for release, earlier in versions.items():
+            earlier_count = len(read_toml(earlier).get("fault", ()))
+            if earlier_count != count:
+                change = f"{path.stem} had {earlier_count} faults in {release}, not {count}."
+                advice = f"If your settings are for that release, run {release}/{path.stem}."
+                return _with_version_note(scenario, f"{change} {advice}")
     return scenario
 
 
-def _earlier_version(name: str) -> Path | None:
-    paths = (folder / RESTRUCTURED_RELEASE / f"{name}.toml" for folder in SCENARIO_FOLDERS)
-    return next((path for path in paths if path.is_file()), None)
-
-
-def _earlier_name(path: Path) -> str:
-    return f"{RESTRUCTURED_RELEASE}/{path.stem}"
+def earlier_versions(name: str) -> dict[str, Path]:
+    """Return the earlier files of the built-in scenario ``name`` by release, newest first."""
+    versions: dict[str, Path] = {}
+    for release in EARLIER_RELEASES:
+        for folder in SCENARIO_FOLDERS:
+            if (folder / release / f"{name}.toml").is_file():
+                versions.setdefault(release, folder / release / f"{name}.toml")
+    return versions
 
 
 def _with_version_note(scenario: Scenario, text: str) -> Scenario:
@@ -559,7 +568,7 @@ def read_plan(path: Path) -> Plan:
 def is_shipped(path: Path) -> bool:
     """Return whether ``path`` is one of this package's scenario or suite files."""
     folder = path.resolve().parent
-    return (folder.parent if folder.name == RESTRUCTURED_RELEASE else folder) in SCENARIO_FOLDERS
+    return (folder.parent if folder.name in EARLIER_RELEASES else folder) in SCENARIO_FOLDERS
 
 
 def _shipped_scenarios() -> dict[str, Path]:

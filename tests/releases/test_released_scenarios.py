@@ -7,7 +7,7 @@ import pytest
 from replication import api
 from replication.errors import ConfigError
 from replication.plan.files import read_toml
-from replication.plan.load import RESTRUCTURED_RELEASE, find_scenario, find_suite, load_scenario
+from replication.plan.load import find_scenario, find_suite, load_scenario
 from replication.suite.definition.load import load_suite
 from replication.suite.planner.section_filter import select_sections
 from replication.suite.planner.suite_plan import plan_cases
@@ -29,7 +29,7 @@ APPENDED_FAULTS = {"write-timeout-appears": ['["delay", "n1"]']}
 def released(key: str) -> list[tuple[str, dict]]:
     """Return the name that runs each released scenario or suite today, with its interface."""
     return [
-        (f"{RESTRUCTURED_RELEASE}/{name}" if (commit, name) in RESTRUCTURED else name, described)
+        (f"0.5.0/{name}" if (commit, name) in RESTRUCTURED else name, described)
         for commit, files in RELEASES.items()
         for name, described in files.items()
         if key in described
@@ -95,7 +95,7 @@ def test_settings_that_fit_neither_version_get_todays_error():
 @pytest.mark.long
 @pytest.mark.parametrize("name", ["majority-lost:safe", "outage-beyond-window:anti-entropy"])
 def test_an_earlier_version_meets_its_expectations(name, tmp_path):
-    assert api.simulate(f"{RESTRUCTURED_RELEASE}/{name}", runs=tmp_path).verdict == "valid"
+    assert api.simulate(f"0.5.0/{name}", runs=tmp_path).verdict == "valid"
 
 
 def planned(name: str, override: str, sections=()):

@@ -15,7 +15,7 @@ import msgspec
 from replication.backends.registry import add_side_to_program_name, load_backend
 from replication.errors import ConfigError, UnknownName
 from replication.plan.files import parse_toml, read_toml
-from replication.plan.plan import EARLY_HEALING_LAB_FORMAT, Plan
+from replication.plan.plan import EARLY_HEALING_LAB_FORMAT, SLOW_RECOVERY_LAB_FORMAT, Plan
 from replication.plan.problems import (
     Problems,
     did_you_mean,
@@ -535,7 +535,7 @@ def _apply_variant(tables: dict[str, Any], name: str, source: str) -> dict[str, 
 class _StoredPlan(msgspec.Struct):
     """The fields of plan.json that are needed to rebuild a plan."""
 
-    format: Literal[1, 2, 3, 4]
+    format: Literal[1, 2, 3, 4, 5]
     name: str
     seed: Annotated[int, msgspec.Meta(ge=0)]
     scenario: dict[str, Any]
@@ -562,6 +562,8 @@ def read_plan(path: Path) -> Plan:
     plan = replace(scenario.plan, seed=record.seed)
     if record.format <= 3 and plan.lab_format is None:
         return replace(plan, lab_format=EARLY_HEALING_LAB_FORMAT)
+    if record.format == 4 and plan.lab_format is None:
+        return replace(plan, lab_format=SLOW_RECOVERY_LAB_FORMAT)
     return plan
 
 

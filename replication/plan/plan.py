@@ -39,7 +39,9 @@ from replication.wording.phrases import pluralize
 
 # In format 1, every scenario was stretched as with ``run.stretch``. Up to format 2, simulated
 # restarts were slow. Up to format 3, faults behaved as with ``EARLY_HEALING_LAB_FORMAT``.
-FORMAT = 4
+# In format 4, clients and nodes behaved as with ``SLOW_RECOVERY_LAB_FORMAT``.
+FORMAT = 5
+SLOW_RECOVERY_LAB_FORMAT = 11  # the last format of ``lab.lock`` whose clients recovered late
 EARLY_HEALING_LAB_FORMAT = 10  # the last format of ``lab.lock`` whose faults ended with the load
 FAST_RESTART_LAB_FORMAT = 9  # the first format of ``lab.lock`` whose release restarted quickly
 ASSUMED_COSTS = Note(
@@ -248,7 +250,7 @@ class Plan:
 
         It is the same on both sides, except in the runs of earlier releases.
         """
-        if self.lab_format is None:
+        if self.lab_format is None or self.lab_format > EARLY_HEALING_LAB_FORMAT:
             return self.room
         if self.lab_format < FAST_RESTART_LAB_FORMAT or self.model(family):
             return self.with_slow_restart_by_default().room

@@ -105,7 +105,7 @@ def test_a_fault_with_an_earlier_end_keeps_its_duration(trigger):
     assert fault.healing_ns - fault.injected_ns == 499_000_000
 
 
-@pytest.mark.parametrize(("number", "heals_with_the_load"), [(3, True), (4, False)])
+@pytest.mark.parametrize(("number", "heals_with_the_load"), [(3, True), (4, False), (5, False)])
 def test_a_stored_plan_is_replayed_by_the_rule_of_its_format(number, heals_with_the_load):
     plan = read_plan(TESTS / f"earlier/plan-{number}.json")
     history = run(replace(plan, faults=make_plan(MAJORITY_KILLED, 1).faults))

@@ -12,7 +12,7 @@ from replication.history import History, NodeEvent, Operation, Outcome, Phase
 from replication.lab.definition.catalogue import FORMAT, Part
 from replication.lab.definition.check_files import reporting_errors
 from replication.lab.legacy.convergence import with_earlier_convergence
-from replication.lab.legacy.coverage import is_proven_failure
+from replication.lab.legacy.coverage import FIRST_FULLY_REPRODUCED_FORMAT, is_proven_failure
 from replication.lab.legacy.metrics import (
     LAST_FORMAT_BEFORE_VERSION_6,
     LAST_FORMAT_BEFORE_VERSION_7,
@@ -139,7 +139,7 @@ def diagnose_history(
     if not plan.faults and worst.failed_check not in HINTS:
         worst = _with_resignation(worst, history.events)
     expected = {expectation.place: expectation for expectation in plan.expectations}
-    is_uncertain = release != FORMAT and not any(
+    is_uncertain = release < FIRST_FULLY_REPRODUCED_FORMAT and not any(
         is_proven_failure(expected[result.place], findings.sides[side], history)
         for result in missed
     )

@@ -25,10 +25,10 @@ ANSWERS = "answers.toml"
 SHEET = "README.md"
 STARTER = "starter.py"
 LOCK_COPY_KEY = "whose"  # copy of the lock inside the answers file, which may be submitted alone
-# Format 1 asks for predictions. Runs of formats 1 to 10 gave other numbers (``legacy``).
+# Format 1 asks for predictions. Runs of formats 1 to 11 gave other numbers (``legacy``).
 # A change to a history or to ``METRIC_DEFINITIONS`` needs a new format, so that a lock tells which
 # numbers its student saw.
-FORMAT = 11
+FORMAT = 12
 FIRST_COURSE_FORMAT = 5  # before it, there were only the built-in labs
 # A course that says that it was set in this format or later lets no lock select a rule or a seed.
 FIRST_STRICT_FORMAT = 11
@@ -252,7 +252,12 @@ class Task(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return self if course is None else msgspec.structs.replace(self, course=course)
 
     def within_rules_of(self, lab: Lab) -> "Task":
-        """Return this task with no earlier format than ``lab`` can have been started with."""
+        """Return this task with no earlier format than ``lab`` can have been started with.
+
+        In a strict course every task has the course's format, so that no edit of a lock matters.
+        """
+        if lab.is_strict:
+            return msgspec.structs.replace(self, format=lab.set_in_format)
         is_own = not any(
             folder.parent == BUILT_IN and folder.name != SHARED for folder in lab.folders
         )

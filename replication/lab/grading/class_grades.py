@@ -192,7 +192,7 @@ def grade(
 
 
 def _describe_earlier_rules(lab: Lab, task: Task) -> str:
-    if ANSWERS not in lab.files or task.format == FORMAT:
+    if ANSWERS not in lab.files or task.format == FORMAT or lab.is_strict:
         return ""
     if task.accepts_predictions:
         return "started with an earlier version, so predictions are accepted as answers"
@@ -347,7 +347,7 @@ def grade_one(folder: Path, lab: Lab, task: Task, key: str) -> Grade:
 
 def _lower_current_points(folder: Path, lab: Lab, task: Task, key: str, points: int) -> int | None:
     """Return the points by today's rules, if earlier rules may apply and give more."""
-    if task.format == FORMAT and not other_handout_formats(lab, task):
+    if lab.is_strict or (task.format == FORMAT and not other_handout_formats(lab, task)):
         return None
     current = msgspec.structs.replace(task, format=FORMAT, course_folder=False)
     total, _ = total_points(check_lab(lab, current, folder, key=key))

@@ -1,7 +1,8 @@
 """Says which results of earlier releases this package reproduces exactly.
 
-Those are the runs of the built-in labs. If a submission of an earlier release fails on any other
-result, the fault may be ours, so it is not graded.
+From ``FIRST_FULLY_REPRODUCED_FORMAT`` on, those are all runs. Before it, they are the runs of the
+built-in labs. If a submission fails on any other result, the fault may be ours, so it is not
+graded.
 """
 
 from replication.analysis.checks.proven_losses import writes_newer_than_final_state
@@ -12,6 +13,8 @@ from replication.lab.definition.catalogue import Lab, Part, Question
 from replication.lab.definition.courses import all_labs
 from replication.plan.load import split_variant
 from replication.plan.model import Expectation
+
+FIRST_FULLY_REPRODUCED_FORMAT = 11  # of ``lab.lock``
 
 
 def is_reproduced_part(part: Part, lab: Lab) -> bool:

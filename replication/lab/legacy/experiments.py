@@ -4,7 +4,7 @@ from pathlib import Path
 
 import msgspec
 
-from replication.lab.definition.catalogue import FORMAT, Lab, Question, Task
+from replication.lab.definition.catalogue import Lab, Question, Task
 from replication.lab.definition.courses import BUILT_IN
 from replication.plan.load import split_variant
 
@@ -12,6 +12,7 @@ _TABLE = BUILT_IN / "06-table/table.toml"
 _CHOOSE = BUILT_IN / "10-choose"
 # Labs 6 and 10 both changed after each of these lock formats.
 LAST_FORMATS_OF_HANDOUTS = (9, 10)
+FIRST_FORMAT_OF_TODAYS_HANDOUTS = LAST_FORMATS_OF_HANDOUTS[-1] + 1
 
 
 def other_handout_formats(lab: Lab, task: Task) -> list[int]:
@@ -24,8 +25,8 @@ def other_handout_formats(lab: Lab, task: Task) -> list[int]:
     if task.course_folder and (_TABLE.parent in lab.folders or _CHOOSE in lab.folders):
         earlier = LAST_FORMATS_OF_HANDOUTS
         formats += [each for each in earlier if lab.set_in_format <= each < task.format]
-    if _CHOOSE in lab.folders and task.format < FORMAT:
-        formats.append(FORMAT)
+    if _CHOOSE in lab.folders and task.format < FIRST_FORMAT_OF_TODAYS_HANDOUTS:
+        formats.append(FIRST_FORMAT_OF_TODAYS_HANDOUTS)
     return formats
 
 

@@ -22,6 +22,7 @@ _RELEASES = {
     8: Release("0.6.0", "d32b3604"),
     9: Release("0.7.0", "a057e501"),
     10: Release("0.8.0", "6a8e9a7d"),
+    11: Release("0.9.0", "b2d810d8"),
 }
 
 

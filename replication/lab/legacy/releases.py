@@ -8,9 +8,9 @@ import msgspec
 
 from replication.lab.definition.catalogue import Lab, Task
 from replication.plan.model import PlannedClient
-from replication.plan.plan import EARLY_HEALING_LAB_FORMAT, Plan
+from replication.plan.plan import EARLY_HEALING_LAB_FORMAT, SLOW_RECOVERY_LAB_FORMAT, Plan
 
-# A release is identified by the format of its ``lab.lock``. The runs of these eight are reproduced.
+# A release is identified by the format of its ``lab.lock``. The runs of these nine are reproduced.
 UNFITTED_RELEASE = 3
 FITTED_RELEASE = 4
 UNBOUNDED_TURNS_RELEASE = 5  # it has today's links, and today's routing in Dynamo nodes
@@ -19,6 +19,7 @@ STAGGERED_CRASHES_RELEASE = 7  # it differs from the next only in the scenario `
 INFERRED_LOSSES_RELEASE = 8  # it has slow restarts, and version 6 of the metric definitions
 UNSEEN_CRASHES_RELEASE = 9  # Dynamo ignores closed connections; version 7 of the metrics
 EARLY_HEALING_RELEASE = EARLY_HEALING_LAB_FORMAT  # faults end with the load, and ignore each other
+SLOW_RECOVERY_RELEASE = SLOW_RECOVERY_LAB_FORMAT  # clients recover late from a long fault
 
 EARLIER_SLOW_REQUEST = "50ms"  # up to ``INFERRED_LOSSES_RELEASE``, also between regions
 # Stating this cost selects all of ``replication.plan.hardware.UNFITTED_PROCESSOR``.
@@ -44,7 +45,7 @@ def earlier_releases(lock_format: int, scenario: str = "") -> list[int]:
 
     A release that ran ``scenario`` like the next one is left out.
     """
-    releases = [*range(max(lock_format, UNFITTED_RELEASE), EARLY_HEALING_RELEASE + 1)]
+    releases = [*range(max(lock_format, UNFITTED_RELEASE), SLOW_RECOVERY_RELEASE + 1)]
     if STAGGERED_CRASHES_RELEASE in releases and not _is_majority_lost(scenario):
         releases.remove(STAGGERED_CRASHES_RELEASE)
     return releases
@@ -109,7 +110,7 @@ def workload_overrides_of_release(tables: Mapping[str, Any], release: int) -> li
 
 def as_in_release(plan: Plan, release: int) -> Plan:
     """Return ``plan`` with the clients, the links and the nodes of ``release``."""
-    if release > EARLY_HEALING_RELEASE:
+    if release > SLOW_RECOVERY_RELEASE:
         return plan
     if release == EARLY_HEALING_RELEASE:
         plan = replace(plan, clients=_clients_within_their_zones(plan))

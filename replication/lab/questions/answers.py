@@ -20,8 +20,12 @@ from replication.analysis.metrics.lookup import (
 from replication.errors import ConfigError
 from replication.history import History
 from replication.lab.definition.catalogue import FORMAT, Lab, Question
-from replication.lab.legacy.coverage import is_reproduced_question
-from replication.lab.legacy.experiments import LAST_FORMATS_OF_HANDOUTS, question_as_released
+from replication.lab.legacy.coverage import FIRST_FULLY_REPRODUCED_FORMAT, is_reproduced_question
+from replication.lab.legacy.experiments import (
+    FIRST_FORMAT_OF_TODAYS_HANDOUTS,
+    LAST_FORMATS_OF_HANDOUTS,
+    question_as_released,
+)
 from replication.lab.legacy.metrics import (
     LAST_FORMAT_WITH_TOLERANCE,
     metric_range_in_earlier_release,
@@ -108,7 +112,8 @@ def _check_against_handouts(
 
     A site hands out its current file for earlier work too.
     """
-    later = [each for each in (*LAST_FORMATS_OF_HANDOUTS, FORMAT) if each >= lock_format]
+    handouts = (*LAST_FORMATS_OF_HANDOUTS, FIRST_FORMAT_OF_TODAYS_HANDOUTS)
+    later = [each for each in handouts if each >= lock_format]
     problems = []
     for handout in (lock_format, *later[1:]):
         released = question_as_released(question, handout) or question
@@ -141,7 +146,7 @@ def is_certainly_wrong(
     question: Question, answers: Mapping[str, Any], lab: Lab, lock_format: int
 ) -> bool:
     """Return whether the student's release too would refuse an answer that ``check_answer`` did."""
-    if lock_format == FORMAT or _is_blank(answers.get(question.name)):
+    if lock_format >= FIRST_FULLY_REPRODUCED_FORMAT or _is_blank(answers.get(question.name)):
         return True
     return is_reproduced_question(question, lab)
 

@@ -17,7 +17,7 @@ from replication.cli import ExitCode
 from replication.history.files import read_history
 from replication.lab.checking.diagnosis import diagnose_history
 from replication.lab.checking.graded_parts import check_lab
-from replication.lab.definition.catalogue import FORMAT, Question, Task
+from replication.lab.definition.catalogue import FIRST_STRICT_FORMAT, FORMAT, Question, Task
 from replication.lab.definition.courses import read_course
 from replication.lab.legacy.coverage import is_reproduced_part, is_reproduced_question
 from replication.lab.legacy.regrading import release_of
@@ -71,7 +71,7 @@ def edit(path: Path, old: str, new: str) -> None:
 
 def test_lock_format_tells_the_metric_definitions():
     """New definitions need a new lock format, and their predecessors in ``lab/legacy``."""
-    assert (FORMAT, METRIC_DEFINITIONS) == (11, 9)
+    assert (FORMAT, METRIC_DEFINITIONS) == (12, 9)
 
 
 @pytest.mark.parametrize("lab", LABS, ids=lambda lab: lab.name)
@@ -240,6 +240,23 @@ def test_no_lock_selects_earlier_rules_than_those_of_its_course(course, line):
     assert (exit_code, row["points"]) == (0, "0")
 
 
+@pytest.mark.parametrize("set_in_format", range(FIRST_STRICT_FORMAT, FORMAT + 1))
+def test_every_lock_in_a_strict_course_has_the_rules_of_the_course(course, set_in_format):
+    edit(course / "course.toml", "format = 1", f"format = 2\nlock_format = {set_in_format}")
+    for lab in read_course(course).labs:
+        tasks = (Task(lab.name, "ada", format=number) for number in range(1, FORMAT + 1))
+        assert {task.within_rules_of(lab).format for task in tasks} == {set_in_format}
+
+
+@pytest.mark.long
+def test_a_wrong_answer_in_a_course_of_format_11_is_graded_as_wrong(course):
+    copy_with_code(MEASURED["0.5.0"], course.with_name("class") / "student")
+    edit(course / "course.toml", "format = 1", "format = 2\nlock_format = 11")
+    exit_code, row = grade(course)
+    assert (exit_code, row["points"]) == (0, "0")
+    assert "earlier" not in row["note"]
+
+
 @pytest.mark.long
 def test_a_lecturers_own_lab_never_accepts_predictions(tmp_path):
     course = copy_with_code(TICKETS / "course", tmp_path / "course")
@@ -265,5 +282,7 @@ def test_the_printed_command_grades_a_hand_in_with_its_own_release(course, tmp_p
 
 
 def test_every_earlier_lock_format_has_a_release_with_samples():
-    for lock_format in range(1, FORMAT):
+    """The samples of the latest release are stored with the next one."""
+    assert release_of(FORMAT - 1).version == "0.9.0"
+    for lock_format in range(1, FORMAT - 1):
         assert (EARLIER / release_of(lock_format).commit).is_dir()

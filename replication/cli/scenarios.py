@@ -323,14 +323,14 @@ def _check_real_systems(plans: Sequence[Plan]) -> None:
 
 
 def _validate_suite(name: str, path: Path, overrides: tuple[str, ...]) -> None:
-    from replication.suite.definition.load import load_suite
+    from replication.suite.definition.load import load_suite_with_notes
     from replication.suite.planner.cases import NEEDLESS
     from replication.suite.planner.setup_variants import fit_suite
     from replication.suite.planner.suite_plan import plan_cases
     from replication.suite.report.notes import planned_notes
     from replication.suite.user_setup.request import Request
 
-    suite = load_suite(path)
+    suite, notes = load_suite_with_notes(path)
     request = Request("", False, {}, overrides)
     suite = fit_suite(suite, request)
     cases = plan_cases(suite, request, f"{path.name}: ")
@@ -338,7 +338,7 @@ def _validate_suite(name: str, path: Path, overrides: tuple[str, ...]) -> None:
     for case in cases:
         if case.scenario is None and case.unavailable not in NEEDLESS:
             click.echo(f"{name}: warning: {case.id} is skipped: {case.unavailable}")
-    _print_notes(name, planned_notes(request, cases))
+    _print_notes(name, [*notes, *planned_notes(request, cases)])
 
 
 @click.command("settings")

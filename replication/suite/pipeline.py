@@ -15,7 +15,11 @@ from replication.plan.load import find_suite
 from replication.plan.resolution.stretch import stretch_notice
 from replication.protocol import Family
 from replication.report.storage import run_directory
-from replication.suite.definition.load import DEFAULT_SUITE, load_suite, suite_of_scenarios
+from replication.suite.definition.load import (
+    DEFAULT_SUITE,
+    load_suite_with_notes,
+    suite_of_scenarios,
+)
 from replication.suite.definition.schema import Suite
 from replication.suite.execute import Execution, SuiteProgress
 from replication.suite.folder import locked, prepare_to_resume, space_for_report, write_reports
@@ -89,7 +93,10 @@ def start_suite(
     if runs is None:
         raise ConfigError(["a suite needs a folder for its runs, but runs is None"])
     path = find_suite(names[0]) if len(names) == 1 else None
-    suite = load_suite(path) if path else suite_of_scenarios(names, options.control)
+    if path:
+        suite, notes = load_suite_with_notes(path)
+    else:
+        suite, notes = suite_of_scenarios(names, options.control), []
     suite = fit_suite(suite, request)
     find_sections(suite, options.sections)  # planning takes seconds
     cases = plan_cases(suite, request, f"{path.name}: " if path else "")
@@ -103,7 +110,9 @@ def start_suite(
     folder = run_directory.create(
         runs, path.stem if path else "scenarios", first_seed, time.time_ns()
     )
-    return folder, start_results(suite, request, cases), cases
+    results = start_results(suite, request, cases)
+    results.notes += notes
+    return folder, results, cases
 
 
 def require_chosen_systems(suite: Suite, request: Request, cases: Sequence[Case]) -> None:

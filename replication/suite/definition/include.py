@@ -2,41 +2,120 @@
 
 import re
 from collections.abc import Container, Mapping, Sequence
+from dataclasses import dataclass
 from itertools import count
 from pathlib import Path
 from typing import Any, TypeVar
 
+from replication.batch.runs import load_scenario
+from replication.errors import ConfigError
 from replication.plan.files import read_toml
 from replication.suite.definition.schema import ChartTable, ExperimentTable, Suite, VariantTable
+from replication.wording.notes import Note, Priority
 
 _Table = TypeVar("_Table", ExperimentTable, VariantTable)
 _MERGED_NAMES = Path(__file__).with_name("merged_names.toml")
 
 
-def without_name_conflicts(built_in: Suite, name: str, suite: Suite) -> Suite:
-    """Return the built-in suite ``name``, with other names for what ``suite`` defines itself.
+@dataclass(frozen=True, slots=True)
+class NameConflicts:
+    """The ids that a suite and the built-in suite that it includes both define completely.
 
-    An experiment that has its scenario, or a variant that has its side, is complete. It may be
-    older than the built-in one of that name, so both run. Only the names of 0.7.0 always merge.
+    An experiment is complete if it has its scenario, and a variant if it has its side. The user's
+    may be older than the built-in one, so by default both run.
     """
-    always_merged: Mapping[str, Sequence[str]] = read_toml(_MERGED_NAMES).get(name, {})
+
+    ids: Sequence[str] = ()
+    merged_before: Sequence[str] = ()  # those that 0.8.0 merged
+    adjusting: Sequence[str] = ()  # those of the latter that look like changes to the built-in one
+
+    def without(self, merged: Container[str]) -> list[str]:
+        return [each for each in self.ids if each not in merged]
+
+
+def find_name_conflicts(built_in: Suite, name: str, suite: Suite) -> NameConflicts:
+    """Return the conflicts between ``suite`` and the built-in suite ``name``."""
+    listed = read_toml(_MERGED_NAMES)
+    always, by_content = (listed[key].get(name, {}) for key in ("always", "by_content"))
+    own = {experiment.name: experiment for experiment in suite.experiment}
+    ids, merged_before, adjusting = [], [], []
+    for experiment in built_in.experiment:
+        theirs, key = own.get(experiment.name), experiment.name
+        if theirs is None:
+            continue
+        if key not in always and _has_scenario(theirs):
+            ids.append(key)
+            if key in by_content:
+                merged_before.append(key)
+                if not theirs.variant and _fits_own_scenario(_merge(experiment, theirs)):
+                    adjusting.append(key)
+            continue
+        sides = {each.name: each.side for each in theirs.variant if "side" in each.model_fields_set}
+        for variant in experiment.variants:
+            if variant.name in sides and variant.name not in always.get(key, ()):
+                ids.append(f"{key}.{variant.name}")
+                if variant.name in by_content.get(key, ()):
+                    merged_before.append(ids[-1])
+                    if sides[variant.name] == variant.side:
+                        adjusting.append(ids[-1])
+    return NameConflicts(ids, merged_before, adjusting)
+
+
+def _fits_own_scenario(merged: ExperimentTable) -> bool:
+    """Return whether the settings of a merged experiment apply to the user's scenario."""
+    for variant in merged.variants:
+        # The planner fills in a region, and skips a variant that requires another system.
+        own = [] if variant.has_region or variant.requires else variant.set
+        try:
+            load_scenario(variant.scenario or merged.scenario, [*merged.set, *own], [variant.side])
+        except ConfigError:
+            return False
+    return True
+
+
+def keep_apart(built_in: Suite, suite: Suite, ids: Container[str]) -> tuple[Suite, dict[str, str]]:
+    """Return ``built_in`` with names for ``ids`` that ``suite`` does not use, and the new ids."""
     own = {experiment.name: experiment for experiment in suite.experiment}
     taken = {*own, *(experiment.name for experiment in built_in.experiment)}
     experiments, new_ids = [], {}
     for experiment in built_in.experiment:
-        old, theirs = experiment.name, own.get(experiment.name)
-        if theirs and old not in always_merged and _has_scenario(theirs):
+        old = experiment.name
+        if old in ids:
             new_ids[old] = _unused_name(old, taken)
             experiment = experiment.model_copy(update={"name": new_ids[old]})
-        elif theirs:
-            names = _new_variant_names(experiment, theirs, always_merged.get(old, ()))
+        elif old in own:
+            used = {variant.name for variant in (*experiment.variants, *own[old].variant)}
+            names = {
+                variant.name: _unused_name(variant.name, used)
+                for variant in experiment.variants
+                if f"{old}.{variant.name}" in ids
+            }
             new_ids |= {f"{old}.{before}": f"{old}.{after}" for before, after in names.items()}
             experiment = _rename_variants(experiment, names)
         experiments.append(experiment)
     figure = built_in.figure
     if figure and new_ids:
         figure = ChartTable.model_validate(_rename_ids(figure.model_dump(), new_ids))
-    return built_in.model_copy(update={"experiment": experiments, "figure": figure})
+    return built_in.model_copy(update={"experiment": experiments, "figure": figure}), new_ids
+
+
+def describe_reading(ids: Sequence[str], new_ids: Mapping[str, str]) -> list[Note]:
+    """Return a note for each conflict. ``new_ids`` has the conflicts that were kept apart."""
+    notes = []
+    for each in ids:
+        noun = "variant" if "." in each else "experiment"
+        if each in new_ids:
+            text = (
+                f'Your {noun} "{each}" inherits nothing from the built-in one of that name, '
+                f'which runs as "{new_ids[each]}".'
+            )
+        else:
+            text = (
+                f'Your {noun} "{each}" changes the built-in one of that name, and inherits the '
+                "keys that it does not give. To run both, give yours another name."
+            )
+        notes.append(Note("name-conflict", text, Priority.EXPLANATION))
+    return notes
 
 
 def _has_scenario(experiment: ExperimentTable) -> bool:
@@ -46,18 +125,6 @@ def _has_scenario(experiment: ExperimentTable) -> bool:
 def _unused_name(name: str, taken: Container[str]) -> str:
     candidates = (f"{'built-in-' * repeats}{name}" for repeats in count(1))
     return next(candidate for candidate in candidates if candidate not in taken)
-
-
-def _new_variant_names(
-    built_in: ExperimentTable, own: ExperimentTable, always_merged: Container[str]
-) -> dict[str, str]:
-    complete = {variant.name for variant in own.variant if "side" in variant.model_fields_set}
-    taken = {variant.name for variant in (*built_in.variants, *own.variant)}
-    names = {}
-    for variant in built_in.variants:
-        if variant.name in complete and variant.name not in always_merged:
-            names[variant.name] = _unused_name(variant.name, taken)
-    return names
 
 
 def _rename_variants(experiment: ExperimentTable, names: Mapping[str, str]) -> ExperimentTable:

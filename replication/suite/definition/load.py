@@ -16,7 +16,13 @@ from replication.plan.resolution.backend_settings import setting_names
 from replication.plan.scenario import Scenario
 from replication.plan.schema.parsing import read_table
 from replication.plan.schema.reference import scenario_keys
-from replication.suite.definition.include import merge_suites, without_name_conflicts
+from replication.suite.definition.include import (
+    NameConflicts,
+    describe_reading,
+    find_name_conflicts,
+    keep_apart,
+    merge_suites,
+)
 from replication.suite.definition.report_problems import check_report
 from replication.suite.definition.schema import (
     OWN_SETUP,
@@ -28,6 +34,7 @@ from replication.suite.definition.schema import (
     VariantTable,
 )
 from replication.suite.definition.setup_facts import setup_problem
+from replication.wording.notes import Note
 
 DEFAULT_SUITE = "comparison"
 VARIANTS_MAX = 150  # in all experiments of a suite together
@@ -38,20 +45,37 @@ def load_suite(path: Path) -> Suite:
 
     A scenario file is looked up next to the suite file first.
     """
+    return load_suite_with_notes(path)[0]
+
+
+def load_suite_with_notes(path: Path) -> tuple[Suite, list[Note]]:
+    """Return ``load_suite``, and notes on how names that a built-in suite has too were read."""
     own = _read_suite(path)
     if not own.include:
-        return _checked(own, own, path)
+        return _checked(own, own, path), []
     included_path = _find_includable(own.include, path)
-    separate = included = _load_included(included_path)
+    included, conflicts = _load_included(included_path), NameConflicts()
     if is_shipped(included_path):
-        separate = without_name_conflicts(included, included_path.stem, own)
+        conflicts = find_name_conflicts(included, included_path.stem, own)
+
+    def read(merged: Sequence[str]) -> tuple[Suite, list[Note]]:
+        renamed, new_ids = keep_apart(included, own, conflicts.without(merged))
+        suite = _checked(own, merge_suites(renamed, own), path)
+        return suite, describe_reading(conflicts.ids, new_ids)
+
     try:
-        return _checked(own, merge_suites(separate, own), path)
+        separate = read(())
     except ConfigError:
         # A file that needs the variants of a built-in experiment adjusts that experiment.
-        with suppress(ConfigError):
-            return _checked(own, merge_suites(included, own), path)
+        for merged in filter(None, (conflicts.merged_before, conflicts.ids)):
+            with suppress(ConfigError):
+                return read(merged)
         raise
+    if conflicts.adjusting:
+        # This fails if the file refers to a name such as "built-in-isolation".
+        with suppress(ConfigError):
+            return read(conflicts.adjusting)
+    return separate
 
 
 def _checked(own: Suite, suite: Suite, path: Path) -> Suite:

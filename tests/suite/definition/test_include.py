@@ -3,7 +3,7 @@
 import pytest
 
 from replication.errors import ConfigError
-from replication.suite.definition.load import load_suite
+from replication.suite.definition.load import load_suite, load_suite_with_notes
 from replication.suite.planner.resume_inputs import changed_inputs, digest_inputs
 from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.user_setup.request import Request
@@ -107,42 +107,72 @@ def load_extension(suite_file, include, text):
     return suite, {experiment.name: experiment for experiment in suite.experiment}
 
 
+OWN_VARIANTS = 'variant = [{ name = "raft", side = "leader" }]'
+
+
+def notes_of(suite_file):
+    return [note.text for note in load_suite_with_notes(suite_file)[1]]
+
+
 @pytest.mark.parametrize(
-    ("include", "name"),
+    ("include", "name", "keys"),
     [
-        ("failover", "isolation"),
-        ("failover", "region"),
-        ("failover", "region-loss"),
-        ("conflicts", "yours"),
+        ("failover", "isolation", f'scenario = "crash.toml"\n{OWN_VARIANTS}'),
+        (
+            "failover",
+            "isolation",
+            'scenario = "steady"',
+        ),  # it has no fault for the built-in settings
+        ("failover", "region", f'scenario = "crash.toml"\n{OWN_VARIANTS}'),
+        ("failover", "region-loss", 'scenario = "crash.toml"'),
+        ("conflicts", "yours", f'scenario = "crash.toml"\n{OWN_VARIANTS}'),
     ],
 )
-def test_a_newer_built_in_experiment_runs_next_to_the_users_of_that_name(suite_file, include, name):
-    text = f'name = "{name}"\nscenario = "crash.toml"'
-    suite, experiments = load_extension(suite_file, include, text)
+def test_a_newer_built_in_experiment_runs_next_to_the_users(suite_file, include, name, keys):
+    suite, experiments = load_extension(suite_file, include, f'name = "{name}"\n{keys}')
     own = experiments[name]
-    assert (own.set, own.variant, own.control, own.adapt) == ([], [], False, [])
+    assert (own.set, own.control, own.adapt) == ([], False, [])
+    assert {variant.name for variant in own.variant} <= {"raft"}
     assert experiments[f"built-in-{name}"].control
     assert name not in suite.summary.selectors
     assert (f"built-in-{name}" in suite.summary.selectors) == (include == "failover")
+    [note] = notes_of(suite_file)
+    assert f'"built-in-{name}"' in note
 
 
-def test_a_newer_built_in_variant_runs_next_to_the_users_of_that_name(suite_file):
-    text = 'name = "crash"\nvariant = [{ name = "leaderless-follower", side = "leaderless" }]'
+def test_a_suite_that_refers_to_the_renamed_experiment_keeps_it(suite_file):
+    text = 'name = "isolation"\nscenario = "crash.toml"\n'
+    text += '[figure]\nmetric = "write-p50"\nof = ["built-in-isolation"]'
+    _, experiments = load_extension(suite_file, "failover", text)
+    assert (experiments["isolation"].set, experiments["built-in-isolation"].control) == ([], True)
+
+
+def test_a_newer_built_in_variant_runs_next_to_the_users_of_the_other_side(suite_file):
+    text = 'name = "crash"\nvariant = [{ name = "leaderless-follower", side = "leader" }]'
     suite, _ = load_extension(suite_file, "failover", text)
     assert suite.variant("crash.leaderless-follower").set == []
     assert suite.variant("crash.built-in-leaderless-follower").same_node_as == "follower"
     assert "crash.leaderless-follower" not in suite.summary.selectors
 
 
+def test_a_variant_that_repeats_its_side_adjusts_the_built_in_one(suite_file):
+    text = 'name = "slow"\nvariant = [{ name = "leaderless-follower", side = "leaderless" }]'
+    suite, experiments = load_extension(suite_file, "failover", text)
+    assert suite.variant("slow.leaderless-follower").same_node_as == "follower"
+    assert len(experiments["slow"].variants) == 4
+
+
 @pytest.mark.parametrize(
-    ("name", "keys"),
+    ("name", "keys", "note_count"),
     [
-        ("pause", 'scenario = "crash.toml"'),
-        ("isolation", "seeds = 2"),
-        ("isolation", 'scenario = "crash.toml"\nvariant = [{ name = "follower", label = "mine" }]'),
+        ("pause", 'scenario = "crash.toml"', 0),
+        ("isolation", "seeds = 2", 0),
+        ("isolation", 'scenario = "leader-partition"', 1),
+        ("isolation", 'scenario = "crash.toml"\nvariant = [{ name = "follower", label = "a" }]', 1),
     ],
 )
-def test_a_suite_can_adjust_a_built_in_experiment(suite_file, name, keys):
+def test_a_suite_can_adjust_a_built_in_experiment(suite_file, name, keys, note_count):
     _, experiments = load_extension(suite_file, "failover", f'name = "{name}"\n{keys}')
     assert f"built-in-{name}" not in experiments
     assert (len(experiments[name].variants), experiments[name].control) == (4, True)
+    assert len(notes_of(suite_file)) == note_count

@@ -9,6 +9,7 @@ from typing import Any, Concatenate, ParamSpec, Protocol, cast, overload
 
 from replication.analysis.findings import Finding, RunFindings
 from replication.analysis.metrics.lookup import metrics_row
+from replication.analysis.shared_sides import fold_shared_sides
 from replication.batch import sweeps
 from replication.batch.dispatch import execute_scenario, plan_scenario
 from replication.batch.execute import Batch
@@ -204,7 +205,7 @@ def _execute(
     progress = nullcontext((tell, lambda: None))
     finished, page, interrupted = execute_scenario(options, planned, progress)
     if len(planned) == 1:
-        return DisplayedFindings(finished[0])
+        return DisplayedFindings(fold_shared_sides(finished)[0])
     if options.runs is None:
         raise ConfigError(["the report of several variants needs a folder, but runs is None"])
     # A ``Report`` has a page even if Ctrl-C left only one run.
@@ -241,7 +242,7 @@ def _report_of_variants(finished: Sequence[RunFindings], page: Path, interrupted
         rows=[{"variant": variant, **metrics_row(side, measures)} for variant, side in sides],
         errors=[problem for _, side in sides for problem in side.problems],
         interrupted=interrupted,
-        _summary=summary_blocks(finished, page),
+        _summary=summary_blocks(fold_shared_sides(finished), page),
     )
 
 
@@ -303,19 +304,22 @@ def sweep(
     numbers = None if seeds is None else [int(seed) for seed in seeds]
     planned = sweeps.plan_runs("simulate", families, variants, numbers)
     measures = [name for variant in variants for name in variant.scenario.plan.measures]
-    rows = {}
-    for each, findings in Batch(_optional_path(runs), workers).execute(planned):
-        for family, side in findings.sides.items():
-            if side.problems:
-                problem = side.problems[0]
-                raise ReplicationError(f"the run failed: {problem}; reproduce: {findings.again}")
-            rows[each.key, family] = metrics_row(side, measures)
-    return [
-        {**variant.values, **rows[(number, seed), family]}
-        for variant in variants
-        for seed in numbers or [variant.scenario.plan.seed]
-        for family, number in variant.run_by.items()
-    ]
+    finished, interrupted = Batch(_optional_path(runs), workers).execute_sweep(planned)
+    if interrupted:
+        raise KeyboardInterrupt
+    by_name = {(findings.name, findings.seed): findings for findings in finished}
+    rows = []
+    for variant in variants:
+        for seed in [variant.scenario.plan.seed] if numbers is None else numbers:
+            findings = by_name[variant.scenario.plan.name, seed]
+            for side in findings.sides.values():
+                if side.problems:
+                    problem = side.problems[0]
+                    raise ReplicationError(
+                        f"the run failed: {problem}; reproduce: {findings.again}"
+                    )
+                rows.append({**variant.values, **metrics_row(side, measures)})
+    return rows
 
 
 def analyse(folder: str | Path) -> RunFindings:

@@ -118,6 +118,7 @@ class RunHeader:
     setup: str = ""  # the cluster and the load, in a few words
     side_labels: Mapping[str, str] = field(default_factory=dict)  # as in ``Plan``
     fault_labels: Mapping[int, str] = field(default_factory=dict)
+    shared_sides: Mapping[str, str] = field(default_factory=dict)
 
 
 @with_callable_module
@@ -342,6 +343,7 @@ def combine_sides(header: RunHeader, sides: dict[str, SideFindings]) -> RunFindi
         stretch=header.stretch,
         setup=header.setup,
         side_labels=dict(header.side_labels),
+        shared_sides=dict(header.shared_sides),
         scenario_notes=list(header.scenario_notes),
     )
 

@@ -270,6 +270,8 @@ class RunFindings:
     setup: str = field(default="", kw_only=True)  # the cluster and the load, in a few words
     # For each side that several variants share: what tells it from that side's other runs.
     side_labels: dict[str, str] = field(default_factory=dict, kw_only=True)
+    # For each side that the run of another variant executed: the name of that run.
+    shared_sides: dict[str, str] = field(default_factory=dict, kw_only=True)
 
     def __repr__(self) -> str:
         outcome = f"{self.verdict}. {self.answer}" if self.answer else self.verdict

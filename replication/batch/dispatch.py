@@ -8,6 +8,7 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 
 from replication.analysis.findings import RunFindings
+from replication.analysis.shared_sides import fold_shared_sides
 from replication.batch import sweeps
 from replication.batch.options import RunOptions
 from replication.batch.runs import PlannedRun, with_serial_option
@@ -46,12 +47,16 @@ def execute_scenario(
     progress of a real cluster, and for a finished run.
     """
     from replication.batch.execute import Batch
-    from replication.report.storage.run_directory import write_comparison
+    from replication.report.storage.run_directory import link_latest, write_comparison
 
     with progress as (on_progress, on_finished):
         batch = Batch(options.runs, options.workers, on_progress, serial=options.serial)
         finished, interrupted = batch.execute_sweep(planned, on_finished)
     page = None
     if len(finished) > 1 and options.runs is not None:
-        page = write_comparison(options.runs, finished)
+        if fold_shared_sides(finished) == finished[:1]:
+            # The other variants only repeat the first, so there is nothing to compare.
+            link_latest(Path(finished[0].folder or ""))
+        else:
+            page = write_comparison(options.runs, finished)
     return finished, page, interrupted

@@ -6,7 +6,7 @@ from contextlib import AbstractContextManager, closing, nullcontext
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, NoReturn
+from typing import NoReturn
 
 from replication.analysis.analyse import RunHeader, combine_sides
 from replication.analysis.findings import RunFindings, SideFindings
@@ -19,6 +19,7 @@ from replication.batch.saving import (
     has_failed,
     write_reports,
 )
+from replication.batch.sharing import Sweep
 from replication.batch.workers import Workers, WorkerSpec, first_finished, open_workers
 from replication.errors import ReplicationError
 from replication.history import History
@@ -53,11 +54,11 @@ class Simulation:
         """Whether a side had an error or violated a guarantee."""
         return has_failed(self.findings)
 
-    def save(self, runs: Path) -> None:
-        """Write the histories and all reports into a new folder below ``runs``."""
+    def save(self, runs: Path, *, pages: bool = True) -> None:
+        """Write the histories and the reports into a new folder below ``runs``."""
         folder = make_folder(self.plan, self.header, runs)
         save_histories(self.histories.values(), folder)
-        write_reports(folder, self.findings)
+        write_reports(folder, self.findings, pages=pages)
 
 
 @dataclass(slots=True)
@@ -101,21 +102,24 @@ class Batch:
     ) -> tuple[list[RunFindings], bool]:
         """Return the findings of the runs of a sweep in its order, and whether Ctrl-C ended it.
 
-        Raises KeyboardInterrupt only if no run had finished.
+        Every variant has all of its sides, also those that it shares. Raises KeyboardInterrupt only
+        if no run had finished.
         """
-        if len(planned) == 1:
-            return [self.execute_one(planned[0])], False
-        results: dict[tuple[Any, bool], RunFindings] = {}
-        interrupted = False
-        try:
-            for run, findings in self.execute(planned):
-                results[run.key, findings.control] = findings
-                on_finished()
-        except KeyboardInterrupt:
-            if not results:
-                raise
-            interrupted = True
-        return [results[key] for key in sorted(results)], interrupted
+        sweep, interrupted = Sweep(planned, self.runs), False
+        with nullcontext() if self.runs is None else creating_runs(self.runs):
+            if len(planned) == 1:
+                sweep.add(planned[0], self.execute_one(planned[0]))
+                return sweep.finish(), False
+            try:
+                with closing(replace(self, save=_save_in_sweep).execute(planned)) as outcomes:
+                    for run, findings in outcomes:
+                        sweep.add(run, findings)
+                        on_finished()
+            except KeyboardInterrupt:
+                interrupted = True
+            if not (finished := sweep.finish()) and interrupted:
+                raise KeyboardInterrupt
+        return finished, interrupted
 
     def execute(
         self, planned: Sequence[PlannedRun]
@@ -259,6 +263,11 @@ class Batch:
             side = outcome.sides.get(Family.LEADERLESS) or outcome.sides[Family.LEADER]
             targets = {fault.number: fault.nodes for fault in side.faults}
             self._fault_targets.setdefault(run.group, targets)
+
+
+def _save_in_sweep(simulation: Simulation, runs: Path) -> None:
+    """Save a simulation. If it lacks a shared side, its pages are written once it has that side."""
+    simulation.save(runs, pages=not simulation.plan.shared_sides)
 
 
 def _sides(outcome: Outcome) -> list[SideFindings]:

@@ -53,6 +53,9 @@ class PlannedRun:
     # Consecutive real runs with one side and the same turn are compared with each other, so they
     # run at the same time if they fit. None: no other run executes meanwhile.
     turn: Hashable = None
+    # The variants that have no side left to execute once this run and the earlier ones have ended.
+    # ``Batch.execute_sweep`` gives them their findings.
+    duplicates: Sequence["PlannedRun"] = ()
 
 
 def load_scenario(
@@ -136,13 +139,18 @@ def place_on_hosts(run: PlannedRun, scheduler: str, workers: Sequence[str]) -> P
     """Return ``run`` with its real nodes on these workers of a Dask scheduler, if there are any."""
     if not (run.real and workers):
         return run
-    command = f"{run.reproduce_command} {shell_join(['--hosts', scheduler])}"
-    return replace(run, reproduce_command=command, hosts=workers)
+    return replace(_with_option(run, shell_join(["--hosts", scheduler])), hosts=workers)
 
 
 def with_serial_option(run: PlannedRun) -> PlannedRun:
     """Return ``run`` with --serial in its reproduce command."""
-    return replace(run, reproduce_command=f"{run.reproduce_command} --serial")
+    return _with_option(run, "--serial")
+
+
+def _with_option(run: PlannedRun, option: str) -> PlannedRun:
+    command = f"{run.reproduce_command} {option}"
+    duplicates = [_with_option(each, option) for each in run.duplicates]
+    return replace(run, reproduce_command=command, duplicates=duplicates)
 
 
 def target_sources(planned: Sequence[PlannedRun]) -> dict[Hashable, PlannedRun]:
@@ -185,6 +193,7 @@ def pin_fault_targets(run: PlannedRun, affected_nodes: FaultTargets) -> PlannedR
         clients=plan.clients,
         measures=plan.measures,
         side_labels=plan.side_labels,
+        shared_sides=plan.shared_sides,
         fault_labels={fault.number: label_fault(fault) for fault in plan.faults},
     )
     pinned = replace(pinned, plan=pinned_plan)

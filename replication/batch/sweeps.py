@@ -2,10 +2,12 @@
 
 A run has up to two sides: the leader-based and the leaderless cluster. If two combinations give one
 side the same plan, that side would produce the same result twice, so it runs only for the first.
+``replication.batch.sharing`` then gives that result to the others.
 """
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from itertools import product
 
@@ -18,7 +20,14 @@ from replication.batch.runs import (
     load_scenario,
     renamed,
 )
+from replication.errors import ConfigError
 from replication.history import OperationKind
+from replication.plan.load import (
+    EARLIER_RELEASES,
+    earlier_version_note,
+    find_scenario,
+    split_variant,
+)
 from replication.plan.plan import Plan
 from replication.plan.scenario import Scenario, unused_setting_notes
 from replication.plan.units import toml_value
@@ -55,7 +64,7 @@ def expand_variants(
     invalid combination.
     """
     result: list[Variant] = []
-    for scenario, chosen in _load_combinations(source, overrides, values, families):
+    for scenario, chosen in _load_one_version(source, overrides, values, families):
         run_by = {}
         for family in scenario.plan.sides(families):
             wanted = _plan_for_side(scenario.plan, family)
@@ -68,6 +77,33 @@ def expand_variants(
             run_by[family] = next(same, len(result))
         result.append(Variant(scenario, chosen, run_by))
     return result
+
+
+def _load_one_version(
+    source: str,
+    overrides: Sequence[str],
+    values: Mapping[str, Sequence[object]],
+    families: Sequence[str],
+) -> list[tuple[Scenario, dict[str, object]]]:
+    """Load all combinations from the same version of a built-in scenario, if one fits them all.
+
+    Otherwise a sweep would compare different experiments.
+    """
+    loaded = list(_load_combinations(source, overrides, values, families))
+    releases = {scenario.earlier_release for scenario, _ in loaded}
+    if len(releases) == 1:
+        return loaded
+    name, variant = split_variant(source)
+    for release in filter(releases.__contains__, EARLIER_RELEASES):
+        earlier = f"{release}/{find_scenario(name).stem}"
+        with suppress(ConfigError):
+            selected = f"{earlier}:{variant}" if variant else earlier
+            note = earlier_version_note(earlier)
+            return [
+                (replace(scenario, plan=scenario.plan.with_notes(note)), chosen)
+                for scenario, chosen in _load_combinations(selected, overrides, values, families)
+            ]
+    return loaded
 
 
 def _load_combinations(
@@ -106,13 +142,16 @@ def _rename_scenario(scenario: Scenario, label: str, *, has_several_variants: bo
 
 def _plan_for_side(plan: Plan, family: Family) -> Plan:
     """Return ``plan`` without the fields that cannot affect the cluster of type ``family``."""
+    # A model of a product has its own route for reads, unless the scenario states one.
+    states_route = plan.model(family) and "route" in plan.scenario.get("workload", ())
     return replace(
         plan,
         name="",
         title="",
         answer="",
         expectations=(),
-        scenario={},
+        scenario={"states_route": bool(states_route)},
+        room=plan.simulation_settings(family),
         backends={family: plan.backends[family]},
         levels={family: plan.levels.get(family, {})},
         update_kinds={family: plan.update_kinds.get(family, OperationKind.PUT)},
@@ -166,34 +205,72 @@ def plan_runs(
 
     If ``seeds`` is None, each variant uses its scenario's seed. A run leaves out the leader-based
     or the leaderless cluster if an earlier variant runs that cluster with the same plan. A variant
-    with no cluster left gets no run. ``command`` is the one that reproduces a run, with
-    ``families`` as its sides; all but "simulate" use real processes.
+    with no cluster left is one of the ``duplicates`` of an earlier run. ``command`` is the one that
+    reproduces a run, with ``families`` as its sides; all but "simulate" use real processes.
     """
-    runs = []
+    runs: list[PlannedRun] = []
+    positions: dict[tuple[int, int], int] = {}
     unused = unused_setting_notes([variant.scenario for variant in sweep_variants])
     shared = {family: _shared_side_labels(sweep_variants, family) for family in Family}
     for number, variant in enumerate(sweep_variants):
         labels = {family.value: own[number] for family, own in shared.items() if number in own}
-        plan = replace(variant.scenario.plan.with_notes(*unused), side_labels=labels)
-        scenario = replace(variant.scenario, plan=plan)
         sides = tuple(family for family, run_by in variant.run_by.items() if run_by == number)
-        for seed in ([scenario.plan.seed] if seeds is None else seeds) if sides else ():
+        shared_sides = {
+            family.value: sweep_variants[run_by].scenario.plan.name
+            for family, run_by in variant.run_by.items()
+            if run_by != number
+        }
+        plan = variant.scenario.plan.with_notes(*unused)
+        plan = replace(plan, side_labels=labels, shared_sides=shared_sides)
+        scenario = replace(variant.scenario, plan=plan)
+        for seed in [plan.seed] if seeds is None else seeds:
             command_line = format_reproduce_command(command, scenario, families, str(seed))
-            # Only a run with both sides tells which leaderless node corresponds to the leader.
-            group = seed if Family.LEADERLESS in sides else None
+            group = None
+            if Family.LEADERLESS in sides:
+                group = _target_source(sweep_variants, number), seed
             real, key = command != "simulate", (number, seed)
-            runs.append(PlannedRun(scenario, seed, sides, command_line, real, key=key, group=group))
+            run = PlannedRun(scenario, seed, sides, command_line, real, key=key, group=group)
+            if sides:
+                positions[key] = len(runs)
+                runs.append(run)
+            else:
+                last = positions[max(variant.run_by.values()), seed]
+                runs[last] = replace(runs[last], duplicates=(*runs[last].duplicates, run))
     return runs
+
+
+def _target_source(variants: Sequence[Variant], number: int) -> int:
+    """Return the variant whose run chooses the nodes for the leaderless faults of a variant.
+
+    Only a run with both sides tells which leaderless node corresponds to the leader. The run with
+    the variant's own leader-based side is preferred, because others may differ in their nodes.
+    """
+    complete = [n for n, each in enumerate(variants) if each.run_by == dict.fromkeys(Family, n)]
+    leader = variants[number].run_by.get(Family.LEADER)
+    if leader is not None and leader in complete:
+        return leader
+    return next((n for n in complete if variants[n].scenario.plan.faults), number)
 
 
 def plan_control_runs(planned_runs: Sequence[PlannedRun]) -> list[PlannedRun]:
     """Return a control run (the same run without faults) for each planned run that has faults."""
     controls = []
     for run in planned_runs:
-        source, overrides, plan = run.scenario.source, run.scenario.overrides, run.scenario.plan
-        if any(family in fault.targets for fault in plan.faults for family in run.families):
-            scenario = load_scenario(source, [*overrides, CONTROL_OVERRIDE], plan.families)
-            scenario = renamed(scenario, control_run_name(plan.name))
-            command = f"{run.reproduce_command} --set {CONTROL_OVERRIDE}"
-            controls.append(replace(run, scenario=scenario, reproduce_command=command))
+        plan = run.scenario.plan
+        families = (*run.families, *plan.shared_sides)
+        if any(family in fault.targets for fault in plan.faults for family in families):
+            controls.append(_control_run(run))
     return controls
+
+
+def _control_run(run: PlannedRun) -> PlannedRun:
+    source, overrides, plan = run.scenario.source, run.scenario.overrides, run.scenario.plan
+    scenario = load_scenario(source, [*overrides, CONTROL_OVERRIDE], plan.families)
+    shared_sides = {family: control_run_name(name) for family, name in plan.shared_sides.items()}
+    scenario = replace(scenario, plan=replace(scenario.plan, shared_sides=shared_sides))
+    return replace(
+        run,
+        scenario=renamed(scenario, control_run_name(plan.name)),
+        reproduce_command=f"{run.reproduce_command} --set {CONTROL_OVERRIDE}",
+        duplicates=[_control_run(each) for each in run.duplicates],
+    )

@@ -233,18 +233,21 @@ def print_findings(
     worst verdict among the runs. With ``full``, every table of every run is printed.
     ``announced`` has the kinds of notes that were printed before the runs.
     """
+    from replication.analysis.shared_sides import fold_shared_sides
     from replication.report import outputs
     from replication.report.documents.formats import sanitize_prose
     from replication.report.labels import variants
     from replication.report.notes.collect import collect_notes
     from replication.report.pages.spreadsheet import as_csv
 
+    all_runs, runs = runs, fold_shared_sides(runs)
     if output == JSON:
-        documents = [findings_to_json(findings) for findings in runs]
+        # The variants of one execution are one object.
+        documents = [findings_to_json(each) for each in (all_runs if len(runs) > 1 else runs)]
         many = len(documents) > 1
         sys.stdout.write(f"[{','.join(documents)}]\n" if many else documents[0])
     elif output == CSV:
-        sys.stdout.write(as_csv(runs))
+        sys.stdout.write(as_csv(all_runs))
     elif output == MARKDOWN:
         sys.stdout.write(outputs.markdown(runs, full=full))
     else:
@@ -260,7 +263,7 @@ def print_findings(
     for problem in problems:
         click.echo(f"the run failed: {problem}", err=True)
     interrupted = interrupted or any(side.interrupted for side in sides)
-    verdict = worst_verdict(run.verdict for run in variants.split_controls(runs)[0])
+    verdict = worst_verdict(run.verdict for run in variants.split_controls(all_runs)[0])
     raise SystemExit(int(exit_code(verdict, problems, interrupted)))
 
 

@@ -155,6 +155,7 @@ def _report_side_by_side(
     runs: Path, names: Sequence[str], output: str, fresh: bool, full: bool
 ) -> NoReturn:
     """Print what differs between the runs called ``names``, then their results, and exit."""
+    from replication.analysis.shared_sides import fold_shared_sides
     from replication.cli.compare import print_findings
     from replication.cli.stored_runs import read_comparable_runs
     from replication.report.documents.markdown import blocks_to_markdown
@@ -164,6 +165,8 @@ def _report_side_by_side(
     if is_open_requested():
         raise click.UsageError("--open needs a single run.")
     stored = read_comparable_runs(runs, names, fresh=fresh)
+    if output in (TEXT, MARKDOWN):
+        stored = [fold_shared_sides(own) for own in stored]
     comparison = side_by_side.SideBySide(
         [variant for own in stored for variant in side_by_side.stored_variants(own)]
     )

@@ -296,10 +296,8 @@ def load_scenario(
     except ConfigError:
         for release, earlier in versions.items():
             with suppress(ConfigError):
-                reason = "because the settings do not fit today's version"
-                return _with_version_note(
-                    load(earlier), f"This is {release}/{path.stem}, {reason}."
-                )
+                note = earlier_version_note(f"{release}/{path.stem}")
+                return replace(_with_note(load(earlier), note), earlier_release=release)
         raise
     if any(text.lstrip().startswith("fault[") for text in overrides):
         count = len(read_toml(path).get("fault", ()))
@@ -308,7 +306,7 @@ def load_scenario(
             if earlier_count != count:
                 change = f"{path.stem} had {earlier_count} faults in {release}, not {count}."
                 advice = f"If your settings are for that release, run {release}/{path.stem}."
-                return _with_version_note(scenario, f"{change} {advice}")
+                return _with_note(scenario, Note("earlier-scenario", f"{change} {advice}"))
     return scenario
 
 
@@ -322,8 +320,14 @@ def earlier_versions(name: str) -> dict[str, Path]:
     return versions
 
 
-def _with_version_note(scenario: Scenario, text: str) -> Scenario:
-    return replace(scenario, plan=scenario.plan.with_notes(Note("earlier-scenario", text)))
+def earlier_version_note(name: str) -> Note:
+    """Return the note that ``name``, such as "0.5.0/majority-lost", replaces today's version."""
+    text = f"This is {name}, because the settings do not fit today's version."
+    return Note("earlier-scenario", text)
+
+
+def _with_note(scenario: Scenario, note: Note) -> Scenario:
+    return replace(scenario, plan=scenario.plan.with_notes(note))
 
 
 def _load_file(

@@ -110,6 +110,8 @@ class Plan:
     adds_clients: bool = False
     # As in ``RunFindings``, for a variant that shares a side with others.
     side_labels: Mapping[str, str] = field(default_factory=dict, compare=False, kw_only=True)
+    # As in ``RunFindings``, for a variant that leaves a side to the run of another.
+    shared_sides: Mapping[str, str] = field(default_factory=dict, compare=False, kw_only=True)
     # By number, the labels that faults had before their targets were pinned to nodes.
     fault_labels: Mapping[int, str] = field(default_factory=dict, compare=False, kw_only=True)
     lab_format: int | None = None  # run as the release with this format of ``lab.lock`` did

@@ -69,6 +69,8 @@ class Scenario:
     overrides: tuple[str, ...] = ()
     # The settings that have no effect, with the reason.
     unused: Mapping[SettingPath, str] = field(default_factory=dict, repr=False)
+    # If the overrides don't fit a built-in scenario: the release whose version was loaded instead.
+    earlier_release: str = field(default="", repr=False)
 
     @property
     def notes(self) -> list[Note]:

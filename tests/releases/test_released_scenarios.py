@@ -5,6 +5,7 @@ import json
 import pytest
 
 from replication import api
+from replication.batch.sweeps import expand_variants
 from replication.errors import ConfigError
 from replication.plan.files import read_toml
 from replication.plan.load import find_scenario, find_suite, load_scenario
@@ -75,6 +76,20 @@ def test_settings_that_fit_only_the_earlier_version_select_it(name, override, fa
     assert (len(scenario.plan.faults), scenario.source) == (faults, name)
     assert not scenario.plan.preload
     assert "earlier-scenario" in {note.kind for note in scenario.notes}
+
+
+@pytest.mark.parametrize("override", ["run.duration=6050ms", "fault[1].kind=pause"])
+def test_settings_for_the_two_faults_of_an_earlier_version_select_it(override):
+    scenario = load_scenario("write-timeout-appears:conditional", [override])
+    assert (len(scenario.plan.faults), scenario.earlier_release) == (2, "0.8.0")
+
+
+@pytest.mark.long
+def test_a_sweep_takes_all_of_its_runs_from_one_version():
+    values = {"run.duration": ["6s", "12s"]}
+    variants = expand_variants("write-timeout-appears", (), values, ["leaderless"])
+    assert [len(variant.scenario.plan.faults) for variant in variants] == [2] * 4
+    assert all("earlier-scenario" in {n.kind for n in each.scenario.notes} for each in variants)
 
 
 def test_settings_that_fit_both_versions_keep_todays_meaning():

@@ -60,6 +60,7 @@ _CHART_FIELDS = {
     "schedule",
     "lease_setting",
     "side_labels",
+    "shared_sides",
     "impact",
     "fault_groups",
     "partition_impacts",

@@ -342,6 +342,7 @@ def write_comparison(runs: Path, compared_runs: Sequence[RunFindings]) -> Path:
 
     Its findings.json lists the directories of those runs, for ``read_all_findings``.
     """
+    from replication.analysis.shared_sides import fold_shared_sides
     from replication.report.documents.html import to_html
     from replication.report.labels.variants import split_controls
     from replication.report.pages.sweep_report import sweep_report
@@ -354,7 +355,7 @@ def write_comparison(runs: Path, compared_runs: Sequence[RunFindings]) -> Path:
     record = {"verdict": str(verdict), RUNS: names}
     with using_run(folder):
         write_atomically(folder / FINDINGS, json.dumps(record, indent=2) + "\n")
-        return write_page(folder, to_html(sweep_report(compared_runs)))
+        return write_page(folder, to_html(sweep_report(fold_shared_sides(compared_runs))))
 
 
 def write_page(folder: Path, text: str) -> Path:

@@ -44,6 +44,7 @@ def make_header(
         scenario_notes=plan.notes,
         setup=outline_setup(plan),
         side_labels=plan.side_labels,
+        shared_sides=plan.shared_sides,
         fault_labels=plan.fault_labels,
     )
 

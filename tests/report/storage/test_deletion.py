@@ -163,9 +163,9 @@ def test_runs_stay_as_long_as_their_comparison(tmp_path, delete):
 def test_a_sweep_keeps_its_runs_while_it_runs(tmp_path, delete, monkeypatch):
     kept, write_reports = [], execute.write_reports
 
-    def delete_first(folder, findings):
+    def delete_first(folder, findings, **options):
         kept.append(list(delete(age="0s").values()))
-        return write_reports(folder, findings)
+        return write_reports(folder, findings, **options)
 
     monkeypatch.setattr(execute, "write_reports", delete_first)
     short = "--set", "run.duration=200ms", "--set", "run.warmup=0s", "--set", "run.settle=0s"

@@ -7,6 +7,7 @@ import json
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypedDict, Unpack
 
@@ -15,7 +16,6 @@ from click.core import ParameterSource
 
 from replication.cli.options import format_option, runs_option
 from replication.errors import ConfigError
-from replication.util.portability import require_linux
 from replication.wording.phrases import pluralize
 
 if TYPE_CHECKING:
@@ -177,6 +177,7 @@ def up_command(
     ...
     """
     from replication.addons.service.detached import start_protocol_cluster
+    from replication.addons.service.state import SPEC_FILE, read_spec
     from replication.backends.registry import backend_path, load_backend
     from replication.cluster.launcher import ClusterSpec
     from replication.plan.model import BackendChoice
@@ -203,7 +204,8 @@ def up_command(
     path = backend_path(backend)
     nodes, settings = _resolve_nodes_and_settings(definition, path, folder, nodes, overrides)
     promises = definition.promises(settings, nodes)
-    if promises.election and folder.exists() and promises.election.failover_ns > SLOW_FAILOVER_NS:
+    has_data = (folder / SPEC_FILE).exists()
+    if promises.election and has_data and promises.election.failover_ns > SLOW_FAILOVER_NS:
         seconds = promises.election.failover_ns / 1e9
         note = f"{name} has existing data: electing a leader may take up to {seconds:g} s."
         click.echo(note, err=output == "json")
@@ -214,21 +216,25 @@ def up_command(
         folder=folder,
         sync=sync,
     )
-    spec = replace(spec, access=_resolve_access(name, spec, access_options))
-    _print_protocol_cluster(start_protocol_cluster(name, spec), spec, promises.sentence, output)
+    state = start_protocol_cluster(
+        name, spec, partial(_resolve_access, spec, access_options), partial(_report_wait, name)
+    )
+    spec = replace(spec, access=read_spec(folder, with_token=True).access)
+    _print_protocol_cluster(state, spec, promises.sentence, output)
 
 
-def _resolve_access(name: str, spec: "ClusterSpec", options: _AccessOptions) -> "ClientAccess":
+def _report_wait(name: str) -> None:
+    click.echo(f"waiting for another process that is starting or stopping {name}", err=True)
+
+
+def _resolve_access(spec: "ClusterSpec", options: _AccessOptions) -> "ClientAccess":
     from replication.addons.service.access import choose_access
-    from replication.addons.service.detached import remove_stale_state
     from replication.addons.service.state import SPEC_FILE, read_spec
 
     def warn(text: str) -> None:
         click.echo(f"warning: {text}", err=True)
 
-    require_linux()
     folder = spec.folder.resolve()
-    remove_stale_state(name, folder)  # a cluster that is still up would look like a port conflict
     previous_port = read_spec(folder).access.first_port if (folder / SPEC_FILE).exists() else 0
     return choose_access(folder, len(spec.all_nodes), previous_port, warn, **options)
 
@@ -278,7 +284,8 @@ def _up_database(
     chosen, errors = apply_overrides({}, overrides)
     if errors:
         raise ConfigError([f"up: {problem}" for problem in errors])
-    state = start_database_cluster(name, backend.name, nodes, chosen, folder, read_script(load))
+    script, on_wait = read_script(load), partial(_report_wait, name)
+    state = start_database_cluster(name, backend.name, nodes, chosen, folder, script, on_wait)
     if warning := exposure_warning(backend):
         click.echo(f"warning: {warning}", err=True)
     overview = query_overview(state)

@@ -9,6 +9,7 @@ In the caller's process:
     owner         runs a temporary cluster for a test process
     control       sends requests to a daemon
     detached      clusters that outlive the command that started them: ``up`` and ``down``
+    folder_lock   lets one such cluster at a time use a folder
     requests      sends requests to such a cluster: ``fault`` and ``status``
     state         the files that describe a cluster
     messages      startup arguments, requests and replies

@@ -4,11 +4,13 @@
 CONFIG LOOKUP``, with the cluster's settings on standard input. LOOKUP is the file descriptor of
 ``Listener.socket_lookup``. It prints one reply when the cluster is ready or has failed to start. It
 then accepts requests on its control socket. It exits on SIGTERM, when its folder is deleted, or
-when the owner of a temporary cluster exits.
+when the process that started it exits without having written a state file. A temporary cluster has
+no state file, so it always ends with that process.
 """
 
 import asyncio
 import contextlib
+import json
 import logging
 import os
 import re
@@ -27,7 +29,13 @@ from replication.addons.engines.sandbox.relay import Listener
 from replication.addons.service.cluster import ManagedCluster
 from replication.addons.service.control import SOCKET_FILE
 from replication.addons.service.deployment import Deployment
-from replication.addons.service.messages import DaemonConfig, Reply, Request, error_reply
+from replication.addons.service.messages import (
+    DaemonConfig,
+    Reply,
+    Request,
+    encode_message,
+    error_reply,
+)
 from replication.addons.service.node_folders import release_data_folders, trim_logs
 from replication.addons.service.protocol_deployment import ProtocolDeployment
 from replication.addons.service.state import STATE_FILE
@@ -103,7 +111,7 @@ async def _serve_request(
         except Exception as error:  # any driver error
             logging.exception("request failed: %s", line)
             reply = Reply(error=f"{type(error).__name__}: {error}")
-        writer.write(msgspec.json.encode(reply) + b"\n")
+        writer.write(encode_message(reply))
         await writer.drain()
 
 
@@ -113,14 +121,15 @@ async def run_cluster(config: DaemonConfig, on_ready: Callable[[], None]) -> Non
     stop_requested = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, stop_requested.set)
-    if config.owner_pidfd is not None:
-        owner_pidfd = config.owner_pidfd
 
-        def on_owner_exit() -> None:
-            loop.remove_reader(owner_pidfd)
+    def on_launcher_exit(pidfd: int) -> None:
+        loop.remove_reader(pidfd)
+        if not os.path.exists(Path(config.folder) / STATE_FILE):
             stop_requested.set()
 
-        loop.add_reader(owner_pidfd, on_owner_exit)
+    for pidfd in (config.owner_pidfd, config.launcher_pidfd):
+        if pidfd is not None:
+            loop.add_reader(pidfd, on_launcher_exit, pidfd)
     cluster = ManagedCluster(config, create_deployment(config))
     stopping = asyncio.create_task(stop_requested.wait())
     # Without its socket, no command could reach the daemon any more.
@@ -157,7 +166,9 @@ def main() -> int:
     """Run the daemon; return its exit code."""
     logging.basicConfig(level=logging.WARNING, format="%(asctime)s %(message)s")
     logging.getLogger("replication.addons.service").setLevel(logging.INFO)
-    config = msgspec.json.decode(sys.argv[1], type=DaemonConfig)
+    config = msgspec.convert(json.loads(sys.argv[1]), DaemonConfig)
+    if config.folder_lock is not None:
+        os.set_inheritable(config.folder_lock, False)
     config.settings = msgspec.json.decode(sys.stdin.buffer.read())
     if config.listeners:
         Listener.socket_lookup = socket.socket(fileno=int(sys.argv[2]))
@@ -170,7 +181,7 @@ def main() -> int:
         if not has_replied:
             has_replied = True
             with contextlib.suppress(BrokenPipeError):  # the launcher has stopped waiting
-                os.write(reply_fd, msgspec.json.encode(reply) + b"\n")
+                os.write(reply_fd, encode_message(reply))
             os.close(reply_fd)
 
     failure = None

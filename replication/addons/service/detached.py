@@ -1,6 +1,10 @@
 """Starts, queries and stops clusters that keep running in the background.
 
 This module implements the commands ``up``, ``down``, ``status`` and ``fault``.
+
+Writing the state file commits the start of a cluster. The daemon watches the process that started
+it, and stops the cluster if that process exits while there is no state file. So a cluster outlives
+``up`` only if it is complete and listed, whenever and however the command ends.
 """
 
 import contextlib
@@ -8,30 +12,29 @@ import json
 import os
 import signal
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from replication.addons.service.addresses import Addresses
-from replication.addons.service.control import SOCKET_FILE, send_request
-from replication.addons.service.discovery import running_daemons
+from replication.addons.service.control import send_request
+from replication.addons.service.folder_lock import lock_for_start, remove_stale_files
 from replication.addons.service.messages import LEADER, Action, ProcessInfo, Request
 from replication.addons.service.requests import require_current_daemon
 from replication.addons.service.state import (
     DAEMON_VERSION,
     LOG_FILE,
     SPEC_FILE,
-    STATE_FILE,
     ClusterState,
     process_start_ticks,
-    read_state,
     write_spec,
 )
 from replication.backends.registry import load_backend
 from replication.client.channels import Channels
 from replication.client.driver import Driver, Rpc
 from replication.cluster.launcher import ClusterSpec
+from replication.cluster.ports import ClientAccess
 from replication.cluster.process import LOG_FILE as NODE_LOG_FILE
 from replication.errors import ConfigError, Unreachable
 from replication.host.config import CONFIG_FILE
@@ -47,17 +50,24 @@ if TYPE_CHECKING:
     from replication.addons.service.launcher import DaemonHandle
 
 STOP_TIMEOUT_S = 5.0
-ABANDONED_TIMEOUT_S = 20.0
 POLL_INTERVAL_S = 0.01
 
 _T = TypeVar("_T")
 
 
-def start_protocol_cluster(name: str, spec: ClusterSpec) -> ClusterState:
+def start_protocol_cluster(
+    name: str,
+    spec: ClusterSpec,
+    choose_access: Callable[[], ClientAccess] | None = None,
+    on_wait: Callable[[], None] = lambda: None,
+) -> ClusterState:
     """Start a cluster of a built-in protocol in ``spec.folder``; return once it serves.
 
     Nodes keep the data of an earlier cluster of the same name and kind. Raises ConfigError if that
     cluster is still up or was of another kind, and NodeFailed if the new one does not start.
+
+    ``choose_access`` replaces ``spec.access``. It is called once the folder is locked, when the
+    earlier cluster has released its ports. For ``on_wait``, see ``lock_for_start``.
     """
     # The launcher is slow to import, and ``kv`` does not need it.
     from replication.addons.service.launcher import start_daemon
@@ -65,78 +75,67 @@ def start_protocol_cluster(name: str, spec: ClusterSpec) -> ClusterState:
 
     require_linux()
     folder = spec.folder.resolve()
-    remove_stale_state(name, folder)
-    folder.mkdir(parents=True, exist_ok=True)
-    if not (folder / SPEC_FILE).exists():
-        require_no_foreign_files(folder, spec.nodes)
-    write_spec(name, replace(spec, folder=folder))
-    daemon = start_daemon(spec.backend.name, spec.nodes, folder, {})
-    processes = send_request(folder, Request("processes"), dict[NodeId, ProcessInfo])
-    state = replace(
-        _new_cluster_state(name, spec.backend.name, daemon),
-        endpoints={node: process.address for node, process in processes.items()},
-        secret=json.loads((folder / spec.nodes[0] / CONFIG_FILE).read_text())["secret"],
-        pids={node: process.pid for node, process in processes.items() if process.pid},
-    )
-    state.write()
+    with lock_for_start(name, folder, on_wait) as lock:
+        if not (folder / SPEC_FILE).exists():
+            require_no_foreign_files(folder, spec.nodes)
+        access = spec.access if choose_access is None else choose_access()
+        write_spec(name, replace(spec, folder=folder, access=access))
+        daemon = start_daemon(spec.backend.name, spec.nodes, folder, {}, folder_lock=lock)
+    state = _new_cluster_state(name, spec.backend.name, daemon)
+    with _stopped_on_error(state):
+        processes = send_request(folder, Request("processes"), dict[NodeId, ProcessInfo])
+        state = replace(
+            state,
+            endpoints={node: process.address for node, process in processes.items()},
+            secret=json.loads((folder / spec.nodes[0] / CONFIG_FILE).read_text())["secret"],
+            pids={node: process.pid for node, process in processes.items() if process.pid},
+        )
+        state.write()
     return state
 
 
 def start_database_cluster(
-    name: str, backend: str, nodes: int, settings: Mapping[str, Any], folder: Path, script: str = ""
+    name: str,
+    backend: str,
+    nodes: int,
+    settings: Mapping[str, Any],
+    folder: Path,
+    script: str = "",
+    on_wait: Callable[[], None] = lambda: None,
 ) -> ClusterState:
     """Start a cluster of a real database in ``folder``; return once it serves.
 
-    It is empty, or has the data that ``script`` creates.
+    It is empty, or has the data that ``script`` creates. For ``on_wait``, see ``lock_for_start``.
     """
     from replication.addons.service.launcher import load_startable_backend, node_names, start_daemon
     from replication.addons.service.node_folders import claim_data_folders
 
     folder = folder.resolve()
-    remove_stale_state(name, folder)
-    if (folder / SPEC_FILE).exists():
-        raise ConfigError(
-            [f"{folder} holds the data of another cluster; remove it or use another --name"]
-        )
     load_startable_backend(backend, nodes)
-    folder.mkdir(parents=True, exist_ok=True)
-    claim_data_folders(folder, node_names(nodes))
-    daemon = start_daemon(backend, node_names(nodes), folder, settings)
+    with lock_for_start(name, folder, on_wait) as lock:
+        if (folder / SPEC_FILE).exists():
+            raise ConfigError(
+                [f"{folder} holds the data of another cluster; remove it or use another --name"]
+            )
+        claim_data_folders(folder, node_names(nodes))
+        daemon = start_daemon(backend, node_names(nodes), folder, settings, folder_lock=lock)
     endpoints = {node: f"{daemon.hosts[node]}:{daemon.ports[0]}" for node in node_names(nodes)}
     state = replace(_new_cluster_state(name, backend, daemon), endpoints=endpoints)
-    try:
+    with _stopped_on_error(state):
         send_request(folder, Request("reset", script=script), str)
-        state = replace(
-            state, url=send_request(folder, Request("addresses"), Addresses).urls[LEADER]
-        )
-    except BaseException:
-        stop_cluster(state)
-        raise
-    state.write()
+        addresses = send_request(folder, Request("addresses"), Addresses)
+        state = replace(state, url=addresses.urls[LEADER])
+        state.write()
     return state
 
 
-def remove_stale_state(name: str, folder: Path) -> None:
-    """Remove the state file in ``folder``; raise ConfigError if its cluster is still up."""
-    if not (folder / SOCKET_FILE).exists():
-        _wait_for_abandoned_daemons(name, folder)
-    existing = read_state(folder)
-    if existing is None:
-        return
-    if existing.is_alive:
-        hint = f"stop it first: replication down {name}"
-        raise ConfigError([f"{name} is already up (backend {existing.backend}); {hint}"])
-    (folder / STATE_FILE).unlink(missing_ok=True)
-
-
-def _wait_for_abandoned_daemons(name: str, folder: Path) -> None:
-    """Wait for the exit of a daemon whose ``folder`` was deleted, since it cleans up that path."""
-    deadline = time.monotonic() + ABANDONED_TIMEOUT_S
-    while pids := [pid for pid, used in running_daemons() if used == folder]:
-        if time.monotonic() >= deadline:
-            problem = f"the folder of {name} was deleted, but its daemon is still running"
-            raise ConfigError([f"{problem}; stop it: kill {pids[0]}"])
-        time.sleep(POLL_INTERVAL_S)
+@contextlib.contextmanager
+def _stopped_on_error(state: ClusterState) -> Iterator[None]:
+    try:
+        yield
+    except BaseException:
+        stop_cluster(state)
+        raise
 
 
 def _new_cluster_state(name: str, backend: str, daemon: "DaemonHandle") -> ClusterState:
@@ -171,8 +170,7 @@ def stop_cluster(state: ClusterState) -> bool:
             # The kernel kills the nodes along with their daemon.
             os.kill(state.supervisor_pid, signal.SIGKILL)
             _wait_for_exit(state)
-    for name in (STATE_FILE, SOCKET_FILE):
-        (state.folder / name).unlink(missing_ok=True)
+    remove_stale_files(state.folder)
     return was_alive
 
 

@@ -31,7 +31,13 @@ from replication.addons.service.control import (
     has_stale_control_socket,
 )
 from replication.addons.service.discovery import DAEMON_MODULE
-from replication.addons.service.messages import LEADER, READER, DaemonConfig, ListenerConfig
+from replication.addons.service.messages import (
+    LEADER,
+    READER,
+    DaemonConfig,
+    ListenerConfig,
+    encode_message,
+)
 from replication.addons.service.settings import split_settings
 from replication.addons.service.state import LOG_FILE, read_spec, write_spec
 from replication.backends.registry import backend_path, load_backend
@@ -121,10 +127,10 @@ def start_temporary(name: str, nodes: int, settings: Mapping[str, Any]) -> Daemo
     names = node_names(nodes)
     try:
         if backend.engine is not None:
-            return start_daemon(name, names, folder, settings, is_temporary=True)
+            return start_daemon(name, names, folder, settings)
         choice = BackendChoice(name, backend_path(name), parsed)
         write_spec(name, ClusterSpec(tuple(names), choice, backend.family, folder))
-        return start_daemon(name, names, folder, {}, is_temporary=True)
+        return start_daemon(name, names, folder, {})
     except BaseException:
         shutil.rmtree(folder, ignore_errors=True)
         raise
@@ -136,15 +142,19 @@ def start_daemon(
     folder: Path,
     settings: Mapping[str, Any],
     *,
-    is_temporary: bool = False,
+    folder_lock: int | None = None,
 ) -> DaemonHandle:
     """Start the daemon of the cluster in ``folder``; return when the cluster serves.
+
+    With a ``folder_lock``, which the daemon inherits, the cluster outlives this process once its
+    state file is written. Without one, the cluster is temporary.
 
     A built-in protocol takes its settings from the folder's spec file. It has a client proxy only
     if it is temporary: ``replication up`` prints the nodes' own addresses, which are faster.
     """
     engine: type[Engine] | None = load_backend(backend).engine
     timeout_s = START_TIMEOUT_S + (read_spec(folder).serving_timeout_s if engine is None else 0)
+    is_temporary = folder_lock is None
     folder.chmod(0o700)
     with ExitStack() as stack:
         control_socket = stack.enter_context(create_control_socket(folder))
@@ -182,10 +192,14 @@ def start_daemon(
                 for port in ports
             ]
             descriptors += [lookup, *(listener.descriptor for listener in config.listeners)]
-        if is_temporary:
-            config.owner_pidfd = open_pidfd(os.getpid())
-            stack.callback(os.close, config.owner_pidfd)
-            descriptors.append(config.owner_pidfd)
+        pidfd = open_pidfd(os.getpid())
+        stack.callback(os.close, pidfd)
+        descriptors.append(pidfd)
+        if folder_lock is None:
+            config.owner_pidfd = pidfd
+        else:
+            config.launcher_pidfd, config.folder_lock = pidfd, folder_lock
+            descriptors.append(folder_lock)
         prefix = () if engine is None else isolation_prefix()
         pid = _spawn_daemon(config, prefix, descriptors, lookup, timeout_s)
     return DaemonHandle(folder, engine, hosts, ports, pid)
@@ -216,7 +230,7 @@ def _spawn_daemon(
     listeners, if it has any. ``prefix`` is put before its command line.
     """
     # Every user can read a command line, and the settings may contain a password.
-    arguments = msgspec.json.encode(msgspec.structs.replace(config, settings={})).decode()
+    arguments = encode_message(msgspec.structs.replace(config, settings={})).decode().strip()
     command = [*prefix, sys.executable, "-m", DAEMON_MODULE, arguments, str(lookup)]
     reader, writer = os.pipe()
     # The log stays open, since a failed daemon removes a temporary folder.

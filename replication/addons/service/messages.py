@@ -1,5 +1,6 @@
 """Startup arguments, requests and replies of the cluster daemon."""
 
+import json
 from typing import Any, Final, Literal, TypeAlias
 
 import msgspec
@@ -59,6 +60,9 @@ class DaemonConfig(msgspec.Struct):
     address_block: AddressBlock | None = None  # None if there is no client proxy
     listeners: list[ListenerConfig] = []
     owner_pidfd: int | None = None  # of the process that a temporary cluster ends with
+    # File descriptors of a cluster that is not temporary: the process that starts it, and its lock.
+    launcher_pidfd: int | None = None
+    folder_lock: int | None = None
 
 
 class Request(msgspec.Struct):
@@ -83,6 +87,14 @@ class Reply(msgspec.Struct, omit_defaults=True):
     result: Any = None
     problems: list[str] = []  # why the request is invalid
     error: str | None = None  # why a valid request failed
+
+
+def encode_message(message: DaemonConfig | Reply) -> bytes:
+    """Return a message as one line of JSON, which ``json.loads`` decodes.
+
+    A path that is not UTF-8 contains lone surrogates, which msgspec's JSON codec rejects.
+    """
+    return json.dumps(msgspec.to_builtins(message, str_keys=True)).encode() + b"\n"
 
 
 def error_reply(error: ReplicationError) -> Reply:

@@ -16,7 +16,7 @@ import msgspec
 
 from replication.addons.engines.install.preflight import exposure_warning
 from replication.addons.service import launcher
-from replication.addons.service.messages import Reply, error_reply
+from replication.addons.service.messages import Reply, encode_message, error_reply
 from replication.backends.registry import load_backend
 from replication.errors import ConfigError, ReplicationError
 from replication.host.pidfd import open_pidfd
@@ -62,7 +62,7 @@ def main() -> None:
 
     def send(reply: Reply) -> None:
         with contextlib.suppress(BrokenPipeError):  # the test process has exited
-            os.write(reply_fd, msgspec.json.encode(reply) + b"\n")
+            os.write(reply_fd, encode_message(reply))
 
     try:
         request = read_start_request(sys.stdin.buffer.readline())

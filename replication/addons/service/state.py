@@ -65,12 +65,16 @@ class ClusterState:
 
     def write(self) -> None:
         """Write the state file atomically."""
-        path = self.folder / STATE_FILE
-        temporary = path.with_suffix(f".{secrets.token_hex(4)}")
-        descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-        with open(descriptor, "w") as stream:
-            json.dump(asdict(self), stream, indent=2, default=str)
-        temporary.rename(path)
+        _write_atomically(self.folder / STATE_FILE, json.dumps(asdict(self), indent=2, default=str))
+
+
+def _write_atomically(path: Path, text: str) -> None:
+    """Replace ``path`` with a file that only its owner can read."""
+    temporary = path.with_suffix(f".{secrets.token_hex(4)}")
+    descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+    with open(descriptor, "w") as stream:
+        stream.write(text)
+    temporary.rename(path)
 
 
 def read_state(folder: Path) -> ClusterState | None:
@@ -156,7 +160,7 @@ def write_spec(name: str, spec: "ClusterSpec") -> None:
             raise ConfigError(
                 [f"{spec.folder} holds the data of a {kind}; remove it or use another --name"]
             )
-    path.write_text(json.dumps(record, indent=2) + "\n")
+    _write_atomically(path, json.dumps(record, indent=2) + "\n")
 
 
 def process_start_ticks(pid: int) -> int | None:

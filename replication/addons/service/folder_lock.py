@@ -1,0 +1,98 @@
+"""Lets one cluster at a time use a folder of ``replication up``.
+
+The command takes a flock(2) on the folder before it changes anything there, and the daemon inherits
+the lock. The kernel releases it when both have exited, in whatever way. The daemons of earlier
+releases hold no lock, so they are recognized by their state file or their command line.
+"""
+
+import contextlib
+import fcntl
+import os
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+from replication.addons.service.control import SOCKET_FILE
+from replication.addons.service.discovery import running_daemons
+from replication.addons.service.state import STATE_FILE, read_state
+from replication.errors import ConfigError
+
+ABANDONED_TIMEOUT_S = 20.0
+POLL_INTERVAL_S = 0.01
+
+
+@contextlib.contextmanager
+def lock_for_start(name: str, folder: Path, on_wait: Callable[[], None]) -> Iterator[int]:
+    """Create and lock ``folder``, remove a stale state file, and yield the lock's descriptor.
+
+    If a cluster is starting or stopping there, call ``on_wait`` once and wait for the outcome.
+    Raises ConfigError if a cluster is up.
+    """
+    has_waited = False
+    while True:
+        folder.mkdir(parents=True, exist_ok=True)
+        if (lock := _try_lock(folder)) is not None:
+            break
+        if (folder / SOCKET_FILE).exists():
+            _require_down(name, folder)
+        if not has_waited:
+            has_waited = True
+            on_wait()
+        time.sleep(POLL_INTERVAL_S)
+    try:
+        if (folder / SOCKET_FILE).exists():
+            _require_down(name, folder)
+        _wait_for_abandoned_daemons(name, folder)
+        _require_down(name, folder)
+        (folder / STATE_FILE).unlink(missing_ok=True)
+        yield lock
+    finally:
+        os.close(lock)
+
+
+def remove_stale_files(folder: Path) -> None:
+    """Remove the state file and socket of a daemon that has exited, but not those of a new one."""
+    lock = _try_lock(folder)
+    if lock is None:
+        return
+    try:
+        state = read_state(folder)
+        if state is None or not state.is_alive:
+            for name in (STATE_FILE, SOCKET_FILE):
+                (folder / name).unlink(missing_ok=True)
+    finally:
+        os.close(lock)
+
+
+def _try_lock(folder: Path) -> int | None:
+    """Return a descriptor that holds the lock; None if ``folder`` is locked or does not exist."""
+    try:
+        descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    except FileNotFoundError:
+        return None
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        os.close(descriptor)
+        return None
+    return descriptor
+
+
+def _require_down(name: str, folder: Path) -> None:
+    state = read_state(folder)
+    if state is not None and state.is_alive:
+        hint = f"stop it first: replication down {name}"
+        raise ConfigError([f"{name} is already up (backend {state.backend}); {hint}"])
+
+
+def _wait_for_abandoned_daemons(name: str, folder: Path) -> None:
+    """Wait for the exit of a daemon whose ``folder`` was deleted, since it cleans up that path.
+
+    A daemon that an interrupted command of an earlier release has left behind is reported too.
+    """
+    deadline = time.monotonic() + ABANDONED_TIMEOUT_S
+    while pids := [pid for pid, used in running_daemons() if used == folder]:
+        if time.monotonic() >= deadline:
+            problem = f"an earlier daemon of {name} is still running without its files"
+            raise ConfigError([f"{problem}; stop it: kill {pids[0]}"])
+        time.sleep(POLL_INTERVAL_S)

@@ -282,3 +282,54 @@ def test_standalone_compose_is_used_and_a_missing_one_explained(
         convert(pair("etcd"))
     install_docker(tmp_path, PRINT_PROJECT, "docker-compose")
     assert convert(pair("etcd"))["faults"]["cut"].count("$(docker-compose --project-name ")
+
+
+ETCD_IMAGE = "gcr.io/etcd-development/etcd:v3.5.17"
+ETCD_MEMBERS = pair(ETCD_IMAGE, "etcd --proxy off --proxy-failure-wait 5000")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("command", "environment"),
+    [
+        ("/usr/local/bin/etcd grpc-proxy start --endpoints=a:2379", {}),
+        ("grpc-proxy start --endpoints=a:2379", {}),
+        ("etcd gateway start --endpoints=a:2379", {}),
+        ("sh -c until etcdctl endpoint health; do sleep 1; done; exec etcd gateway start", {}),
+        ("etcd --proxy=readonly", {}),
+        ("etcd -proxy on", {}),
+        ("", {"ETCD_PROXY": "on"}),
+        ("etcdctl --endpoints=a:2379 watch orders", {}),
+        ("etcdutl snapshot status /backup/db", {}),
+    ],
+)
+def test_proxies_and_clients_of_etcd_are_no_nodes(
+    convert: Convert, command: str, environment: dict[str, str]
+) -> None:
+    other = service(ETCD_IMAGE, command, environment={"PEERS": "a:2379", **environment})
+    site = convert({**ETCD_MEMBERS, "edge": other})
+    assert site["services"] == ["a", "b"]
+    assert "): edge." in site["text"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("command", "environment"),
+    [
+        ("sh -c etcd grpc-proxy start --endpoints=a:2379 & exec etcd --name c", {}),
+        ("etcd --proxy off", {"ETCD_PROXY": "on"}),
+        ("etcd --name gateway --enable-grpc-gateway --discovery-fallback proxy", {}),
+    ],
+)
+def test_a_member_of_etcd_that_mentions_a_proxy_is_a_node(
+    convert: Convert, command: str, environment: dict[str, str]
+) -> None:
+    member = service(ETCD_IMAGE, command, environment={"PEERS": "a:2379", **environment})
+    assert convert({**ETCD_MEMBERS, "c": member})["services"] == ["a", "b", "c"]
+
+
+def test_patroni_is_also_partitioned_from_the_proxy_of_its_store(convert: Convert) -> None:
+    project = pair("ghcr.io/zalando/spilo-16:3.2")
+    project["store"] = service(ETCD_IMAGE, "etcd")
+    project["edge"] = service(ETCD_IMAGE, "etcd gateway start --endpoints=store:2379")
+    assert "{peers.service} store edge)" in convert(project)["faults"]["cut"]

@@ -110,6 +110,17 @@ def test_pods_are_addressed_by_stable_dns_names(tmp_path: Path) -> None:
     assert "get secret pg " in generate_site_file(tmp_path / "pods.json", None)
 
 
+def test_a_proxy_of_etcd_is_neither_a_node_nor_the_container_of_one(tmp_path: Path) -> None:
+    image = "registry.k8s.io/etcd:3.5.16-0"
+    proxy = {"name": "proxy", "image": image, "command": ["etcd"], "args": ["grpc-proxy", "start"]}
+    member = {"name": "member", "image": image, "command": ["etcd"]}
+    pods: Any = json.loads(json.dumps(PODS))
+    for pod, containers in zip(pods["items"], ([proxy, member], [member], [proxy]), strict=True):
+        pod["spec"]["containers"] = containers
+    site = generate_site(tmp_path, "pods.json", json.dumps(pods))
+    assert site["names"]["container"] == {"n1": "member", "n2": "member"}
+
+
 def test_pod_without_a_controller_is_never_deleted(tmp_path: Path) -> None:
     pods: Any = json.loads(json.dumps(PODS))
     del pods["items"][1]["metadata"]["ownerReferences"]

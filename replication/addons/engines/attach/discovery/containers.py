@@ -16,6 +16,7 @@ from replication.addons.engines.attach.discovery.members import (
 
 SENTINEL = "sentinel"  # the role of a Redis Sentinel; a database server's role is its engine
 COORDINATOR = "coordinator"  # the role of Consul, or of a monitor or witness of PostgreSQL
+ETCD_PROXY = "etcd_proxy"  # the role of an etcd process that only forwards requests to the members
 IMAGE_ROLES = {  # patterns for a word of the image's name
     "patroni": r"patroni|spilo",
     SENTINEL: r"sentinel",
@@ -48,7 +49,7 @@ JOB_WORDS = re.compile(  # words in the names of one-off jobs, and of templates 
     r"init|setup|creat(e|or)|bootstrap|migrat(e|ions?)|seed|backup|cli|client|base|template"
 )
 CLIENT_PROGRAMS = (
-    r"(redis|valkey)-(cli|benchmark)|redis-trib(\.rb)?|etcdctl|psql|pg_dump(all)?|pgbench|"
+    r"(redis|valkey)-(cli|benchmark)|redis-trib(\.rb)?|etcd[cu]tl|psql|pg_dump(all)?|pgbench|"
     r"patronictl|haproxy|sleep|tail|true"
 )
 REDIS_SERVER = r"(?:redis|valkey)(?:-stack)?-server"
@@ -57,6 +58,10 @@ SERVER_PROGRAMS = {
     "postgresql": r"postgres|pg_ctl|pg_autoctl",
     "etcd": r"etcd",
 }
+# etcd's proxies are no members: the subcommands, before which an image's entry point may supply
+# "etcd", and the proxy mode of the v2 API (https://etcd.io/docs/v2/proxy).
+ETCD_PROXY_COMMAND = re.compile(r"(?<![\w.-])(grpc-proxy|gateway)[\s\\\"']+start\b")
+ETCD_PROXY_SETTING = re.compile(r"(?:(?<!\S)--?proxy[=\s]+|^proxy:\s*)[\"']?(\w+)", re.MULTILINE)
 # What may precede a program in a shell script or an argument list.
 PROGRAM_START = (
     r"(?:^|[;&|(]|\s-\w*c\s|\b(?:exec|then|do|else|until|gosu \S+|su-exec \S+)\s|"
@@ -109,7 +114,7 @@ class Container:
 
 
 def roles_of(container: Container) -> set[str]:
-    """Return the engines that a container serves, SENTINEL or COORDINATOR; empty for a helper."""
+    """Return the engines that a container serves, or one of the roles above; empty for a helper."""
     image_role, name_words = _image_role(container), _words(container.name)
     roles = _roles_in_command(container)
     if not roles:
@@ -120,6 +125,8 @@ def roles_of(container: Container) -> set[str]:
         roles = {image_role}
         if image_role in ("redis", SENTINEL):
             roles = {SENTINEL if _is_configured_as_sentinel(container) else "redis"}
+    if roles == {"etcd"} and _is_etcd_proxy(container):
+        return {ETCD_PROXY}
     if "postgresql" in roles:
         if image_role == "patroni" or any(
             variable.startswith(("PATRONI_", "SPILO_")) for variable in container.environment
@@ -146,6 +153,17 @@ def _roles_in_command(container: Container) -> set[str]:
     return roles or next(
         ({role} for role, program in SERVER_PROGRAMS.items() if container.runs(program)), set()
     )
+
+
+def _is_etcd_proxy(container: Container) -> bool:
+    """Return whether etcd runs only as a gRPC proxy, a gateway, or a proxy of the v2 API."""
+    if ETCD_PROXY_COMMAND.search(container.command):
+        # A script may start a member too.
+        return not container.runs(r"etcd(?![\s\\\"']+(?:grpc-proxy|gateway)\b)")
+    # A configuration file overrides the flags, which override the environment.
+    modes = [container.environment.get("ETCD_PROXY", "")]
+    modes += ETCD_PROXY_SETTING.findall(f"{container.command}\n{container.configuration}")
+    return modes[-1] in ("on", "readonly")
 
 
 def _runs_script(container: Container) -> bool:

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from replication.addons.engines.attach.discovery.containers import (
+    ETCD_PROXY,
     SENTINEL,
     Container,
     roles_of,
@@ -106,7 +107,8 @@ def _containers_of(pod: Mapping[str, Any]) -> dict[str, Container]:
 def _main_container(containers: Mapping[str, Container]) -> str:
     """Return the name of the container that runs a database server or, failing that, a Sentinel."""
     roles = {name: roles_of(container) for name, container in containers.items()}
-    names = sorted(roles, key=lambda name: (not roles[name] - {SENTINEL}, not roles[name]))
+    sidecars = {SENTINEL, ETCD_PROXY}
+    names = sorted(roles, key=lambda name: (not roles[name] - sidecars, not roles[name]))
     return names[0]
 
 

@@ -7,6 +7,7 @@ from typing import Any
 
 from replication.addons.engines.attach.discovery.containers import (
     COORDINATOR,
+    ETCD_PROXY,
     SENTINEL,
     Container,
     configured_port,
@@ -29,7 +30,7 @@ from replication.errors import ConfigError
 
 VARIANTS = {"postgresql": "patroni", "redis": "redis_cluster"}  # --engine KEY also finds the value
 COORDINATOR_ROLES = {  # the roles that decide on the failovers of an engine
-    "patroni": {"etcd", "zookeeper", COORDINATOR},
+    "patroni": {"etcd", "zookeeper", COORDINATOR, ETCD_PROXY},
     "postgresql": {COORDINATOR},
     "redis": {SENTINEL},
 }
@@ -90,6 +91,8 @@ def select_cluster(containers: Sequence[Container], choice: Choice, kind: str) -
             left_out[other.name] = unlinked
         elif not roles[other.name]:
             left_out[other.name] = "not recognized as a database server"
+        elif other not in coordinators and roles[other.name] == {ETCD_PROXY}:
+            left_out[other.name] = "a proxy of etcd, not a member"
         elif other not in coordinators:
             left_out[other.name] = "part of another database or cluster"
     return Selection(find_supported_database(engine), nodes, coordinators, left_out)
@@ -117,7 +120,7 @@ def _chosen_nodes(
     ]
     if not nodes:
         raise ConfigError(["--service names only Sentinels; name the Redis servers"])
-    found = {role for node in nodes for role in roles[node.name]} - {COORDINATOR}
+    found = {role for node in nodes for role in roles[node.name]} - {COORDINATOR, ETCD_PROXY}
     found = found - {SENTINEL} or ({"redis"} if found else set())
     wanted = _wanted_engines(choice.engine)
     if len(found) == 1 and found <= set(wanted):

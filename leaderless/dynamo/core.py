@@ -34,6 +34,7 @@ from leaderless.dynamo.ring import assign_partitions, make_ring
 from leaderless.dynamo.settings import CompareAndSet, DynamoSettings
 from leaderless.dynamo.shutdown import ShutdownNotices
 from leaderless.dynamo.tombstones import TombstoneCollector
+from leaderless.dynamo.transfers import PartitionTransfers
 from leaderless.dynamo.writes import WriteCoordinator
 from leaderless.v1 import dynamo_pb2
 from replication.errors import ConfigError, Overloaded
@@ -88,6 +89,7 @@ class DynamoCore:
     """The state machine of one Dynamo node; implements ``replication.protocol.Core``."""
 
     forwarder_type: ClassVar[type[RequestForwarder]] = RequestForwarder
+    transfers_type: ClassVar[type[PartitionTransfers]] = PartitionTransfers
 
     def __init__(self, membership: Membership, settings: DynamoSettings, rng: Random) -> None:
         self._membership = membership
@@ -179,7 +181,9 @@ class DynamoCore:
             due_ns = now.monotonic_ns + late_ns
             self._anti_entropy = AntiEntropy(self._node, forest, self._handoff, due_ns)
         rng = Random(self._rng.getrandbits(64))
-        self._ring_manager = RingManager(self._node, self._acceptors, rng, self._on_ring_changed)
+        self._ring_manager = RingManager(
+            self._node, self._acceptors, rng, self._on_ring_changed, self.transfers_type
+        )
         members = self._membership.members
         initial = dynamo_pb2.RingState(owners=assign_partitions(members, settings.partitions))
         self._ring_manager.load(now, saved, initial)

@@ -42,6 +42,10 @@ class _FetchProgress:
     asked_bytes: int = 0
     position: int = 0  # in the owner's window
     charged_bytes: int = 0  # the expected size, which already counts toward the rate limit
+    probe_ns: int | None = None  # when to repeat the request before it has timed out
+
+    def pull(self) -> dynamo_pb2.Pull:
+        return dynamo_pb2.Pull(partition=self.partition, after=self.after_key, number=self.number)
 
 
 @dataclass(slots=True)
@@ -53,6 +57,7 @@ class _Owner:
     requests: int = 0
     timeouts: int = 0  # rounds of requests that it has missed since its last reply
     round_trip_ns: int | None = None  # the shortest
+    response_ns: int | None = None  # of the latest answered request, since its last attempt
     # How much of the requested size its recent chunks had. Small or known partitions have little.
     fill: float = 1.0
 
@@ -83,6 +88,7 @@ class _Owner:
         if fetch.attempts == 1:
             self.window.correct_size(fetch.position, size)
             self.window.on_acknowledged(now_ns, fetch.position)
+        self.response_ns = now_ns - fetch.last_sent_ns
         round_trip_ns = now_ns - fetch.sent_ns
         self.round_trip_ns = min(round_trip_ns, self.round_trip_ns or round_trip_ns)
         # The link has a queue, which too low an estimate would lengthen until writes time out.
@@ -117,6 +123,10 @@ class PartitionTransfers:
 
     Requests and merges are idempotent, so an interrupted transfer resumes where it stopped. Each
     old owner is asked separately: a dead one does not delay the others.
+
+    A small transfer has one request per owner in flight, so no later response reveals a loss. The
+    request is repeated before its timeout, like TCP's tail loss probe (RFC 8985 §7). Otherwise each
+    lost message would stop the transfer for ``RESEND_INTERVAL_NS``, even for an empty partition.
     """
 
     def __init__(
@@ -187,8 +197,11 @@ class PartitionTransfers:
         if now_ns >= self._next_request_ns:
             for name, of_owner in fetches.items():
                 self._request_chunks(now_ns, self._owners[name], of_owner)
-        owners = self._owners.values()
-        times = [fetch.resend_ns for owner in owners for fetch in owner.in_flight.values()]
+        times = []
+        for owner in self._owners.values():
+            for fetch in owner.in_flight.values():
+                self._probe_if_due(now_ns, fetch)
+                times.append(min(fetch.resend_ns, fetch.probe_ns or fetch.resend_ns))
         has_room = any(self._owners[name].has_room(self._is_large) for name in fetches)
         if has_room and now_ns < self._next_request_ns:
             times.append(self._next_request_ns)
@@ -211,9 +224,7 @@ class PartitionTransfers:
                 self._request_chunk(now_ns, owner, fetch)
 
     def _request_chunk(self, now_ns: int, owner: _Owner, fetch: _FetchProgress) -> None:
-        pull = dynamo_pb2.Pull(
-            partition=fetch.partition, after=fetch.after_key, number=fetch.number
-        )
+        pull = fetch.pull()
         if self._is_large:
             pull.bytes_max = owner.window.message_bytes
             self._add_known_digests(pull)
@@ -227,8 +238,23 @@ class PartitionTransfers:
         elif self._is_large and owner.round_trip_ns is not None:
             factor = min(2**owner.timeouts, BACKOFF_FACTOR_MAX)
             fetch.resend_ns = now_ns + factor * RESEND_INTERVAL_NS
+        fetch.probe_ns = None
+        wait_ns = self._node.settings.retransmit_ns
+        if wait_ns and owner.response_ns is not None and not owner.timeouts:
+            fetch.probe_ns = now_ns + max(wait_ns, 2 * owner.response_ns)
         owner.in_flight[fetch.number] = fetch
         self._send_pull(fetch.node, pull)
+
+    def _probe_if_due(self, now_ns: int, fetch: _FetchProgress) -> None:
+        """Repeat an overdue request of a small transfer, with exponential backoff.
+
+        An unanswered probe is no timeout, so it does not make the owner seem dead any sooner.
+        """
+        if self._is_large:
+            fetch.probe_ns = None
+        elif fetch.probe_ns is not None and now_ns >= fetch.probe_ns:
+            fetch.probe_ns = now_ns + (now_ns - fetch.last_sent_ns)
+            self._send_pull(fetch.node, fetch.pull())
 
     def _add_to_window(self, now_ns: int, owner: _Owner, fetch: _FetchProgress) -> None:
         expected_bytes = max(1, round(owner.fill * fetch.asked_bytes))

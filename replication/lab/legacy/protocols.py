@@ -54,7 +54,18 @@ class LegacyRaftCore(ResendingRaftCore):
         self._restart_election_timer()
 
 
-class ConnectionUnawareDynamoCore(DynamoCore):  # type: ignore[misc]
+class _UnprobedTransfers(DynamoCore.transfers_type):  # type: ignore[misc]
+    def _probe_if_due(self, now_ns: int, fetch: Any) -> None:
+        fetch.probe_ns = None
+
+
+class SlowTransferDynamoCore(DynamoCore):  # type: ignore[misc]
+    """Repeats a lost request for the data of a partition only after its timeout."""
+
+    transfers_type = _UnprobedTransfers
+
+
+class ConnectionUnawareDynamoCore(SlowTransferDynamoCore):
     """Forwards operations to a crashed node until the failure detector suspects it."""
 
     def on_connection_changed(self, peer: NodeId, is_open: bool) -> None:

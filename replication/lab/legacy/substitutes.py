@@ -15,6 +15,7 @@ from replication.lab.legacy.releases import (
     FITTED_RELEASE,
     FREE_FORWARDING_RELEASE,
     INFERRED_LOSSES_RELEASE,
+    SLOW_RECOVERY_RELEASE,
     UNBOUNDED_TURNS_RELEASE,
     UNSEEN_CRASHES_RELEASE,
 )
@@ -69,6 +70,7 @@ def _table(plan: Plan) -> list[Substitute]:
         Substitute(dynamo, protocols.LegacyDynamoCore, FITTED_RELEASE),
         Substitute(dynamo, protocols.FreeForwardingDynamoCore, FREE_FORWARDING_RELEASE),
         Substitute(dynamo, protocols.ConnectionUnawareDynamoCore, UNSEEN_CRASHES_RELEASE),
+        Substitute(dynamo, protocols.SlowTransferDynamoCore, SLOW_RECOVERY_RELEASE),
         *(Substitute(*pair, EARLY_HEALING_RELEASE) for pair in FAULT_SUBSTITUTES),
     ]
 

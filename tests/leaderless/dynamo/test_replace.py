@@ -101,6 +101,27 @@ def test_dead_owner_does_not_delay_transfers_from_live_ones() -> None:
     assert is_done(cluster, number)
 
 
+def test_a_lost_request_does_not_stop_a_small_transfer_until_its_timeout() -> None:
+    """Every fifth request is lost. At one timeout for each, the transfer would take seconds."""
+    cluster = preloaded_cluster()
+    cluster.stop("n2")
+    cluster.run(SECOND)
+    cluster.start("n6")
+    transfers = cluster.cores["n6"]._ring_manager._transfers
+    send_pull, pulls = transfers._send_pull, []
+
+    def send_most(owner: str, pull: dynamo_pb2.Pull) -> None:
+        pulls.append(pull)
+        if len(pulls) % 5:
+            send_pull(owner, pull)
+
+    transfers._send_pull = send_most
+    number = cluster.send("n1", replace_member("n2", "n6"), timeout_ns=60 * SECOND)
+    cluster.run(2 * SECOND)
+    assert is_done(cluster, number)
+    assert missing_keys(cluster, "n6") == []
+
+
 def test_replacement_waits_for_a_second_owner_that_is_down() -> None:
     """One of three owners is lost; either of the others may have the last copy of a write."""
     cluster = preloaded_cluster(misses="n4")

@@ -6,7 +6,6 @@ releases hold no lock, so they are recognized by their state file or their comma
 """
 
 import contextlib
-import fcntl
 import os
 import time
 from collections.abc import Callable, Iterator
@@ -66,6 +65,8 @@ def remove_stale_files(folder: Path) -> None:
 
 def _try_lock(folder: Path) -> int | None:
     """Return a descriptor that holds the lock; None if ``folder`` is locked or does not exist."""
+    import fcntl  # not at the top, because other platforms import this module too
+
     try:
         descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     except FileNotFoundError:

@@ -146,7 +146,8 @@ def check_convergence(view: View) -> Finding:
         coverage(view, reads=False, checked=convergence.keys),
         promised=view.history.promises.converges,
     )
-    if last is None:
+    # A run that fails during the load may have a sample from that instant, when no time has passed.
+    if last is None or (view.history.problems and last.time_ns <= view.history.heal_ns):
         return finding
     if last.unreachable:
         finding.summary = f"{phrases.join_names(last.unreachable)} did not respond at the end"

@@ -230,6 +230,7 @@ class System(Protocol):
         """Replace a node's clock fault with ``fault``.
 
         Returns the error of the node's wall clock in nanoseconds, as (before, after) the change.
+        Raises ConfigError if the drift would stop the node's clocks.
         """
 
     async def set_disk(self, node: NodeId, state: DiskState) -> DiskCounts:

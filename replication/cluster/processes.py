@@ -33,6 +33,7 @@ from replication.host.arrivals import decode_arrivals
 from replication.host.config import ARRIVALS_FILE, EVENTS_FILE, PROGRESS_FILE, SYNC_ALWAYS
 from replication.host.timers import TimerfdClock
 from replication.node.arrivals import Arrival
+from replication.node.clock import require_running_clock
 from replication.node.progress import ProgressReport
 from replication.node.progress_file import decode_reports, decode_version_reports
 from replication.node.version_changes import VersionReport
@@ -415,6 +416,7 @@ class ProcessSystem:
         return {link: counted.get(link, 0) for link in links}
 
     async def set_clock(self, node: NodeId, fault: ClockFault) -> tuple[int, int]:
+        require_running_clock(node, fault)
         true_ns = self._zeros_ns()[node] + self.clock.now_ns()
         before_ns = self._faults.wall_error_ns(node, true_ns)
         await self._faults.set_clock(node, fault, true_ns)

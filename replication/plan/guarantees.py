@@ -8,6 +8,7 @@ from dataclasses import fields, replace
 
 from replication.compat import engine_interface
 from replication.history import OperationKind
+from replication.plan.clock_drift import drift_overlaps
 from replication.plan.faults import parse_target
 from replication.plan.model import FaultKind
 from replication.plan.plan import Plan
@@ -130,8 +131,10 @@ def describe_excess_drift(plan: Plan, family: Family, guarantees: Promises) -> s
     level = plan.consistency(family, OperationKind.GET) or guarantees.read_level
     if level not in ("lease", "primary") or not guarantees.lease_drift_max:
         return ""
-    faults = (fault.clock for fault in plan.faults if family in fault.targets)
-    drifts_ppm = [0, *(clock.drift_ppm for clock in faults if clock)]
+    drifts_ppm = [0]
+    for overlap in drift_overlaps(plan.faults, family, (*plan.nodes, *plan.spares), plan.placement):
+        drifts_ppm.append(sum(ppm for ppm in overlap.drifts_ppm if ppm > 0))
+        drifts_ppm.append(sum(ppm for ppm in overlap.drifts_ppm if ppm < 0))
     spread_ppm = plan.room.clock.drift_ppm_max
     fastest, slowest = 1e6 + max(drifts_ppm) + spread_ppm, 1e6 + min(drifts_ppm) - spread_ppm
     if fastest <= slowest * (1 + guarantees.lease_drift_max):

@@ -14,6 +14,8 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from replication.compat import old_names, with_old_members
+from replication.errors import ConfigError
+from replication.node.clock import add_clock_faults
 from replication.plan.model import ClockFault, DiskEffect, DiskFault
 from replication.protocol import NodeId
 from replication.system import DiskCounts, DiskState, Evidence, NoAnswer, System
@@ -192,19 +194,17 @@ class NodeFaultState:
         """Set the clock fault ``number``, or clear it if ``fault`` is None.
 
         Returns the wall clock's error in nanoseconds before and after the change, or NoAnswer if
-        the node did not respond.
+        the node did not respond. Raises ConfigError if the sum of the drifts would stop the clock.
         """
         _set_or_clear(self._clock_faults, number, fault)
-        faults = self._clock_faults.values()
-        combined = ClockFault(
-            offset_ns=sum(active.offset_ns for active in faults),
-            drift_ppm=sum(active.drift_ppm for active in faults),
-            strobe_ns=max((active.strobe_ns for active in faults), default=0),
-        )
         try:
-            return await self.system.set_clock(self.node, combined)
+            return await self.system.set_clock(self.node, add_clock_faults(self._clock_faults))
         except NoAnswer as reason:
             return reason
+        except ConfigError:
+            # The run ends, and healing its other faults must not fail in the same way.
+            self._clock_faults.clear()
+            raise
 
     async def set_disk(self, number: int, fault: DiskFault | None) -> DiskCounts | NoAnswer:
         """Set the disk fault ``number``. If ``fault`` is None, clear it; then call ``reconcile``.
@@ -220,7 +220,7 @@ class NodeFaultState:
 
 def _set_or_clear(faults: dict[int, T], number: int, fault: T | None) -> None:
     if fault is None:
-        del faults[number]
+        faults.pop(number, None)
     else:
         faults[number] = fault
 

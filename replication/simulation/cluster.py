@@ -9,7 +9,7 @@ from typing import TypeVar
 from replication.client.attempts import Attempt, AttemptSink
 from replication.errors import Indefinite, OperationError
 from replication.history import NodeEvent
-from replication.node.clock import ClockFault
+from replication.node.clock import ClockFault, require_running_clock
 from replication.node.events import event_record
 from replication.node.progress import get_progress_reporter
 from replication.plan.model import LinkRule
@@ -184,6 +184,7 @@ class VirtualCluster:
         return self.world.network.affected_message_counts(verb, links)
 
     async def set_clock(self, node: NodeId, fault: ClockFault) -> tuple[int, int]:
+        require_running_clock(node, fault, self.world.nodes[node].clock.base_ppm)
         before_ns = self._wall_error_ns(node)
         await self._run_as_step(partial(self.world.nodes[node].set_clock, fault))
         return before_ns, self._wall_error_ns(node)

@@ -3,6 +3,8 @@
 from collections.abc import Iterator, Sequence
 from itertools import permutations
 
+from replication.node.clock import MILLION, describe_stopped_clock
+from replication.plan.clock_drift import drift_overlaps
 from replication.plan.faults import TARGET_EXPRESSIONS, FaultTarget, TargetRole, parse_target
 from replication.plan.model import DiskEffect, FaultKind, PartitionShape
 from replication.plan.partitions import separated_pairs
@@ -11,6 +13,7 @@ from replication.plan.regions import assign_regions, expand_regions, find_region
 from replication.plan.resolution.plan_parts import (
     affected_families,
     assign_spares,
+    build_faults,
     client_names,
     member_names,
     partition_shape,
@@ -251,6 +254,29 @@ def check_faults(document: Document, problems: Problems) -> None:
         if fault.kind is FaultKind.PARTITION:
             _check_partition(fault, document, here)
     _check_targets(document, problems)
+    if problems.is_valid(("fault",), ("cluster",)):
+        _check_drift_sums(document, problems)
+
+
+def _check_drift_sums(document: Document, problems: Problems) -> None:
+    """Report the first overlap of drifts that is certain to stop the clocks of a node."""
+    if sum(min(0, fault.drift_ppm or 0) for fault in document.fault) > -MILLION:
+        return
+    faults, placement = build_faults(document), _node_regions(document)
+    nodes = (*member_names(document), *spare_names(document))
+    # Faults are numbered by time, but a message names them by their position in the file.
+    indexes = sorted(range(len(document.fault)), key=lambda index: document.fault[index].at or 0)
+    for family in Family:
+        for overlap in drift_overlaps(faults, family, nodes, placement):
+            sum_ppm = sum(overlap.certain.values())
+            if sum_ppm + sum(max(0, ppm) for ppm in overlap.possible.values()) > -MILLION:
+                continue
+            causes = sorted(indexes[number - 1] for number in overlap.certain)
+            names = [f"fault[{index + 1}]" for index in causes]
+            problem = describe_stopped_clock(overlap.node, names, sum_ppm)
+            place = problems.at("fault", causes[-1])
+            place.add("drift_ppm", f"at {duration_text(overlap.at_ns)}, {problem}")
+            return
 
 
 def _check_fault_times(fault: FaultTable, document: Document, here: Problems) -> None:

@@ -15,6 +15,7 @@ from replication.history.record import WRITE_RETRIES
 from replication.promises import Promises
 
 WITNESSES_MAX = 5  # for each check
+NO_VALUES = "no operation wrote or read a value"
 _RULE_OF_THREE = 3
 _NOTHING_TO_CHECK = "there was nothing to check"
 _WEAK_LEVELS = ("local", "one", "local-one", "any")

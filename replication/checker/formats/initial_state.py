@@ -92,7 +92,7 @@ def check_object_history(
     """Check operations on single objects from the state that the option ``initial`` selects."""
     model = choose_model(history.calls, model)
     by_key = group_by_key(history.calls)
-    given = _given_value(initial)
+    given = given_initial_value(initial)
     empty = initial_values(model, None, history.calls, history.initial_value)
     starts, observed = starting_values(history, model, initial)
     remaining = copy(budget)
@@ -149,7 +149,7 @@ def starting_values(
     history: CallHistory, model: str, initial: str | None
 ) -> tuple[dict[Hashable, Any], dict[Hashable, Any]]:
     """Return the initial value of each key, and those of them that were taken from early reads."""
-    default, given = history.initial_value, _given_value(initial)
+    default, given = history.initial_value, given_initial_value(initial)
     if initial is None and history.has_defined_start:
         return initial_values(model, None, history.calls, default), {}
     if initial not in (None, UNKNOWN_INITIAL):
@@ -162,7 +162,8 @@ def starting_values(
     return initial_values(model, None, history.calls, default) | observed, observed
 
 
-def _given_value(initial: str | None) -> Any:
+def given_initial_value(initial: str | None) -> Any:
+    """Return the value of ``--initial``; None if the option is missing or "unknown"."""
     return None if initial in (None, UNKNOWN_INITIAL) else parse_initial(initial or "null")
 
 

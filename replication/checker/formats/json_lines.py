@@ -23,7 +23,11 @@ from replication.checker.linearizability.zones import (
     RegisterColumns,
     find_zone_violations,
 )
-from replication.checker.verdicts import coverage_from_tally, finalize_external_history_finding
+from replication.checker.verdicts import (
+    NO_VALUES,
+    coverage_from_tally,
+    finalize_external_history_finding,
+)
 from replication.checker.view import NEVER, View
 from replication.errors import ConfigError
 from replication.history import History, OperationKind, Outcome
@@ -130,6 +134,11 @@ class ColumnarHistory:
                     yield key, hash(line.write_id), True, line.invoke_ns, end_ns
 
     @property
+    def has_values(self) -> bool:
+        """Whether any write may have taken effect, or any read returned a version."""
+        return bool(self.complex_keys) or bool((self.columns.value != INITIAL_VALUE).any())
+
+    @property
     def coverage(self) -> Coverage:
         coverage = coverage_from_tally(self._tally, len(self.keys.keys() | self.complex_keys))
         coverage.by_outcome = {
@@ -160,7 +169,10 @@ def check_json_lines(lines: Callable[[], Iterable[bytes]], place: str, budget: B
     recheck = {names[loaded.columns.key[row]] for row in rows} | loaded.complex_keys
     view = View(_load_history(lines() if recheck else (), place, recheck))
     finding = linearizability.check_linearizability_with_coverage(view, loaded.coverage, budget)
-    return finalize_external_history_finding(finding, view.problems[:3])
+    caveats = view.problems[:3]
+    if finding.coverage.judged and not loaded.has_values:
+        caveats.append(NO_VALUES)
+    return finalize_external_history_finding(finding, caveats)
 
 
 def _load_history(lines: Iterable[bytes], place: str, keys: set[str]) -> History:

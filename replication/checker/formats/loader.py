@@ -21,6 +21,7 @@ from replication.checker.formats.columnar.objects import check_table_in_bulk
 from replication.checker.formats.columnar.transactions import prove_list_append
 from replication.checker.formats.columns import COLUMN_HINT
 from replication.checker.formats.edn import EdnReader
+from replication.checker.formats.empty_values import require_values
 from replication.checker.formats.events import (
     EDN,
     JSON,
@@ -34,6 +35,7 @@ from replication.checker.formats.initial_state import (
     check_object_history,
     check_transaction_history,
     drop_nil_results,
+    given_initial_value,
 )
 from replication.checker.formats.mapping import NameMapping, suggest_name
 from replication.checker.formats.semantics import interpret_calls
@@ -294,9 +296,11 @@ def check_parsed_history(
     if isinstance(history, BankHistory):
         return check_bank_history(history, initial, _isolation_level(level))
     if isinstance(history, TransactionHistory):
-        return check_transaction_history(history, initial, budget, _isolation_level(level))
-    name = LINEARIZABLE if level in _DEFAULT_LEVELS else _validate_level(level, LEVELS)
-    return check_object_history(history, model, initial, budget, name)
+        finding = check_transaction_history(history, initial, budget, _isolation_level(level))
+    else:
+        name = LINEARIZABLE if level in _DEFAULT_LEVELS else _validate_level(level, LEVELS)
+        finding = check_object_history(history, model, initial, budget, name)
+    return require_values(finding, history, given_initial_value(initial))
 
 
 def _isolation_level(name: str | None) -> Level:

@@ -139,6 +139,8 @@ def _report_weaker_level(
 def _observes_state(call: Call) -> bool:
     if call.name in ("read", "write", "add", "append", "enqueue"):
         return call.reads_value or call.has_sum
+    if call.name == "txn":
+        return any(name == "r" and value is not NO_RESULT for name, _, value in call.argument)
     return call.outcome is not Outcome.UNKNOWN
 
 

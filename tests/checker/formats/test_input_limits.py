@@ -13,7 +13,7 @@ from tests.support.history_text import check_text, error_message
 
 JSON_EVENT = '{"process":0,"type":"%s","f":"write","value":%s,"time":1}\n'
 EDN_EVENT = "{:process 0, :type :%s, :f :write, :value %s, :time 1}\n"
-TABLE = "key,op,value,start,end\na,read,,0,1\n"
+TABLE = "key,op,value,start,end\na,read,7,0,1\n"
 STALE_READ = "{0},write,1,0,1\n{0},write,2,2,3\n{0},read,1,4,5\n"
 
 
@@ -107,7 +107,7 @@ def test_a_row_that_starts_with_a_hash_is_never_lost_silently(
 
 
 def test_a_hash_before_a_time_starts_a_comment(tmp_path: Path) -> None:
-    finding = check_text(tmp_path, "start,end,op,value\n0,1,read,\n#2,3,read,7\n")
+    finding = check_text(tmp_path, "start,end,op,value\n0,1,read,5\n#2,3,read,7\n")
     assert finding.verdict == "valid"
     assert "1 row starting with # skipped as a comment" in str(finding)
 

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from replication.checker.findings import Verdict
+from replication.checker.verdicts import NO_VALUES
 from tests.support.history_text import check_text, error_message
 
 VALID, VIOLATED = Verdict.VALID, Verdict.VIOLATED
@@ -97,7 +98,7 @@ def test_the_keys_of_the_key_value_model_start_empty(text: str, tmp_path: Path) 
     assert finding.verdict is VIOLATED
     assert not any("--initial" in line for line in (finding.summary, *finding.coverage.notes))
     assert check_text(tmp_path, text, initial="unknown").verdict is VALID
-    assert check_text(tmp_path, text.replace("pear", "")).verdict is VALID
+    assert check_text(tmp_path, text.replace("pear", "")).reason == NO_VALUES
 
 
 @pytest.mark.parametrize("operations", [{}, {"3": "append"}])

@@ -128,7 +128,12 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
     The same history always gives the same findings, except for ``Finding.seconds``. That field is
     the run time of a check as measured with ``clock``, or 0 if no clock is given.
     """
-    view = View(history)
+    return analyse_view(View(history), clock)
+
+
+def analyse_view(view: View, clock: Clock | None = None) -> SideFindings:
+    """Analyse the history of ``view`` like ``analyse``, with the results that the view caches."""
+    history = view.history
     findings = _run_checks(view, clock)
     linearizability = findings.get("linearizability")
     is_linearizable = linearizability is not None and linearizability.verdict is Verdict.VALID

@@ -286,7 +286,7 @@ class RunFindings:
 FORMAT = 3  # of findings.json
 # Incremented when a metric gets another value for the same history (see docs/upgrading.md).
 # ``tests/analysis/test_metric_definitions.py`` enforces that.
-METRIC_DEFINITIONS = 9
+METRIC_DEFINITIONS = 10
 
 
 def findings_to_json(run: RunFindings) -> str:

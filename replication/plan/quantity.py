@@ -24,7 +24,7 @@ class Qualified(float):
     Arithmetic returns a plain float, so a derived value has to be marked again.
     """
 
-    refused_share: float = 0  # for a latency: the fraction of the requests that it leaves out
+    refused_share: float = 0  # for a latency: the fraction of the requests that were refused
 
 
 class LowerBound(Qualified):
@@ -47,12 +47,12 @@ class BelowRange(Qualified):
 
 
 def refused_share(value: float) -> float:
-    """Return the fraction of refused requests that a latency leaves out; 0 for other values."""
+    """Return the fraction of a latency's requests that were refused; 0 for other values."""
     return value.refused_share if isinstance(value, Qualified) else 0
 
 
 def with_refused_share(value: float, share: float) -> float:
-    """Return a latency that leaves out this fraction of the requests. A lower bound stays one."""
+    """Return a latency with this fraction of refused requests. A lower bound stays one."""
     if share == refused_share(value):
         return value
     result = LowerBound(value) if isinstance(value, LowerBound) else Qualified(value)

@@ -24,6 +24,7 @@ from replication.simulation.execute import simulate
 # The stores of ``defective_stores``. That of UNREPLICATED is correct, but runs on three nodes.
 STOPS, LAGS, RACES = "stops_storing", "reads_lag", "ignores_comparisons"
 REFUSES, SIBLINGS, UNREPLICATED = "refuses_after_applying", "returns_replaced_versions", "three"
+LAGS_FOR_ONE = "reads_lag with one client"  # whose session is longer than those of four
 # For each harm and each check, the defects of which one causes it in every workload.
 HARMS = {
     "lost-writes": [STOPS],
@@ -44,7 +45,7 @@ HARMS = {
 SESSIONS = ("read-your-writes", "monotonic-reads", "monotonic-writes", "writes-follow-reads")
 VIOLATIONS = {
     **{name: [LAGS] for name in ("linearizability", "sequential", "causal", "freshness")},
-    **{name: [LAGS, UNREPLICATED] for name in SESSIONS},
+    **{name: [LAGS, UNREPLICATED, LAGS_FOR_ONE] for name in SESSIONS},
     **{name: [LAGS] for name in ("orders", "posts", "isolation")},
     **{name: [STOPS] for name in ("durability", "elements", "counter")},
     "conflicts": [RACES, STOPS],
@@ -143,6 +144,8 @@ def with_defect(workload, defect):
     table, _ = WORKLOADS[workload]
     if defect == UNREPLICATED:
         return run(plan_of(table, store("correct"), nodes=3))
+    if defect == LAGS_FOR_ONE:
+        return run(plan_of(table, store(LAGS), clients=1))
     return run(plan_of(table, store(defect), think="20ms" if defect == RACES else "0s"))
 
 

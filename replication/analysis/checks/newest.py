@@ -54,6 +54,7 @@ class NewestWriteIndex:
             accepted = one.outcome is not Outcome.FAIL
             return accepted and one.invoke_ns >= other.invoke_ns and covers(one, other)
 
+        self.covers: Covers[Operation] = replaces
         self._view = view
         self._frontiers: dict[str, WriteFrontier[Operation]] = {}
         writes = [name for name, write in view.writes.items() if keys is None or write.key in keys]
@@ -75,9 +76,11 @@ class NewestWriteIndex:
         They are taken as of the latest invocation time among the read and the writes that it
         returned.
         """
-        if read.key not in self._frontiers:
-            return []
         starts_ns = [op.invoke_ns for op in (read, *self._view.source_writes(read.seen))]
-        return self._frontiers[read.key].newest_writes_at(
-            max(starts_ns) if self._reads_follow_writes else NEVER
-        )
+        at_ns = max(starts_ns) if self._reads_follow_writes else NEVER
+        return self.newest_writes_at(read.key, at_ns)
+
+    def newest_writes_at(self, key: str, at_ns: int) -> list[Operation]:
+        """Return the newest of the writes to ``key`` that had taken effect by ``at_ns``."""
+        frontier = self._frontiers.get(key)
+        return [] if frontier is None else frontier.newest_writes_at(at_ns)

@@ -1,22 +1,28 @@
 """The four session guarantees (Terry et al. 1994), checked read by read.
 
-- *Read your writes*: a read sees its client's last write, or what replaced it.
-- *Monotonic reads*: a read sees what its client's last read saw, or what replaced it.
-- *Monotonic writes*: a read that sees a write also sees its writer's earlier writes.
-- *Writes follow reads*: a read that sees a write also sees what its writer had read.
+A read must reflect each of the following writes to its key, by returning that write or one that
+replaced it. ``lineage`` defines which write can replace which.
 
-A session is a client. Its overlapping operations are unordered, so neither constrains the other.
-Only acknowledged operations constrain later ones; ``lineage`` defines which write can replace
-which.
+- *Read your writes*: the earlier writes of its client.
+- *Monotonic reads*: the writes that its client's earlier reads returned.
+- *Monotonic writes*: the earlier writes of the client that made a write which the session has seen.
+- *Writes follow reads*: the writes which that client had read before it made the write.
+
+A session is a client. It has seen the writes that this read or an earlier one returned, on any key.
+Its overlapping operations are unordered, so neither constrains the other. Only acknowledged
+operations constrain later ones.
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import partial
+from itertools import chain
+from typing import TypeAlias
 
-from replication.analysis.checks.lineage import LatestOperationIndex, Lineage
+from replication.analysis.checks.lineage import Lineage
 from replication.analysis.checks.newest import NewestWriteIndex
+from replication.analysis.checks.session_writes import SessionWrites
 from replication.checker import phrases
 from replication.checker.findings import Finding, Verdict, Witness
 from replication.checker.verdicts import WITNESSES_MAX, Check, coverage
@@ -45,110 +51,133 @@ class SessionViolation:
     dependency_path: list[Operation]  # the operations by which the session knew of the write
 
 
-# By key, client, and whether they are writes.
-_SessionIndex = dict[tuple[str, str, bool], LatestOperationIndex]
+_Results: TypeAlias = defaultdict[str, list[SessionViolation | None]]
+# A write, and the read that returned it.
+_Observation: TypeAlias = tuple[Operation, Operation]
+# What each client wrote to one key, or what it read from that key.
+_WritesByClient: TypeAlias = dict[str, SessionWrites]
+# Whether a certain read misses a write. None stands for a read that misses no write at all.
+_Misses: TypeAlias = Callable[[Operation], bool] | None
 
 
-def session_guarantee_results(view: View) -> defaultdict[str, list[SessionViolation | None]]:
+def session_guarantee_results(view: View) -> _Results:
     """Check all reads against the four session guarantees; return the results by guarantee.
 
     Each list has one entry per read to which the guarantee applies: the violation, or None if the
     read satisfied it. Call this through ``View.cached``.
     """
-    results: defaultdict[str, list[SessionViolation | None]] = defaultdict(list)
-    done: dict[tuple[str, str, bool], list[Operation]] = defaultdict(list)
-    reads_of: dict[str, list[Operation]] = defaultdict(list)
-    for operation in view.operations:
-        if operation.outcome is Outcome.OK:
-            done[operation.key, operation.client, operation.kind.is_write].append(operation)
-            if not operation.kind.is_write:
-                reads_of[operation.client].append(operation)
-    index = {index_key: LatestOperationIndex(operations) for index_key, operations in done.items()}
-    clients_by_key: dict[str, set[str]] = defaultdict(set)
-    for key, client, _ in index:
-        clients_by_key[key].add(client)
     lineage = view.cached(Lineage)
     newest = NewestWriteIndex(view, lineage.supersedes)
-    for client, reads in reads_of.items():
-        for read, seen_of in _reads_with_observed_writes(view, client, reads):
-            stale = any(
-                lineage.misses_write(read, write) for write in newest.newest_writes_before(read)
-            )
-            # Only the clients that used the key matter. Their order only chooses the witness.
-            relevant, clients = seen_of, clients_by_key[read.key]
-            if not stale and len(clients) < len(seen_of) // 4:
-                relevant = {each: seen_of[each] for each in clients if each in seen_of}
-            for name, broken in _check_read(view, index, read, relevant, stale=stale):
-                results[name].append(broken)
+    written_by_key: dict[str, _WritesByClient] = defaultdict(dict)
+    read_by_key: dict[str, _WritesByClient] = defaultdict(dict)
+    reads_of: dict[str, list[Operation]] = defaultdict(list)
+    for operation in view.operations:
+        if operation.outcome is not Outcome.OK:
+            continue
+        if not operation.kind.is_write:
+            reads_of[operation.client].append(operation)
+        if operation.kind.is_write or operation.seen:
+            by_client = (written_by_key if operation.kind.is_write else read_by_key)[operation.key]
+            if operation.client not in by_client:
+                by_client[operation.client] = SessionWrites(view, newest)
+            by_client[operation.client].add(operation)
+
+    results: _Results = defaultdict(list)
+    for reads in reads_of.values():
+        for read, observed in _reads_with_observed_writes(view, reads):
+            misses = _missed_write_test(lineage, newest, read)
+            shown = [(write, read) for write in view.source_writes(read.seen)]
+            for own_guarantee, writers_guarantee, by_client in (
+                ("read-your-writes", "monotonic-writes", written_by_key[read.key]),
+                ("monotonic-reads", "writes-follow-reads", read_by_key[read.key]),
+            ):
+                own = by_client.get(read.client)
+                if own is not None and own.first_end_ns < read.invoke_ns:
+                    results[own_guarantee].append(_find_violation(read, own, misses))
+                observations = chain(_observations_of(by_client, observed), shown)
+                results[writers_guarantee] += _check_writers(read, observations, by_client, misses)
     return results
 
 
 def _reads_with_observed_writes(
-    view: View, client: str, reads: list[Operation]
-) -> Iterator[tuple[Operation, dict[str, tuple[Operation, Operation]]]]:
-    """Yield each read of ``client`` together with the writes that the client had seen before.
+    view: View, reads: list[Operation]
+) -> Iterator[tuple[Operation, dict[str, _Observation]]]:
+    """Yield each of a client's ``reads`` together with the writes that the client had seen before.
 
-    The second item maps every other client to a pair: that client's newest observed write, and the
-    read that returned it. Only reads that ended before the current read began are counted.
+    The second item has the newest observed write of each writer. Only reads that ended before the
+    current read began are counted.
     """
     pending = sorted(reads, key=by_completion, reverse=True)
-    seen_of: dict[str, tuple[Operation, Operation]] = {}
+    observed: dict[str, _Observation] = {}
     for read in reads:
         while pending and end_ns(pending[-1]) < read.invoke_ns:
             earlier = pending.pop()
             for write in view.source_writes(earlier.seen):
-                known = seen_of.get(write.client)
-                newer = known is None or known[0].invoke_ns < write.invoke_ns
-                if newer and write.client != client:
-                    seen_of[write.client] = write, earlier
-        yield read, seen_of
+                known = observed.get(write.client)
+                if known is None or known[0].invoke_ns < write.invoke_ns:
+                    observed[write.client] = write, earlier
+        yield read, observed
 
 
-def _check_read(
-    view: View,
-    index: _SessionIndex,
+def _observations_of(
+    clients: _WritesByClient, observed: Mapping[str, _Observation]
+) -> Iterable[_Observation]:
+    """Return at least the observed writes of ``clients``, without visiting many other clients."""
+    if len(clients) < len(observed) // 4:
+        return [observed[client] for client in clients if client in observed]
+    return observed.values()
+
+
+def _missed_write_test(lineage: Lineage, newest: NewestWriteIndex, read: Operation) -> _Misses:
+    """Return a function that tells whether ``read`` misses a write; None if it misses none."""
+    is_missed: dict[str | None, bool] = {version.write_id: False for version in read.seen}
+
+    def misses(write: Operation) -> bool:
+        if write.write_id not in is_missed:
+            is_missed[write.write_id] = lineage.misses_write(read, write)
+        return is_missed[write.write_id]
+
+    return misses if any(map(misses, newest.newest_writes_before(read))) else None
+
+
+def _check_writers(
     read: Operation,
-    seen_of: dict[str, tuple[Operation, Operation]],
-    *,
-    stale: bool,
-) -> Iterator[tuple[str, SessionViolation | None]]:
-    """Yield (guarantee name, violation) for each session guarantee that applies to ``read``.
+    observations: Iterable[_Observation],
+    by_client: _WritesByClient,
+    misses: _Misses,
+) -> list[SessionViolation | None]:
+    """Check that ``read`` reflects what preceded each observed write in its writer's session.
 
-    The violation is None if the read satisfies the guarantee. The caller passes ``stale=False`` if
-    the read is known to miss no write, which skips the search for one.
+    Returns the violation or None in a list, which is empty if nothing preceded any of the writes.
     """
+    result: list[SessionViolation | None] = []
+    for observation in observations:
+        write = observation[0]
+        required = by_client.get(write.client)
+        if required is not None and required.first_end_ns < write.invoke_ns:
+            result = [_find_violation(read, required, misses, observation)]
+            if misses is None or result[0] is not None:
+                break
+    return result
 
-    def latest(client: str, at_ns: int, *, writes: bool) -> Operation | None:
-        of_client = index.get((read.key, client, writes))
-        return None if of_client is None else of_client.latest_before(at_ns)
 
-    def missed(writes: Iterable[Operation], *through: Operation) -> SessionViolation | None:
-        """Return a violation for the first of ``writes`` that ``read`` misses, or None."""
-        for write in writes if stale else ():
-            if write.key == read.key and view.cached(Lineage).misses_write(read, write):
-                return SessionViolation(read, write, [*through])
+def _find_violation(
+    read: Operation,
+    required: SessionWrites,
+    misses: _Misses,
+    observation: _Observation | None = None,
+) -> SessionViolation | None:
+    """Check the ``required`` writes that precede the observed write, or else precede ``read``."""
+    if misses is None:
         return None
-
-    own = latest(read.client, read.invoke_ns, writes=True)
-    if own is not None:
-        yield "read-your-writes", missed([own])
-    before = latest(read.client, read.invoke_ns, writes=False)
-    if before is not None and before.seen:
-        yield "monotonic-reads", missed(view.source_writes(before.seen), before)
-    bound: dict[str, SessionViolation | None] = {}
-    for writer, (write, shown) in seen_of.items():
-        if not stale and len(bound) == 2:
-            break  # both guarantees apply, and no write is missed
-        earlier = latest(writer, write.invoke_ns, writes=True)
-        if earlier is not None:
-            violation = bound.get("monotonic-writes") or missed([earlier], shown, write)
-            bound["monotonic-writes"] = violation
-        known = latest(writer, write.invoke_ns, writes=False)
-        if known is not None and known.seen:
-            seen = view.source_writes(known.seen)
-            violation = bound.get("writes-follow-reads") or missed(seen, shown, write, known)
-            bound["writes-follow-reads"] = violation
-    yield from bound.items()
+    later = read if observation is None else observation[0]
+    missed = required.find_missed(later.invoke_ns, misses)
+    if missed is None:
+        return None
+    path = [] if observation is None else [observation[1], observation[0]]
+    if missed.returned_by is not None:
+        path.append(missed.returned_by)
+    return SessionViolation(read, missed.write, path)
 
 
 def _check_session_guarantee(name: str, title: str, view: View) -> Finding:
@@ -177,9 +206,13 @@ def _session_witness(view: View, name: str, violation: SessionViolation) -> Witn
             why = f"it had {_describe_read(view, through[0], missed)}"
         case _:
             shown, write, *known = through
-            seen = _describe_read(view, shown, phrases.describe_write(view, write.write_id))
+            later = phrases.describe_write(view, write.write_id)
             did = _describe_read(view, known[0], missed) if known else f"written {missed}"
-            why = f"it had {seen}, and {write.client} had {did} before that"
+            if shown is violation.read:
+                why, through = f"{write.client} had {did} before it wrote {later}", through[1:]
+            else:
+                seen = _describe_read(view, shown, later)
+                why = f"it had {seen}, and {write.client} had {did} before that"
     return phrases.missed_write_witness(view, violation.read, why, [violation.missed, *through])
 
 

@@ -61,7 +61,7 @@ NO_OUTAGE = "no outage"
 AT_LEAST = "at least"
 UP_TO = "up to"  # the length of a gap of failed requests that is no proven outage
 NONE_SEEN = "none seen"
-REFUSED_SHARE_MAX = 0.01  # a latency that leaves out more requests says so
+REFUSED_SHARE_MAX = 0.01  # a latency says so if more of its requests were refused
 _POSITION = re.compile(r"-?[0-9]{1,9}")  # in a list
 _NUMBERS = (int, float, bool)
 _OUTAGE_FIELD = re.compile(r"(?<=\.)(?:longest_|(read_|write_))outage(_[nm]s)$")

@@ -45,8 +45,8 @@ class Gossip:
 class Percentiles:
     """Latency percentiles in milliseconds, measured from each operation's scheduled start.
 
-    Operations that timed out rank as the slowest, and refused ones are left out. The percentiles
-    are None if that leaves none.
+    Operations that timed out rank as the slowest. Refused ones count only where they raise a
+    figure. The percentiles are None if all operations were refused.
     """
 
     count: int = 0  # acknowledged operations

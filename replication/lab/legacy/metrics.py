@@ -1,4 +1,4 @@
-"""The metrics that earlier releases reported (lock formats 1 to 9).
+"""The metrics that earlier releases reported (lock formats 1 to 11).
 
 In formats 1 and 2, the definition of an outage, Dynamo's coordinator and Dynamo's clients differ
 from format 3, so the same seed gives different numbers, which get a tolerance. Leader-based runs
@@ -27,6 +27,7 @@ from replication.lab.legacy.convergence import with_earlier_convergence
 from replication.lab.legacy.data_counts import restore_earlier_data_counts
 from replication.lab.legacy.durability import restore_earlier_durability
 from replication.lab.legacy.outages import longest_outage, normal_latency_ns
+from replication.lab.legacy.version_9 import ViewInVersion9, analyse_in_version_9
 from replication.lab.legacy.windows import (
     SLOW_REQUEST_NS,
     window_in_version_4,
@@ -42,6 +43,7 @@ LAST_FORMAT_BEFORE_VERSION_6 = 6
 LAST_FORMAT_BEFORE_VERSION_7 = 8
 LAST_FORMAT_BEFORE_VERSION_8 = 9
 LAST_FORMAT_BEFORE_VERSION_9 = 10
+LAST_FORMAT_BEFORE_VERSION_10 = 11
 
 # Tolerances for the leaderless side; guide.md states them.
 OUTAGE_TOLERANCE_NS = 200_000_000
@@ -55,17 +57,19 @@ def analyse_as_released(history: History, release: int) -> SideFindings:
 
     That holds for the metrics in ``coverage`` and for convergence.
     """
-    if release > LAST_FORMAT_BEFORE_VERSION_9:
+    if release > LAST_FORMAT_BEFORE_VERSION_10:
         return analyse(history)
+    if release > LAST_FORMAT_BEFORE_VERSION_9:
+        return analyse_in_version_9(history)
     if release > LAST_FORMAT_BEFORE_VERSION_8:
-        side = analyse(history)
+        side = analyse_in_version_9(history)
         _record_outages(side, View(history), definitions=8)
         return side
     if release > LAST_FORMAT_BEFORE_VERSION_7:
         return _analyse_in_version_7(history)
     if release > LAST_FORMAT_BEFORE_VERSION_6:
         return _analyse_in_version_6(history)
-    side, view = _analyse_in_version_6(with_earlier_convergence(history)), View(history)
+    side, view = _analyse_in_version_6(with_earlier_convergence(history)), ViewInVersion9(history)
     has_version_5 = release > LAST_FORMAT_BEFORE_VERSION_5
     normal_ns, requests = normal_latency_ns(view, omits_blocked=has_version_5), view.columns
     has_open_outage = False
@@ -90,7 +94,7 @@ def analyse_as_released(history: History, release: int) -> SideFindings:
 
 
 def _analyse_in_version_7(history: History) -> SideFindings:
-    side, view = analyse(history), View(history)
+    side, view = analyse_in_version_9(history), View(history)
     restore_earlier_data_counts(side, view)
     restore_earlier_durability(side, history)
     _record_outages(side, view, definitions=7)
@@ -113,7 +117,7 @@ def _record_outages(side: SideFindings, view: View, definitions: int) -> None:
 
 def _analyse_in_version_6(history: History) -> SideFindings:
     history = replace(history, slow_request_ns=SLOW_REQUEST_NS)
-    side, view = _analyse_in_version_7(history), View(history)
+    side, view = _analyse_in_version_7(history), ViewInVersion9(history)
     for index, window in enumerate(side.windows):
         if window.name == DURING:
             side.windows[index] = window_in_version_6(window, view)

@@ -297,7 +297,7 @@ def test_no_check_passes_where_a_weaker_one_fails(size: int, promises: Promises)
         view, found = View(history), run_checks(history)
         assert (CHECK["causal"].look(view).violations == 0) is is_causally_consistent(view), history
         missed = {name for name in GUARANTEES if found[name].violations}
-        assert missed <= {*violated_session_guarantees(view)}, history
+        assert missed == {*violated_session_guarantees(view)}, history
         assert found["causal"].violations or not {*violated_session_guarantees(view)}, history
         worst = Verdict.VALID
         for names in (GUARANTEES, ("causal",), ("sequential",), ("linearizability",)):

@@ -104,7 +104,7 @@ def test_latency_counts_from_the_intended_start() -> None:
         script.write("c1", "k", number * 100, number * 100 + number)
     script.history.operations[0].intended_ns -= 50 * MS
     script.write("c1", "k", 0, 99, phase=WARMUP)
-    script.write("c1", "k", 5_000, 5_999, outcome=FAIL, error="Overloaded")
+    script.write("c1", "k", 5_000, 5_001, outcome=FAIL, error="Overloaded")
     writes = analyse(script.history).writes
     assert (writes.count, writes.p50_ms, writes.p90_ms) == (10, 6, 10)
     assert (writes.p99_ms, writes.max_ms) == (51, 51)

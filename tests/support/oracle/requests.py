@@ -180,7 +180,7 @@ def _latency(
     optional: Sequence[Operation] = (),
     cut_off: Sequence[Operation] = (),
 ) -> Truth:
-    """Return a percentile in which timeouts rank last and refusals are left out.
+    """Return a percentile in which timeouts rank last, and which refusals can only raise.
 
     Successes in ``optional`` may count. Requests in ``cut_off`` may count as timeouts, and so may
     an error that came after a wait, such as "no leader".
@@ -196,6 +196,12 @@ def _latency(
                 values_ns.append(percentile(sample_ns, share))
     if not values_ns:
         return ABSENT
-    high_ns = min(max(values_ns), max(served_ns + optional_ns, default=-inf))
+    # If the percentile is exact, so many requests took at most that long, whatever became of them.
+    waits_ns = [inf if op.is_timeout else latency_ns(op) for op in requests]
+    low_ns = min(values_ns)
+    if waits_ns and not optional and not cut_off:
+        low_ns = max(low_ns, percentile(waits_ns, share))
+    ended_ns = [wait_ns for wait_ns in waits_ns if wait_ns < inf] + optional_ns
+    high_ns = min(max(values_ns), max(ended_ns, default=-inf))
     bound_max = max(map(latency_ns, [*requests, *optional, *cut_off])) if inf in values_ns else None
-    return Truth(min(values_ns), high_ns, LATENCY_TOLERANCE_NS, not served_ns, bound_max)
+    return Truth(low_ns, high_ns, LATENCY_TOLERANCE_NS, not served_ns, bound_max)

@@ -91,16 +91,16 @@ def violated_session_guarantees(view: View) -> Iterator[str]:
             related = [op for op in writes if op.key == read.key]
             return any(view.cached(Lineage).misses_write(read, op) for op in related)
 
+        shown = view.source_writes(read.seen)
         for own in (op for op in done if is_earlier(op, read)):
-            if own.kind is not GET:
+            if own.kind is GET:
+                yield from ["monotonic-reads"] * missed(*view.source_writes(own.seen))
+                shown += view.source_writes(own.seen)
+            else:
                 yield from ["read-your-writes"] * missed(own)
-                continue
-            yield from ["monotonic-reads"] * missed(*view.source_writes(own.seen))
-            for write in view.source_writes(own.seen):
-                for before in (op for op in done if is_earlier(op, write)):
-                    if before.kind is GET:
-                        yield from ["writes-follow-reads"] * missed(
-                            *view.source_writes(before.seen)
-                        )
-                    else:
-                        yield from ["monotonic-writes"] * missed(before)
+        for write in shown:
+            for before in (op for op in done if is_earlier(op, write)):
+                if before.kind is GET:
+                    yield from ["writes-follow-reads"] * missed(*view.source_writes(before.seen))
+                else:
+                    yield from ["monotonic-writes"] * missed(before)

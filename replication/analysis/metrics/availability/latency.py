@@ -1,7 +1,8 @@
 """Client-side latency, throughput and availability, also by region and side of a partition.
 
 Latency is measured from an operation's intended start time. An operation that timed out ranks as
-slower than all others, so that a percentile has no survivorship bias.
+slower than all others, so that a percentile has no survivorship bias. Refused operations can raise
+a percentile by the time that they waited, but cannot lower it.
 
 During a partition, the clients on each side form their own group. The side with most nodes is
 called the majority, so that the groups have the same names for both compared systems.
@@ -23,7 +24,7 @@ from replication.analysis.metrics.availability.served_requests import (
     classify_requests,
     side_clients,
 )
-from replication.analysis.metrics.availability.timeouts import timed_out_mask
+from replication.analysis.metrics.availability.timeouts import refused_mask, timed_out_mask
 from replication.analysis.records.service import Availability, Percentiles, Region
 from replication.checker.view import FAIL, NEVER, OK, UNKNOWN, Mask, Times, View
 from replication.history import FaultRecord
@@ -71,8 +72,12 @@ def latency_percentiles(view: View, chosen: Mask) -> Percentiles:
     """Return the latency percentiles of the ``chosen`` requests."""
     waits_ns = view.cached(classify_requests).latency_ns
     acknowledged, timed_out = chosen & view.columns.ok, chosen & view.cached(timed_out_mask)
-    requested = int(np.count_nonzero(chosen))
-    return censored_percentiles(waits_ns[acknowledged], waits_ns[timed_out], requested)
+    return censored_percentiles(
+        waits_ns[acknowledged],
+        waits_ns[timed_out],
+        int(np.count_nonzero(chosen)),
+        refused_ns=waits_ns[chosen & view.cached(refused_mask)],
+    )
 
 
 def fault_latency_percentiles(view: View, chosen: Mask) -> Percentiles:
@@ -82,10 +87,12 @@ def fault_latency_percentiles(view: View, chosen: Mask) -> Percentiles:
     no percentiles if no request was served and most were refused.
     """
     classes = view.cached(classify_requests)
+    failed = view.cached(refused_mask) & ~view.cached(answered_mask)
     result = censored_percentiles(
         classes.latency_ns[chosen & classes.served],
         classes.latency_ns[chosen & classes.timed_out],
         int(np.count_nonzero(chosen)),
+        refused_ns=classes.latency_ns[chosen & failed],
     )
     if not result.count and (result.refused_share or 0) > 0.5:
         result = Percentiles(refused_share=result.refused_share)
@@ -104,11 +111,13 @@ def success_rate(view: View, chosen: Mask) -> float | None:
 
 
 def censored_percentiles(
-    acknowledged_ns: Times, timed_out_ns: Times, requested: int
+    acknowledged_ns: Times, timed_out_ns: Times, requested: int, *, refused_ns: Times | None = None
 ) -> Percentiles:
     """Return the percentiles of ``requested`` requests, from how long their clients waited.
 
-    The requests in neither array were refused. A percentile among those that timed out is a lower
+    The requests that were neither acknowledged nor timed out were refused. Each figure is the
+    higher of two, with and without ``refused_ns``. Quick refusals thus do not make a system look
+    fast, and slow ones are not hidden. A percentile among the requests that timed out is a lower
     bound, and so is a mean that includes one.
     """
     count, total = len(acknowledged_ns), len(acknowledged_ns) + len(timed_out_ns)
@@ -117,17 +126,28 @@ def censored_percentiles(
         result.refused_share = (requested - total) / requested
     if not total:
         return result
-    slowest_ns = acknowledged_ns.max(initial=0)
-    censored_ns = np.maximum(np.sort(timed_out_ns), slowest_ns)
-    ranked_ns = np.concatenate((np.sort(acknowledged_ns), censored_ns))
+    samples_ns = [acknowledged_ns]
+    if refused_ns is not None and len(refused_ns):
+        samples_ns.append(np.concatenate((acknowledged_ns, refused_ns)))
+    rankings_ns = [_rank_timeouts_last(sample_ns, timed_out_ns) for sample_ns in samples_ns]
     for name, quantile in _QUANTILES.items():
-        setattr(result, name, nearest_rank(ranked_ns, quantile) / 1e6)
+        setattr(result, name, max(nearest_rank(each, quantile) for each in rankings_ns) / 1e6)
         if _rank(total, quantile) > count:
             result.lower_bounds.append(name)
-    result.mean_ms = int(acknowledged_ns.sum() + timed_out_ns.sum()) / total / 1e6
+    means_ns = [
+        int(sample_ns.sum() + timed_out_ns.sum()) / (len(sample_ns) + len(timed_out_ns))
+        for sample_ns in samples_ns
+    ]
+    result.mean_ms = max(means_ns) / 1e6
     if total > count:
         result.lower_bounds.append("mean_ms")
     return result
+
+
+def _rank_timeouts_last(ended_ns: Times, timed_out_ns: Times) -> Times:
+    """Return all waits in ascending order. A timeout counts as at least the slowest other wait."""
+    censored_ns = np.maximum(np.sort(timed_out_ns), ended_ns.max(initial=0))
+    return np.concatenate((np.sort(ended_ns), censored_ns))
 
 
 def region_clients(view: View) -> dict[str, list[str]]:

@@ -43,6 +43,11 @@ def timed_out_mask(view: View) -> Mask:
     return mask
 
 
+def refused_mask(view: View) -> Mask:
+    """Return which requests in ``view.columns`` were refused. Call this through ``View.cached``."""
+    return ~view.columns.ok & ~view.cached(timed_out_mask)
+
+
 def _reached_deadline(operation: Operation, retried: tuple[str, ...]) -> bool:
     if operation.complete_ns is None or operation.is_timeout:
         return True

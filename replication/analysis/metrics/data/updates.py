@@ -10,7 +10,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from replication.analysis.metrics.availability.latency import censored_percentiles, throughput_per_s
-from replication.analysis.metrics.availability.timeouts import timed_out_mask
+from replication.analysis.metrics.availability.timeouts import refused_mask, timed_out_mask
 from replication.analysis.records.service import Percentiles, Updates
 from replication.checker.findings import Finding
 from replication.checker.view import View
@@ -56,7 +56,8 @@ def _update_latency(view: View, updates: list[_Update]) -> Percentiles:
     """Return the time from the start of an update to the end of its last write."""
     operations = view.columns.operations
     timed_out = {operations[i].index for i in np.flatnonzero(view.cached(timed_out_mask))}
-    acknowledged_ns, timed_out_ns = [], []
+    refused = {operations[i].index for i in np.flatnonzero(view.cached(refused_mask))}
+    acknowledged_ns, timed_out_ns, refused_ns = [], [], []
     for update in updates:
         last, due_ns = update.writes[-1], update.first.intended_ns
         ended_ns = last.complete_ns or max(due_ns, view.history.load_end_ns)
@@ -64,10 +65,13 @@ def _update_latency(view: View, updates: list[_Update]) -> Percentiles:
             acknowledged_ns.append(ended_ns - due_ns)
         elif last.index in timed_out:
             timed_out_ns.append(ended_ns - due_ns)
+        elif last.index in refused:
+            refused_ns.append(ended_ns - due_ns)
     return censored_percentiles(
         np.array(acknowledged_ns, dtype=np.int64),
         np.array(timed_out_ns, dtype=np.int64),
         len(updates),
+        refused_ns=np.array(refused_ns, dtype=np.int64),
     )
 
 

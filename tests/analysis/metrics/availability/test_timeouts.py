@@ -1,6 +1,7 @@
 """Latencies have no survivorship bias: a timeout is the slowest request, not a missing one."""
 
 import sqlite3
+from dataclasses import replace
 from fractions import Fraction
 from math import ceil
 from random import Random
@@ -8,15 +9,17 @@ from random import Random
 import pytest
 
 from replication import api
-from replication.analysis.analyse import analyse
+from replication.analysis.analyse import analyse, judge
 from replication.analysis.metrics.lookup import (
     combine_seeds,
     format_metric,
     metric_value,
     metrics_row,
 )
-from replication.lab.legacy.metrics import value_without_timeouts
+from replication.lab.legacy.metrics import analyse_as_released, value_without_timeouts
+from replication.plan.model import Expectation
 from replication.plan.quantity import LowerBound, refused_share
+from replication.protocol import Family
 from replication.report.charts.load_curve import LoadCurve, LoadPoint, draw_load_curves
 from replication.report.documents.series import Series
 from replication.report.notes.collect import collect_notes
@@ -95,14 +98,17 @@ def test_percentiles_equal_a_recount(seed):
         if not ranked:
             assert metric_value(side, f"{path}.p50_ms") is None
             continue
+        with_refusals = sorted((kind == "timeout", wait) for kind, wait in chosen)
         for name, quantile in QUANTILES.items():
             faster = ranked[: ceil(Fraction(quantile) * len(ranked))]
+            faster_of_all = with_refusals[: ceil(Fraction(quantile) * len(chosen))]
             value = metric_value(side, f"{path}.{name}_ms")
-            assert value == max(wait for _, wait in faster)
+            assert value == max(wait for _, wait in faster + faster_of_all)
             assert isinstance(value, LowerBound) == faster[-1][0]
             assert refused_share(value) == pytest.approx(1 - len(ranked) / len(chosen))
         mean = metric_value(side, f"{path}.mean_ms")
-        assert mean == pytest.approx(sum(wait for _, wait in ranked) / len(ranked))
+        means = [sum(wait for _, wait in each) / len(each) for each in (ranked, chosen)]
+        assert mean == pytest.approx(max(means))
         assert isinstance(mean, LowerBound) == ranked[-1][0]
 
 
@@ -116,7 +122,7 @@ def test_an_update_whose_read_failed_shares_its_fate(read, is_timeout):
     side = analyse(script.history)
     for name in ("write-p99", "update-p99"):
         value = metric_value(side, name)
-        expected = (500, True, 0) if is_timeout else (3, False, 0.5)
+        expected = (500, True, 0) if is_timeout else (500, False, 0.5)
         assert (value, isinstance(value, LowerBound), refused_share(value)) == expected
 
 
@@ -128,6 +134,43 @@ def test_earlier_lab_answers_have_the_latency_of_the_acknowledged_requests():
     side = analyse(script.history)
     assert value_without_timeouts("fault-write-p99", side, script.history) == 3
     assert value_without_timeouts("fault-writes-acknowledged", side, script.history) == 0.5
+
+
+def updates_with_slow_failures(wait_ms):
+    """Return 20 updates in a fault, of which one fails in its read and one in its write."""
+    script = Script(read_modify_write=True, load_ms=2_000)
+    script.fault("delay", ["n1"], 0, None)
+    for number in range(18):
+        script.read("c1", "k", 10 * number, 10 * number + 1)
+        script.write("c1", "k", 10 * number + 1, 10 * number + 2)
+    script.read("c2", "k", 200, 200 + wait_ms, **REFUSALS[0])
+    script.write("c2", "k", *[200 + wait_ms] * 2, outcome=FAIL, error="NothingRead", attempts=0)
+    script.read("c3", "k", 300, 301)
+    script.write("c3", "k", 301, 300 + wait_ms, **REFUSALS[3])
+    return script.history
+
+
+TAIL_LATENCIES = (
+    *("read-p99", "write-p99", "update-p99", "read-max", "write-max"),
+    *("fault-read-p99", "fault-write-p99"),
+)
+
+
+@pytest.mark.parametrize("wait_ms", [30, 700])
+def test_requests_that_fail_slowly_break_a_limit_below_their_wait(wait_ms):
+    sides = {"leader": analyse(updates_with_slow_failures(wait_ms))}
+    for name in TAIL_LATENCIES:
+        assert metric_value(sides["leader"], name) == wait_ms, name
+        limit = Expectation("expect[1]", Family.LEADER, measure=name, below=wait_ms - 1)
+        results = judge([limit, replace(limit, below=wait_ms + 1)], sides)
+        assert [result.verdict for result in results] == ["violated", "valid"], name
+    assert metric_value(sides["leader"], "write-p50") == 2
+
+
+@pytest.mark.parametrize("release", [4, 6, 8, 9, 10, 11])
+def test_earlier_lab_answers_leave_out_slow_failures(release):
+    side = analyse_as_released(updates_with_slow_failures(700), release)
+    assert {metric_value(side, name) for name in TAIL_LATENCIES} == {1, 2}
 
 
 def test_a_request_that_never_ended_waited_until_the_end_of_the_load():

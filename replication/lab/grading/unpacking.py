@@ -6,7 +6,7 @@ files that Moodle or Canvas exports for one person are one submission.
 
 import hashlib
 import re
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import accumulate
 from pathlib import Path, PurePosixPath
@@ -348,7 +348,28 @@ def find_shared_locks(submissions: Sequence[Submission], out: Path, course: Cour
                 remarks.append(f"submitted more than once: see also {', '.join(repeated)}")
             if remarks:
                 shared.notes[name] = "; ".join(remarks)
+    for name, remark in _describe_equal_seeds(holders, course):
+        shared.notes[name] = "; ".join(filter(None, (shared.notes.get(name), remark)))
     return shared
+
+
+def _describe_equal_seeds(
+    holders: Mapping[Task, Sequence[Submission]], course: Course
+) -> Iterator[tuple[str, str]]:
+    """Yield the name and a note for each submission whose run is also that of another id.
+
+    There are only a million seeds, so that happens by chance too, and costs no points.
+    """
+    by_run: dict[tuple[str, int], list[Task]] = {}
+    for task in holders:
+        lab = course.find(task.lab)
+        if any(part.question for part in lab.all_parts()):
+            by_run.setdefault((lab.name, task.experiment_seed), []).append(task)
+    for (_, seed), tasks in by_run.items():
+        for task in tasks:
+            others = [each.name for other in tasks if other != task for each in holders[other]]
+            for submission in holders[task] if others else ():
+                yield submission.name, f"has the same seed ({seed}) as {', '.join(others)}"
 
 
 def _submitter(submission: Submission, student: str) -> Person | str | None:

@@ -111,3 +111,19 @@ def test_no_field_of_a_lock_selects_the_seeds_that_check_code(course):
         assert replace(task, **{field: value}).within_rules_of(lab).for_code(lab) == task.for_code(
             lab
         )
+
+
+@pytest.mark.long
+def test_two_ids_with_the_same_seed_get_a_note_and_keep_their_points(course, tmp_path):
+    by_seed = {}
+    for student in map("s{}".format, range(100_000)):
+        twin = by_seed.setdefault(Task("12-latency", student, "c").experiment_seed, student)
+        if twin != student:
+            break
+    for name in (student, twin, "ada"):
+        hand_in(course, tmp_path / "class" / name, name)
+    grades = {each.name: each for each in grade(tmp_path / "class", tmp_path / "out", course, 1)}
+    assert [each.points for each in grades.values()] == [(1,)] * 3
+    assert grades[student].note.endswith(f" as {twin}")
+    assert grades[twin].note.endswith(f" as {student}")
+    assert grades["ada"].note == ""

@@ -301,8 +301,10 @@ class SteppedCluster:
         needs_write = self._schedule.has_leader and self._schedule.key_count > 0
         final_writers: list[str] = []
         self.outbox.clear()
-        for request_id in range(action.id, action.id + steps_max):
-            self._action_id = request_id
+        for step in range(steps_max + self._forwarding_steps_max()):
+            if step == steps_max and self._has_converged():
+                return
+            request_id = self._action_id = action.id + step
             in_flight += self.outbox
             self.outbox.clear()
             if in_flight:
@@ -322,6 +324,17 @@ class SteppedCluster:
             if timer is None or clocks.true_ns + timer[0] > until_ns:
                 return
             self._advance_to_timer(timer[1])
+
+    def _forwarding_steps_max(self) -> int:
+        """Return how many more steps of healing replicas get if they have not converged yet.
+
+        Without a leader, every replica may forward each write to every peer, and get a reply. A
+        limit is still needed, because no time passes while messages are in flight.
+        """
+        if self._schedule.has_leader:
+            return 0
+        links = len(self.members) * (len(self.members) - 1)
+        return 2 * links * self._write_count
 
     def _has_converged(self) -> bool:
         """Return whether all replicas store the same data. Siblings may be in any order.

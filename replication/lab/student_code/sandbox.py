@@ -55,9 +55,12 @@ class Sandbox:
         self._connection = connection
         self._pid = pid
         self._on_printed = on_printed
+        self._is_broken = False  # the pipe has ended, or is in the middle of a refused response
 
     def send(self, message: object) -> None:
         """Send a message. If the subprocess has ended, the next ``receive`` gives the reason."""
+        if self._is_broken:
+            return
         with suppress(ConnectionError):
             send(self._connection, message)
 
@@ -68,6 +71,8 @@ class Sandbox:
         wall-clock timeout while it uses the CPU, because the machine may be busy; its CPU time is
         limited instead. Only Linux reports that CPU use; elsewhere the timeout is twice ``IDLE_S``.
         """
+        if self._is_broken:
+            raise SubmissionError(TERMINATED)
         if not self._poll():
             after = cpu_ticks(self._pid)
             while not self._poll():
@@ -82,6 +87,7 @@ class Sandbox:
             packed = self._connection.recv_bytes(ANSWER_BYTES_MAX)
             response = msgspec.msgpack.decode(packed, type=kind)
         except (EOFError, OSError):
+            self._is_broken = True
             raise SubmissionError(TERMINATED) from None
         except (msgspec.MsgspecError, ValueError) as error:
             raise SubmissionError(

@@ -25,7 +25,13 @@ from replication.lab.definition.check_files import (
 from replication.lab.definition.courses import find_lab
 from replication.lab.events import Event, Operation, Run, Violation, read_run
 from replication.lab.scheduling.scheduler import run_schedule
-from replication.lab.scheduling.stepped_cluster import Action, Schedule, SteppedCluster
+from replication.lab.scheduling.stepped_cluster import (
+    HEAL_STEPS_MAX,
+    Action,
+    Schedule,
+    SteppedCluster,
+)
+from replication.lab.student_code import sandbox
 from replication.lab.student_code.sandboxed_runs import Source
 from replication.lab.system_model import Freedom
 from replication.replica import Value
@@ -190,3 +196,42 @@ def test_linearizability_invariant_on_small_histories(operations, is_linearizabl
     check, *_ = load_check_functions(PRIMARY.path("linearizability.py"))
     with nullcontext() if is_linearizable else pytest.raises(Violation):
         check(Run(("n1",), events, []), None)
+
+
+def heal_after_lost_writes(text: str, tmp_path: Path, size: int, writes: int):
+    """Write to n1 while it is isolated, and heal; return the run of a solution to lab 9."""
+    (path := tmp_path / "gossip.py").write_text(text)
+    actions = [Action(number, "write", "n1", key=f"k{number}") for number in range(1, writes + 1)]
+    actions.append(Action(writes + 1, "heal"))
+    schedule = Schedule(1, size, ("loss",), len(actions), heal_ms=10_000, actions=actions)
+    output = run_schedule(SteppedCluster(import_course_file(path).backend, schedule), schedule)
+    return read_run(output, size, import_starter(find_lab("gossip")))
+
+
+@pytest.mark.long
+def test_healing_lasts_until_every_replica_has_forwarded_every_write(tmp_path: Path) -> None:
+    text = (SOLUTIONS / "09-gossip/alternative_gossips_all.py").read_text()
+    text = apply_edits(text, [("FANOUT = 3", "FANOUT = 6")])
+    healed = heal_after_lost_writes(text, tmp_path, size=12, writes=200)
+    assert len(healed.healed) > HEAL_STEPS_MAX
+    assert {len(event.values) for event in healed.last.values()} == {200}
+
+
+@pytest.mark.long
+def test_healing_ends_although_replicas_that_differ_never_fall_silent(tmp_path: Path) -> None:
+    edits = [("                    self.store(key, value)\n", "                    pass\n")]
+    text = apply_edits(read_solution(find_lab("gossip")), edits)
+    healed = heal_after_lost_writes(text, tmp_path, size=5, writes=2)
+    [converge] = load_check_functions(PRIMARY.path("convergence.py"))
+    with pytest.raises(Violation):
+        converge(healed, None)
+
+
+@pytest.mark.long
+def test_shrinking_survives_a_record_that_is_too_large(monkeypatch) -> None:
+    bug = next(bug for bug in known_bugs() if bug.name == "candidate_ignores_heartbeats")
+    source = Source(ELECTION.file, apply_edits(read_solution(ELECTION), bug.edits))
+    failure = graded_parts.run_schedules(ELECTION, ELECTION.part[3], source, COMMON_SEED)
+    monkeypatch.setattr(sandbox, "ANSWER_BYTES_MAX", 10)
+    with graded_parts.open_schedule_checker(ELECTION, ELECTION.part[3], source) as checker:
+        assert checker.shrink(failure) == failure

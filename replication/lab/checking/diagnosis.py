@@ -12,7 +12,11 @@ from replication.history import History, NodeEvent, Operation, Outcome, Phase
 from replication.lab.definition.catalogue import FORMAT, Part
 from replication.lab.definition.check_files import reporting_errors
 from replication.lab.legacy.convergence import with_earlier_convergence
-from replication.lab.legacy.coverage import FIRST_FULLY_REPRODUCED_FORMAT, is_proven_failure
+from replication.lab.legacy.coverage import (
+    FIRST_FULLY_REPRODUCED_FORMAT,
+    is_proven_failure,
+    is_unchanged_result,
+)
 from replication.lab.legacy.metrics import (
     LAST_FORMAT_BEFORE_VERSION_6,
     LAST_FORMAT_BEFORE_VERSION_7,
@@ -141,6 +145,7 @@ def diagnose_history(
     expected = {expectation.place: expectation for expectation in plan.expectations}
     is_uncertain = release < FIRST_FULLY_REPRODUCED_FORMAT and not any(
         is_proven_failure(expected[result.place], findings.sides[side], history)
+        or is_unchanged_result(plan, expected[result.place].measure or "", release)
         for result in missed
     )
     return msgspec.structs.replace(

@@ -1,20 +1,68 @@
 """Says which results of earlier releases this package reproduces exactly.
 
-From ``FIRST_FULLY_REPRODUCED_FORMAT`` on, those are all runs. Before it, they are the runs of the
-built-in labs. If a submission fails on any other result, the fault may be ours, so it is not
-graded.
+From ``FIRST_FULLY_REPRODUCED_FORMAT`` on, those are all runs. In the format before it, they are
+all that the next release left unchanged. In every format, the runs of the built-in labs are among
+them. If a submission fails on any other result, the fault may be ours, so it is not graded.
 """
+
+from itertools import pairwise
 
 from replication.analysis.checks.proven_losses import writes_newer_than_final_state
 from replication.analysis.findings import SideFindings
 from replication.checker.view import View
 from replication.history import History
+from replication.history.record import LOCAL_SLOW_REQUEST_NS
 from replication.lab.definition.catalogue import Lab, Part, Question
 from replication.lab.definition.courses import all_labs
-from replication.plan.load import split_variant
+from replication.plan.load import load_scenario, split_variant
+from replication.plan.metrics import find_metric
 from replication.plan.model import Expectation
+from replication.plan.plan import Plan
 
 FIRST_FULLY_REPRODUCED_FORMAT = 11  # of ``lab.lock``
+MOSTLY_REPRODUCED_FORMAT = 10
+# Version 9 of the metric definitions changed these, and ``metrics`` does not restore them.
+_REDEFINED_METRICS = ("slowest-phase-write-p50", "slowest-phase-read-p50", "half-orders")
+
+
+def is_unchanged_result(plan: Plan, metric_name: str, lock_format: int) -> bool:
+    """Return whether the release of ``lock_format`` is known to give this metric the same value."""
+    metric = find_metric(metric_name)
+    if lock_format != MOSTLY_REPRODUCED_FORMAT or metric is None:
+        return False
+    # A window for one side of a partition has other counts of anomalies.
+    if metric.name in _REDEFINED_METRICS or metric_name.startswith("windows."):
+        return False
+    has_model = any(choice.name.startswith("like:") for choice in plan.backends.values())
+    # The default threshold may have been lowered to about half of the timeout.
+    threshold_max_ns = plan.timing.operation_timeout_ns // 2 - LOCAL_SLOW_REQUEST_NS
+    is_lowered = plan.timing.slow_request_ns > threshold_max_ns
+    return not (has_model or is_lowered or _may_faults_interact(plan))
+
+
+def _may_faults_interact(plan: Plan) -> bool:
+    """Return whether a fault may meet another one, or the unsynced writes that it has left."""
+    for earlier, later in pairwise(plan.faults):
+        if earlier.until_ns is None or earlier.until_ns >= later.at_ns:
+            return True
+        if earlier.trigger or later.trigger or later.is_power_loss:
+            return True
+    return False
+
+
+def is_unchanged_answer(question: Question, lock_format: int) -> bool:
+    """Return ``is_unchanged_result`` for a question, which names the file that its student ran."""
+    if lock_format != MOSTLY_REPRODUCED_FORMAT:
+        return False
+    plan = load_scenario(question.scenario).plan
+    names = [question.metric]
+    if question.needs:
+        names = [each.get("measure") or _violations(each.get("check")) for each in question.needs]
+    return all(is_unchanged_result(plan, name, lock_format) for name in names)
+
+
+def _violations(check: object) -> str:
+    return f"findings.{check}.violations"
 
 
 def is_reproduced_part(part: Part, lab: Lab) -> bool:

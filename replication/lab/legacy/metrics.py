@@ -108,8 +108,8 @@ def _record_outages(side: SideFindings, view: View, definitions: int) -> None:
         group, found = side.availability[name], outages[name]
         group.longest_outage_ns = found.longest_ns
         group.longest_possible_ns = found.longest_possible_ns
-        # A gap without a proof was printed as "no outage".
-        group.longest_failed_gap_ns = None
+        # Before version 8, a gap without a proof was printed as "no outage".
+        group.longest_failed_gap_ns = found.longest_failed_gap_ns if definitions >= 8 else None
         group.lower_bounds = ["longest_outage_ns"] if found.is_open else []
         if found.has_no_bound:
             group.lower_bounds.append("longest_possible_ns")

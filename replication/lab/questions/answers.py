@@ -20,12 +20,12 @@ from replication.analysis.metrics.lookup import (
 from replication.errors import ConfigError
 from replication.history import History
 from replication.lab.definition.catalogue import FORMAT, Lab, Question
-from replication.lab.legacy.coverage import FIRST_FULLY_REPRODUCED_FORMAT, is_reproduced_question
-from replication.lab.legacy.experiments import (
-    FIRST_FORMAT_OF_TODAYS_HANDOUTS,
-    LAST_FORMATS_OF_HANDOUTS,
-    question_as_released,
+from replication.lab.legacy.coverage import (
+    FIRST_FULLY_REPRODUCED_FORMAT,
+    is_reproduced_question,
+    is_unchanged_answer,
 )
+from replication.lab.legacy.experiments import question_as_released
 from replication.lab.legacy.metrics import (
     LAST_FORMAT_WITH_TOLERANCE,
     metric_range_in_earlier_release,
@@ -94,13 +94,11 @@ def check_answer(
         return f"{question.name} has no answer yet{_typo_hint(question.name, answers)}"
     suggested, *others = accepted_commands(question, lab)
     question = with_scenario_path(question, lab)
-    if question_as_released(question, lock_format):
-        return _check_against_handouts(question, answer, seed, lock_format, suggested)
-    problem = _check_against_releases(question, answer, seed, lock_format, suggested)
+    problem = _check_against_handouts(question, answer, seed, lock_format, suggested)
     for command in others if problem else ():
         # Another variant or the other side may be unable to run.
         with suppress(ConfigError):
-            if not _check_against_releases(question, answer, seed, lock_format, command):
+            if not _check_against_handouts(question, answer, seed, lock_format, command):
                 return None
     return problem
 
@@ -110,17 +108,17 @@ def _check_against_handouts(
 ) -> str | None:
     """Return an error unless the student's scenario file or a later one gave the answer.
 
-    A site hands out its current file for earlier work too.
+    A site hands out its current file for earlier work too, and an upgrade replaces built-in files.
     """
-    handouts = (*LAST_FORMATS_OF_HANDOUTS, FIRST_FORMAT_OF_TODAYS_HANDOUTS)
-    later = [each for each in handouts if each >= lock_format]
-    problems = []
-    for handout in (lock_format, *later[1:]):
+    problems: dict[str, str] = {}  # by scenario
+    for handout in range(lock_format, FORMAT + 1):
         released = question_as_released(question, handout) or question
+        if released.scenario in problems:
+            continue
         if not (problem := _check_against_releases(released, answer, seed, handout, command)):
             return None
-        problems.append(problem)
-    return problems[0]
+        problems[released.scenario] = problem
+    return next(iter(problems.values()))
 
 
 def _check_against_releases(
@@ -148,7 +146,11 @@ def is_certainly_wrong(
     """Return whether the student's release too would refuse an answer that ``check_answer`` did."""
     if lock_format >= FIRST_FULLY_REPRODUCED_FORMAT or _is_blank(answers.get(question.name)):
         return True
-    return is_reproduced_question(question, lab)
+    if is_reproduced_question(question, lab):
+        return True
+    question = with_scenario_path(question, lab)
+    released = question_as_released(question, lock_format) or question
+    return is_unchanged_answer(released, lock_format)
 
 
 def _is_blank(answer: object) -> bool:

@@ -146,8 +146,18 @@ def test_code_for_a_course_of_8971c842_keeps_its_points(course, monkeypatch):
         ('check = "convergence"\nverdict = "violated"', 8, 0, True),
         ('measure = "lost-writes"\nequals = 0', 8, 4, False),
         ('measure = "lost-writes"\nabove = 5', 8, 0, True),
+        ('measure = "lost-writes"\nabove = 5', 10, 0, False),
     ],
-    ids=["earlier", "today", "uncertain-5", "uncertain", "violated", "no-loss-8", "uncertain-8"],
+    ids=[
+        "earlier",
+        "today",
+        "uncertain-5",
+        "uncertain",
+        "violated",
+        "no-loss-8",
+        "uncertain-8",
+        "certain-10",
+    ],
 )
 def test_code_is_judged_by_the_metrics_of_its_release(
     course, tmp_path, bound, lock_format, score, is_uncertain

@@ -160,6 +160,8 @@ class Lab(LabDefinition, frozen=True, kw_only=True):
     lock_format: int = FORMAT  # of the student's lock; checks of a later format do not apply
     # The course says that no student started it with an earlier lock format; 0: it does not.
     set_in_format: int = 0
+    # What shows that the course was written for the earlier twists of lab 10; "" if nothing does.
+    earlier_twists_reason: str = ""
 
     @property
     def folder(self) -> Path:

@@ -29,6 +29,7 @@ from replication.lab.definition.catalogue import (
 )
 from replication.lab.definition.catalogue import BUILT_IN as BUILT_IN
 from replication.lab.definition.catalogue import SHARED as SHARED
+from replication.lab.definition.earlier_questions import keep_questions_of, keep_twists_of
 from replication.lab.system_model import Freedom, Model
 from replication.plan.files import read_text, read_toml
 from replication.plan.problems import did_you_mean
@@ -149,8 +150,9 @@ def read_course(folder: Path) -> Course:
     if not listed.code and folder != BUILT_IN:
         problems.append(f'{path}: code is empty; choose one for each year, such as "autumn26"')
     for name in listed.labs:
+        next_number = max((lab.number for lab in labs), default=0) + 1
         try:
-            lab = _read_lab(folder, name, max((lab.number for lab in labs), default=0) + 1)
+            lab = _read_lab(folder, name, next_number, listed.lock_format)
         except ConfigError as error:
             problems += error.problems
             continue
@@ -163,7 +165,7 @@ def read_course(folder: Path) -> Course:
     return Course(folder, listed.title, listed.code, tuple(labs))
 
 
-def _read_lab(course: Path, name: str, next_number: int) -> Lab:
+def _read_lab(course: Path, name: str, next_number: int, lock_format: int) -> Lab:
     """Read the lab ``name``. Without a folder of its own, it must be a built-in lab."""
     built_in = {} if course == BUILT_IN else {lab.name: lab for lab in all_labs()}
     if not (name and (course / name).is_dir()):
@@ -184,14 +186,18 @@ def _read_lab(course: Path, name: str, next_number: int) -> Lab:
     tables = _read_tables(path) if path.is_file() or name not in built_in else {}
     base_name = tables.pop("extends", name if name in built_in else "")
     folders = [folder.absolute(), course.absolute() / SHARED]
+    earlier_twists_reason = ""
     if base_name != "":
         try:
             base = find_lab(str(base_name))
         except UnknownName as error:
             raise ConfigError([f"{path}: extends: {error.problems[0]}"]) from None
         inherited = read_toml(base.folder / LAB_FILE)
-        if (folder / ANSWERS).is_file():
-            _keep_questions_of(inherited, read_text(folder / ANSWERS))
+        answers = read_text(folder / ANSWERS) if (folder / ANSWERS).is_file() else None
+        if answers is not None:
+            keep_questions_of(inherited, answers)
+        if not lock_format:
+            earlier_twists_reason = keep_twists_of(inherited, tables, answers)
         tables = _extend(path, inherited, tables)
         folders.insert(1, base.folder)
     if type(tables.get("hours")) in (int, float):
@@ -202,6 +208,7 @@ def _read_lab(course: Path, name: str, next_number: int) -> Lab:
         name=name,
         folders=(*folders, BUILT_IN / SHARED),
         course_folder=course.absolute(),
+        earlier_twists_reason=earlier_twists_reason,
     )
     if problems := [f"{path}: {problem}" for problem in _find_problems(lab)]:
         raise ConfigError(problems)
@@ -215,14 +222,6 @@ def _read_tables(path: Path) -> dict[str, Any]:
         short, full = f"{path.name}: ", f"{path}: "
         named = [full + p.removeprefix(short) if p.startswith(short) else p for p in error.problems]
         raise ConfigError(named) from None
-
-
-def _keep_questions_of(tables: dict[str, Any], answers: str) -> None:
-    """Undo the changes to a built-in lab's questions that a course's own ``answers`` lack."""
-    names = re.findall(r"[\w-]+", answers)
-    for part in (part for part in tables["part"] if "question" in part):
-        kept = [each for each in part["question"] if "since" not in each or each["name"] in names]
-        part["question"] = [each | {"until": 0} if each["name"] in names else each for each in kept]
 
 
 def _extend(path: Path, base: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:

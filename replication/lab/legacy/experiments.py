@@ -6,6 +6,7 @@ import msgspec
 
 from replication.lab.definition.catalogue import FORMAT, Lab, Question, Task
 from replication.lab.definition.courses import BUILT_IN
+from replication.lab.definition.earlier_questions import VARIANT_CHOICE_FORMAT
 from replication.lab.legacy.regrading import release_of
 from replication.plan.files import read_toml
 from replication.plan.load import earlier_versions, find_scenario, split_variant
@@ -29,6 +30,8 @@ def other_handout_formats(lab: Lab, task: Task) -> list[int]:
     if task.course_folder and (_TABLE.parent in lab.folders or _CHOOSE in lab.folders):
         earlier = LAST_FORMATS_OF_HANDOUTS
         formats += [each for each in earlier if lab.set_in_format <= each < task.format]
+    if lab.earlier_twists_reason and task.format > VARIANT_CHOICE_FORMAT:
+        formats.append(VARIANT_CHOICE_FORMAT)
     if _CHOOSE in lab.folders and task.format < FIRST_FORMAT_OF_TODAYS_HANDOUTS:
         formats.append(FIRST_FORMAT_OF_TODAYS_HANDOUTS)
     return formats

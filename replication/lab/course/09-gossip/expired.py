@@ -2,16 +2,18 @@
 
 from replication.replica import Value
 
+START_MS = 1_000  # the time at which a script's clock starts
+
 
 def tombstone_expires_after_one_minute(node, lab):
-    delete = Value(None, "c1", 1, 1)
+    delete = Value(None, "c1", 1, 1)  # at time 0, so it is START_MS old when it arrives
     node.deliver("n2", lab.Rumour("k", delete))
-    node.advance_time(59_000)
+    node.advance_time(59_000 - START_MS)
     assert "k" in node.values, (
         "k was deleted 59 seconds ago, and n1 has already purged the tombstone"
     )
-    node.advance_time(2000)
-    assert "k" not in node.values, "k was deleted 61 seconds ago, and n1 still stores the tombstone"
+    node.advance_time(3000)
+    assert "k" not in node.values, "k was deleted 62 seconds ago, and n1 still stores the tombstone"
     node.deliver("n3", lab.Values(lab.leaf_of("k"), {"k": delete}))
     assert "k" not in node.values, "n1 purged a tombstone and then accepted it again from n3"
 

@@ -40,6 +40,7 @@ from replication.lab.legacy.releases import (
     earlier_releases,
     with_rules_of_release,
 )
+from replication.lab.legacy.scripts import script_cases
 from replication.lab.questions.answers import check_answer, is_certainly_wrong
 from replication.lab.questions.choices import as_chosen
 from replication.lab.scheduling import scheduler
@@ -485,8 +486,7 @@ def run_script(
     with sandbox(*work, course=lab.course_folder, on_printed=on_printed) as process:
         misses = (
             _run_script_case(ScriptedNode(process, starter, has_outages), case, starter)
-            for case in load_check_functions(lab.path(part.script))
-            if getattr(case, "since", 1) <= lab.lock_format
+            for case in script_cases(lab, part)
         )
         return next(filter(None, misses), None)
 

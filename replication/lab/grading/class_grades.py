@@ -31,6 +31,7 @@ from replication.lab.definition.catalogue import (
     ANSWERS,
     FORMAT,
     LOCK,
+    SHEET,
     Lab,
     NewerLock,
     Task,
@@ -396,7 +397,7 @@ def _grading_digest(folder: Path, lab: Lab, task: Task, key: str) -> str:
     names += [
         question.scenario.partition(":")[0] for part in lab.part for question in part.question
     ]
-    files = [*(folder / name for name in lab.files), lab.starter, *map(lab.path, names)]
+    files = [*(folder / name for name in lab.files), lab.starter, *map(lab.path, [SHEET, *names])]
     contents = [path.read_bytes() if path.is_file() else None for path in files]
     inputs = (
         contents,

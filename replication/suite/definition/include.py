@@ -11,7 +11,7 @@ from replication.batch.runs import load_scenario
 from replication.errors import ConfigError
 from replication.plan.files import read_toml
 from replication.suite.definition.schema import ChartTable, ExperimentTable, Suite, VariantTable
-from replication.wording.notes import Note, Priority
+from replication.wording.notes import Note
 
 _Table = TypeVar("_Table", ExperimentTable, VariantTable)
 _MERGED_NAMES = Path(__file__).with_name("merged_names.toml")
@@ -66,9 +66,12 @@ def _fits_own_scenario(merged: ExperimentTable) -> bool:
     for variant in merged.variants:
         # The planner fills in a region, and skips a variant that requires another system.
         own = [] if variant.has_region or variant.requires else variant.set
+        source = variant.scenario or merged.scenario
         try:
-            load_scenario(variant.scenario or merged.scenario, [*merged.set, *own], [variant.side])
+            scenario = load_scenario(source, [*merged.set, *own], [variant.side])
         except ConfigError:
+            return False
+        if variant.has_region and len(set(scenario.plan.placement.values())) < 2:
             return False
     return True
 
@@ -114,7 +117,7 @@ def describe_reading(ids: Sequence[str], new_ids: Mapping[str, str]) -> list[Not
                 f'Your {noun} "{each}" changes the built-in one of that name, and inherits the '
                 "keys that it does not give. To run both, give yours another name."
             )
-        notes.append(Note("name-conflict", text, Priority.EXPLANATION))
+        notes.append(Note("name-conflict", text))
     return notes
 
 

@@ -176,3 +176,9 @@ def test_a_suite_can_adjust_a_built_in_experiment(suite_file, name, keys, note_c
     assert f"built-in-{name}" not in experiments
     assert (len(experiments[name].variants), experiments[name].control) == (4, True)
     assert len(notes_of(suite_file)) == note_count
+
+
+def test_an_experiment_without_regions_inherits_no_variants_that_need_them(suite_file):
+    _, experiments = load_extension(suite_file, "failover", 'name = "region"\nscenario = "storm"')
+    assert not any(variant.has_region for variant in experiments["region"].variants)
+    assert "built-in-region" in experiments

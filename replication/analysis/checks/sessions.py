@@ -84,7 +84,7 @@ def session_guarantee_results(view: View) -> _Results:
 
     results: _Results = defaultdict(list)
     for reads in reads_of.values():
-        for read, observed in _reads_with_observed_writes(view, reads):
+        for read, observed in reads_with_observed_writes(view, reads):
             misses = _missed_write_test(lineage, newest, read)
             shown = [(write, read) for write in view.source_writes(read.seen)]
             for own_guarantee, writers_guarantee, by_client in (
@@ -99,7 +99,7 @@ def session_guarantee_results(view: View) -> _Results:
     return results
 
 
-def _reads_with_observed_writes(
+def reads_with_observed_writes(
     view: View, reads: list[Operation]
 ) -> Iterator[tuple[Operation, dict[str, _Observation]]]:
     """Yield each of a client's ``reads`` together with the writes that the client had seen before.

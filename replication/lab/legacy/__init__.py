@@ -19,6 +19,7 @@ outages      the earlier definition of an outage
 windows      the earlier success rates, latencies and downtime during a fault
 convergence  the earlier definition of convergence, by which a solution's code is graded
 data_counts  the earlier stale reads, undone deletes and check of conflicts
+session_counts  the earlier violations of the session guarantees
 coverage     which metrics and scenarios are reproduced; a failure on any other is not graded
 
 The behaviour of this package must not change: ``tests/lab/legacy/test_releases.py`` compares its

@@ -5,6 +5,7 @@ all that the next release left unchanged. In every format, the runs of the built
 them. If a submission fails on any other result, the fault may be ours, so it is not graded.
 """
 
+from fnmatch import fnmatchcase
 from itertools import pairwise
 
 from replication.analysis.checks.proven_losses import writes_newer_than_final_state
@@ -14,30 +15,47 @@ from replication.history import History
 from replication.history.record import LOCAL_SLOW_REQUEST_NS
 from replication.lab.definition.catalogue import Lab, Part, Question
 from replication.lab.definition.courses import all_labs
+from replication.plan.fault_kinds import FaultKind
 from replication.plan.load import load_scenario, split_variant
 from replication.plan.metrics import find_metric
 from replication.plan.model import Expectation
 from replication.plan.plan import Plan
+from replication.protocol import Family
 
 FIRST_FULLY_REPRODUCED_FORMAT = 11  # of ``lab.lock``
 MOSTLY_REPRODUCED_FORMAT = 10
 # Version 9 of the metric definitions changed these, and ``metrics`` does not restore them.
 _REDEFINED_METRICS = ("slowest-phase-write-p50", "slowest-phase-read-p50", "half-orders")
+_VIOLATIONS = "findings.{}.violations"  # the path of a check's count
 
 
 def is_unchanged_result(plan: Plan, metric_name: str, lock_format: int) -> bool:
     """Return whether the release of ``lock_format`` is known to give this metric the same value."""
-    metric = find_metric(metric_name)
-    if lock_format != MOSTLY_REPRODUCED_FORMAT or metric is None:
-        return False
-    # A window for one side of a partition has other counts of anomalies.
-    if metric.name in _REDEFINED_METRICS or metric_name.startswith("windows."):
+    if lock_format != MOSTLY_REPRODUCED_FORMAT or not _has_same_definition(metric_name):
         return False
     has_model = any(choice.name.startswith("like:") for choice in plan.backends.values())
     # The default threshold may have been lowered to about half of the timeout.
     threshold_max_ns = plan.timing.operation_timeout_ns // 2 - LOCAL_SLOW_REQUEST_NS
     is_lowered = plan.timing.slow_request_ns > threshold_max_ns
-    return not (has_model or is_lowered or _may_faults_interact(plan))
+    return not (has_model or is_lowered or _may_faults_interact(plan) or _may_infer_losses(plan))
+
+
+def _has_same_definition(metric_name: str) -> bool:
+    metric = find_metric(metric_name)
+    if metric is None:
+        return fnmatchcase(metric_name, _VIOLATIONS.format("*"))
+    # A window for one side of a partition has other counts of anomalies.
+    return metric.name not in _REDEFINED_METRICS and not metric_name.startswith("windows.")
+
+
+def _may_infer_losses(plan: Plan) -> bool:
+    """Return whether a partition may depose a leader that does not report its versions.
+
+    Its writes count as lost only from ``FIRST_FULLY_REPRODUCED_FORMAT`` on.
+    """
+    leader = plan.backends.get(Family.LEADER)
+    is_own_protocol = leader is not None and ":" in leader.name
+    return is_own_protocol and any(fault.kind is FaultKind.PARTITION for fault in plan.faults)
 
 
 def _may_faults_interact(plan: Plan) -> bool:
@@ -57,12 +75,10 @@ def is_unchanged_answer(question: Question, lock_format: int) -> bool:
     plan = load_scenario(question.scenario).plan
     names = [question.metric]
     if question.needs:
-        names = [each.get("measure") or _violations(each.get("check")) for each in question.needs]
+        names = [
+            each.get("measure") or _VIOLATIONS.format(each.get("check")) for each in question.needs
+        ]
     return all(is_unchanged_result(plan, name, lock_format) for name in names)
-
-
-def _violations(check: object) -> str:
-    return f"findings.{check}.violations"
 
 
 def is_reproduced_part(part: Part, lab: Lab) -> bool:

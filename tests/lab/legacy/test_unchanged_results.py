@@ -30,6 +30,8 @@ for = "700ms"
 """
 MODEL = SCENARIO.replace("cluster.nodes = 5", 'cluster.leader = "like:rds"')
 SHORT_TIMEOUT = SCENARIO.replace("warmup", 'operation_timeout = "50ms", warmup')
+PARTITION = SCENARIO.replace('"kill"', '"partition"\nshape = "isolate"')
+OWN_LEADER = 'cluster.leader = "leader.raft:backend"' + PARTITION
 LATER_FAULT = '[[fault]]\nkind = "pause"\ntarget = "n1"\nat = "{}"\nfor = "200ms"\n'
 
 
@@ -55,13 +57,29 @@ def test_one_wrong_answer_costs_only_the_points_of_its_part(tmp_path):
     [
         (SCENARIO, "write-p90", 10, True),
         (SCENARIO + LATER_FAULT.format("1700ms"), "fault2-write-p50", 10, True),
+        (SCENARIO, "findings.durability.violations", 10, True),
+        (PARTITION, "lost-writes", 10, True),
+        (OWN_LEADER, "lost-writes", 10, False),
+        (SCENARIO, "findings.orders.violations", 10, False),
         (SCENARIO, "write-p90", 9, False),
         (SCENARIO, "slowest-phase-write-p50", 10, False),
         (SCENARIO + LATER_FAULT.format("1s"), "write-p90", 10, False),
         (MODEL, "write-p90", 10, False),
         (SHORT_TIMEOUT, "slow-writes", 10, False),
     ],
-    ids=["plain", "two-faults", "0.7.0", "redefined", "overlap", "model", "short-timeout"],
+    ids=[
+        "plain",
+        "two-faults",
+        "check",
+        "partition",
+        "own-leader",
+        "redefined-check",
+        "0.7.0",
+        "redefined",
+        "overlap",
+        "model",
+        "short-timeout",
+    ],
 )
 def test_a_mismatch_is_graded_only_if_the_figure_is_unchanged(
     scenario, metric, lock_format, is_graded, tmp_path
@@ -82,3 +100,10 @@ def test_a_gap_that_is_no_proven_outage_counts_as_it_was_printed(metric, printed
     side, _ = analyse_side(str(lab.path("own.toml")), "leaderless", 7, release=10)
     assert format_metric(metric, metric_value(side, metric)) == printed
     assert check_answer(question, {"q": printed}, lab, 7, lock_format=10) is None
+
+
+@pytest.mark.long
+def test_the_session_checks_count_as_they_did_in_0_9_0():
+    released = {"read-your-writes": 7, "monotonic-writes": 67, "writes-follow-reads": 78}
+    side, _ = analyse_side("non-monotonic-reads", "leaderless", 7, release=11)
+    assert {check: side.findings[check].violations for check in released} == released

@@ -15,7 +15,8 @@ The choices, and where they come from:
   ``synchronous_commit = local``). ``semi_sync``: when ``semi_sync_standbys`` have it (MySQL;
   PostgreSQL's ``ANY k``), with or without MySQL's fall-back to async after a timeout. ``sync``:
   when every standby has it, so a dead one blocks all writes. With ``remove_standby_after`` the
-  primary goes on without it, as long as enough standbys are left.
+  primary goes on without it, as long as enough standbys are left. That time does not start again
+  after a failover.
 * *Detection.* Every node is also a monitor. After ``detection_timeout`` of silence it suspects the
   primary (Sentinel's S_DOWN); when a majority does, the primary is down (O_DOWN).
 * *Failover.* A monitor with a majority of votes for the next *epoch* (Sentinel's configuration

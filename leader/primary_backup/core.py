@@ -9,6 +9,7 @@
 from collections.abc import Iterable
 from dataclasses import asdict
 from random import Random
+from typing import ClassVar
 
 from google.protobuf.message import Message
 
@@ -38,6 +39,8 @@ from replication.values.contents import key_contents
 class PrimaryBackupCore:
     """One node of a primary-backup cluster; implements ``replication.protocol.Core``."""
 
+    primary_type: ClassVar[type[Primary]] = Primary
+
     def __init__(
         self, membership: Membership, settings: PrimaryBackupSettings, rng: Random
     ) -> None:
@@ -49,6 +52,8 @@ class PrimaryBackupCore:
         self._settings = settings
         self._now_ns = 0
         self._peer_heard_ns: dict[NodeId, int] = {}
+        # Since when standbys have not responded to the primary, according to its last message.
+        self._reported_silent_since_ns: dict[NodeId, int] = {}
         self._reported_role: tuple[event_pb2.Role.ValueType, int, NodeId] | None = None
         # According to the last message of a primary. Before the first, the disk may be outdated.
         self._lacks_records = True
@@ -320,6 +325,10 @@ class PrimaryBackupCore:
         assert self.primary is None, "an epoch has one primary"
         if message.WhichOneof("kind") == "replicate":
             self.monitor.promotable_index = message.replicate.promotable_index
+            self._reported_silent_since_ns = {
+                silence.standby: self._now_ns - silence.duration_ns
+                for silence in message.replicate.silences
+            }
         if self.replica.is_arbiter:
             arbiter.handle_position(self.replica, sender, message.replicate)
         elif message.WhichOneof("kind") == "replicate":
@@ -352,12 +361,29 @@ class PrimaryBackupCore:
         assert self.primary is None, "a primary does not vote, so it cannot be promoted"
         replica.counters.promotions += 1
         takes_over = replica.state.primary not in ("", replica.node)
+        silent_since_ns = self._peers_silent_since_ns()
         replica.save_state(config_epoch=epoch, primary=replica.node)
         self.monitor.failover, self.monitor.promotable_index = None, 0
         self._incoming = IncomingResync()
         self._early.clear()
         delay_ns = self._settings.promotion_delay_ns if takes_over else 0
-        self.primary = Primary(replica, self._now_ns, delay_ns)
+        self.primary = self.primary_type(replica, self._now_ns, delay_ns, silent_since_ns)
+
+    def _peers_silent_since_ns(self) -> dict[NodeId, int]:
+        """Return since when each peer has been unresponsive, at the time of a promotion.
+
+        Standbys exchange no messages while the primary is up. So the silence of another standby
+        counts only since the primary's or this monitor's messages to it have gone unanswered.
+        """
+        monitor, former = self.monitor, self.replica.state.primary
+        if not (former and monitor.suspects_primary):
+            return {}
+        expected_ns = {**self._reported_silent_since_ns, former: monitor.heard_ns}
+        silent_since_ns = {}
+        for peer in self.replica.peers:
+            since_ns = expected_ns.get(peer, monitor.suspected_since_ns)
+            silent_since_ns[peer] = max(since_ns, self._peer_heard_ns.get(peer, since_ns))
+        return silent_since_ns
 
     def _adopt_epoch(self, epoch: int, primary: NodeId) -> None:
         replica = self.replica

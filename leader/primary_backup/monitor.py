@@ -67,6 +67,7 @@ class Monitor:
         self._rng = rng
         self.heard_ns = 0  # last contact with the primary
         self.suspects_primary = False
+        self.suspected_since_ns = 0  # while it suspects the primary, it sends requests to its peers
         self.promotable_index = 0  # the primary's last word on how much log a successor needs
         self.failover: Failover | None = None
         self._suspect_at_ns = 0  # suspected if silent until then
@@ -193,7 +194,7 @@ class Monitor:
         return majority(len(self._replica.members))
 
     def _suspect_primary(self, now_ns: int) -> None:
-        self.suspects_primary = True
+        self.suspects_primary, self.suspected_since_ns = True, now_ns
         self._agreeing_nodes = {self._replica.node}
         self._resend_due_ns = now_ns
         self._quiet_until_ns = max(self._quiet_until_ns, now_ns + self._jitter_ns())

@@ -1,6 +1,7 @@
 """The primary: accepts writes, replicates them, and acknowledges them as its mode requires."""
 
 from collections import deque
+from collections.abc import Mapping
 
 from leader.primary_backup.progress import Standby
 from leader.primary_backup.replica import Replica
@@ -52,8 +53,18 @@ class Primary:
     are on as many standbys as the mode requires.
     """
 
-    def __init__(self, replica: Replica, now_ns: int, delay_ns: int = 0) -> None:
-        """Take the primary role; clients are served after ``delay_ns`` at the earliest."""
+    def __init__(
+        self,
+        replica: Replica,
+        now_ns: int,
+        delay_ns: int = 0,
+        silent_since_ns: Mapping[NodeId, int] | None = None,
+    ) -> None:
+        """Take the primary role; clients are served after ``delay_ns`` at the earliest.
+
+        ``silent_since_ns`` says since when peers have been unresponsive. That time counts towards
+        ``remove_standby_after``, but never towards the lease.
+        """
         self.replica = replica
         self.epoch = replica.state.config_epoch
         settings = replica.settings
@@ -61,6 +72,8 @@ class Primary:
         self.standbys = {
             peer: Standby(peer, next_index, now_ns, settings) for peer in replica.peers
         }
+        for peer, since_ns in (silent_since_ns or {}).items():
+            self.standbys[peer].heard_ns = since_ns
         self._data_standbys = [peer for peer in self.standbys.values() if peer.node != ARBITER]
         self._arbiter_index: Index = 0  # the position that was last sent to the arbiter
         self._promotable_index: Index = 0  # as of the last heartbeat
@@ -381,7 +394,18 @@ class Primary:
         append.prev_index = prev_index
         append.prev_epoch = replica.log.epoch_at(prev_index)
         append.records.extend(records)
+        for node, silence_ns in self._silences_ns(now_ns).items():
+            append.silences.add(standby=node, duration_ns=silence_ns)
         replica.send(standby.node, message)
+
+    def _silences_ns(self, now_ns: int) -> dict[NodeId, int]:
+        """Return for how long each unresponsive standby has been silent, if it can be removed."""
+        settings = self.replica.settings
+        if settings.remove_standby_after_ns is None:
+            return {}
+        least_ns = min(settings.lease_ns, settings.remove_standby_after_ns)
+        silences_ns = {peer.node: now_ns - peer.heard_ns for peer in self._data_standbys}
+        return {node: each_ns for node, each_ns in silences_ns.items() if each_ns >= least_ns}
 
     def _retained_index(self, now_ns: int) -> Index:
         """Return the index after which the log is kept for the standbys that are catching up."""

@@ -25,7 +25,7 @@ _sym_db = _symbol_database.Default()
 from replication.v1 import storage_pb2 as replication_dot_v1_dot_storage__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1eleader/v1/primary_backup.proto\x12\tleader.v1\x1a\x1creplication/v1/storage.proto\"\xb2\x04\n\x14PrimaryBackupMessage\x12\r\n\x05\x65poch\x18\x01 \x01(\x04\x12\x0f\n\x07primary\x18\x02 \x01(\t\x12)\n\treplicate\x18\x03 \x01(\x0b\x32\x14.leader.v1.ReplicateH\x00\x12+\n\nreplicated\x18\x04 \x01(\x0b\x32\x15.leader.v1.ReplicatedH\x00\x12.\n\x0cresync_chunk\x18\x05 \x01(\x0b\x32\x16.leader.v1.ResyncChunkH\x00\x12.\n\x0cresync_taken\x18\x06 \x01(\x0b\x32\x16.leader.v1.ResyncTakenH\x00\x12+\n\nsuperseded\x18\x07 \x01(\x0b\x32\x15.leader.v1.SupersededH\x00\x12&\n\x08\x61sk_down\x18\x08 \x01(\x0b\x32\x12.leader.v1.AskDownH\x00\x12.\n\x0c\x64own_opinion\x18\t \x01(\x0b\x32\x16.leader.v1.DownOpinionH\x00\x12.\n\x0c\x61sk_failover\x18\n \x01(\x0b\x32\x16.leader.v1.AskFailoverH\x00\x12\x30\n\rfailover_vote\x18\x0b \x01(\x0b\x32\x17.leader.v1.FailoverVoteH\x00\x12%\n\x07promote\x18\x0c \x01(\x0b\x32\x12.leader.v1.PromoteH\x00\x12,\n\x0bresync_lost\x18\r \x01(\x0b\x32\x15.leader.v1.ResyncLostH\x00\x42\x06\n\x04kind\"\x85\x01\n\tReplicate\x12\x12\n\nprev_index\x18\x01 \x01(\x04\x12\x12\n\nprev_epoch\x18\x02 \x01(\x04\x12\x14\n\x0c\x63ommit_index\x18\x03 \x01(\x04\x12\x0f\n\x07sent_ns\x18\x04 \x01(\x03\x12\x0f\n\x07records\x18\x05 \x03(\x0c\x12\x18\n\x10promotable_index\x18\x06 \x01(\x04\"\xa4\x01\n\nReplicated\x12\x0f\n\x07sent_ns\x18\x01 \x01(\x03\x12\x0f\n\x07success\x18\x02 \x01(\x08\x12\x12\n\nprev_index\x18\x03 \x01(\x04\x12\x13\n\x0bmatch_index\x18\x04 \x01(\x04\x12\x12\n\nhint_index\x18\x05 \x01(\x04\x12\x12\n\nhint_epoch\x18\x06 \x01(\x04\x12\x0e\n\x06resync\x18\x07 \x01(\x08\x12\x13\n\x0b\x65\x61rly_index\x18\x08 \x01(\x04\"\xae\x01\n\x0bResyncChunk\x12\x10\n\x08transfer\x18\x01 \x01(\x04\x12\x0e\n\x06number\x18\x02 \x01(\x04\x12\x0c\n\x04last\x18\x03 \x01(\x08\x12\r\n\x05index\x18\x04 \x01(\x04\x12&\n\x07history\x18\x05 \x03(\x0b\x32\x15.leader.v1.EpochStart\x12\x12\n\nlast_index\x18\x06 \x01(\x04\x12\x0c\n\x04keys\x18\x07 \x03(\x0c\x12\x16\n\x0eunacknowledged\x18\x08 \x01(\x04\"E\n\x0bResyncTaken\x12\x10\n\x08transfer\x18\x01 \x01(\x04\x12\x0e\n\x06number\x18\x02 \x01(\x04\x12\x14\n\x0c\x65\x61rly_number\x18\x03 \x01(\x04\"\x1e\n\nResyncLost\x12\x10\n\x08transfer\x18\x01 \x01(\x04\"$\n\nSuperseded\x12\x16\n\x0epromised_epoch\x18\x01 \x01(\x04\"\t\n\x07\x41skDown\"\x1b\n\x0b\x44ownOpinion\x12\x0c\n\x04\x64own\x18\x01 \x01(\x08\" \n\x0b\x41skFailover\x12\x11\n\tnew_epoch\x18\x01 \x01(\x04\"\x8c\x01\n\x0c\x46\x61iloverVote\x12\x11\n\tnew_epoch\x18\x01 \x01(\x04\x12\x0f\n\x07granted\x18\x02 \x01(\x08\x12\x12\n\nlast_epoch\x18\x03 \x01(\x04\x12\x12\n\nlast_index\x18\x04 \x01(\x04\x12\x16\n\x0epromised_epoch\x18\x05 \x01(\x04\x12\x18\n\x10promotable_index\x18\x06 \x01(\x04\"\x1c\n\x07Promote\x12\x11\n\tnew_epoch\x18\x01 \x01(\x04\"*\n\nEpochStart\x12\r\n\x05\x65poch\x18\x01 \x01(\x04\x12\r\n\x05index\x18\x02 \x01(\x04\"B\n\tStoredKey\x12\x0b\n\x03key\x18\x01 \x01(\t\x12(\n\x07version\x18\x02 \x01(\x0b\x32\x17.replication.v1.Version\"A\n\tLogRecord\x12\r\n\x05\x65poch\x18\x01 \x01(\x04\x12%\n\x07\x63hanges\x18\x02 \x03(\x0b\x32\x14.leader.v1.StoredKey\"V\n\x0b\x42\x61\x63kupState\x12\r\n\x05\x65poch\x18\x01 \x01(\x04\x12\x11\n\tvoted_for\x18\x02 \x01(\t\x12\x14\n\x0c\x63onfig_epoch\x18\x03 \x01(\x04\x12\x0f\n\x07primary\x18\x04 \x01(\t\"C\n\nCheckpoint\x12\r\n\x05index\x18\x01 \x01(\x04\x12&\n\x07history\x18\x02 \x03(\x0b\x32\x15.leader.v1.EpochStartB9\n\x15replication.leader.v1P\x01Z\x1ereplication/leader/v1;leaderv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1eleader/v1/primary_backup.proto\x12\tleader.v1\x1a\x1creplication/v1/storage.proto\"\xb2\x04\n\x14PrimaryBackupMessage\x12\r\n\x05\x65poch\x18\x01 \x01(\x04\x12\x0f\n\x07primary\x18\x02 \x01(\t\x12)\n\treplicate\x18\x03 \x01(\x0b\x32\x14.leader.v1.ReplicateH\x00\x12+\n\nreplicated\x18\x04 \x01(\x0b\x32\x15.leader.v1.ReplicatedH\x00\x12.\n\x0cresync_chunk\x18\x05 \x01(\x0b\x32\x16.leader.v1.ResyncChunkH\x00\x12.\n\x0cresync_taken\x18\x06 \x01(\x0b\x32\x16.leader.v1.ResyncTakenH\x00\x12+\n\nsuperseded\x18\x07 \x01(\x0b\x32\x15.leader.v1.SupersededH\x00\x12&\n\x08\x61sk_down\x18\x08 \x01(\x0b\x32\x12.leader.v1.AskDownH\x00\x12.\n\x0c\x64own_opinion\x18\t \x01(\x0b\x32\x16.leader.v1.DownOpinionH\x00\x12.\n\x0c\x61sk_failover\x18\n \x01(\x0b\x32\x16.leader.v1.AskFailoverH\x00\x12\x30\n\rfailover_vote\x18\x0b \x01(\x0b\x32\x17.leader.v1.FailoverVoteH\x00\x12%\n\x07promote\x18\x0c \x01(\x0b\x32\x12.leader.v1.PromoteH\x00\x12,\n\x0bresync_lost\x18\r \x01(\x0b\x32\x15.leader.v1.ResyncLostH\x00\x42\x06\n\x04kind\"\xab\x01\n\tReplicate\x12\x12\n\nprev_index\x18\x01 \x01(\x04\x12\x12\n\nprev_epoch\x18\x02 \x01(\x04\x12\x14\n\x0c\x63ommit_index\x18\x03 \x01(\x04\x12\x0f\n\x07sent_ns\x18\x04 \x01(\x03\x12\x0f\n\x07records\x18\x05 \x03(\x0c\x12\x18\n\x10promotable_index\x18\x06 \x01(\x04\x12$\n\x08silences\x18\x07 \x03(\x0b\x32\x12.leader.v1.Silence\"/\n\x07Silence\x12\x0f\n\x07standby\x18\x01 \x01(\t\x12\x13\n\x0b\x64uration_ns\x18\x02 \x01(\x03\"\xa4\x01\n\nReplicated\x12\x0f\n\x07sent_ns\x18\x01 \x01(\x03\x12\x0f\n\x07success\x18\x02 \x01(\x08\x12\x12\n\nprev_index\x18\x03 \x01(\x04\x12\x13\n\x0bmatch_index\x18\x04 \x01(\x04\x12\x12\n\nhint_index\x18\x05 \x01(\x04\x12\x12\n\nhint_epoch\x18\x06 \x01(\x04\x12\x0e\n\x06resync\x18\x07 \x01(\x08\x12\x13\n\x0b\x65\x61rly_index\x18\x08 \x01(\x04\"\xae\x01\n\x0bResyncChunk\x12\x10\n\x08transfer\x18\x01 \x01(\x04\x12\x0e\n\x06number\x18\x02 \x01(\x04\x12\x0c\n\x04last\x18\x03 \x01(\x08\x12\r\n\x05index\x18\x04 \x01(\x04\x12&\n\x07history\x18\x05 \x03(\x0b\x32\x15.leader.v1.EpochStart\x12\x12\n\nlast_index\x18\x06 \x01(\x04\x12\x0c\n\x04keys\x18\x07 \x03(\x0c\x12\x16\n\x0eunacknowledged\x18\x08 \x01(\x04\"E\n\x0bResyncTaken\x12\x10\n\x08transfer\x18\x01 \x01(\x04\x12\x0e\n\x06number\x18\x02 \x01(\x04\x12\x14\n\x0c\x65\x61rly_number\x18\x03 \x01(\x04\"\x1e\n\nResyncLost\x12\x10\n\x08transfer\x18\x01 \x01(\x04\"$\n\nSuperseded\x12\x16\n\x0epromised_epoch\x18\x01 \x01(\x04\"\t\n\x07\x41skDown\"\x1b\n\x0b\x44ownOpinion\x12\x0c\n\x04\x64own\x18\x01 \x01(\x08\" \n\x0b\x41skFailover\x12\x11\n\tnew_epoch\x18\x01 \x01(\x04\"\x8c\x01\n\x0c\x46\x61iloverVote\x12\x11\n\tnew_epoch\x18\x01 \x01(\x04\x12\x0f\n\x07granted\x18\x02 \x01(\x08\x12\x12\n\nlast_epoch\x18\x03 \x01(\x04\x12\x12\n\nlast_index\x18\x04 \x01(\x04\x12\x16\n\x0epromised_epoch\x18\x05 \x01(\x04\x12\x18\n\x10promotable_index\x18\x06 \x01(\x04\"\x1c\n\x07Promote\x12\x11\n\tnew_epoch\x18\x01 \x01(\x04\"*\n\nEpochStart\x12\r\n\x05\x65poch\x18\x01 \x01(\x04\x12\r\n\x05index\x18\x02 \x01(\x04\"B\n\tStoredKey\x12\x0b\n\x03key\x18\x01 \x01(\t\x12(\n\x07version\x18\x02 \x01(\x0b\x32\x17.replication.v1.Version\"A\n\tLogRecord\x12\r\n\x05\x65poch\x18\x01 \x01(\x04\x12%\n\x07\x63hanges\x18\x02 \x03(\x0b\x32\x14.leader.v1.StoredKey\"V\n\x0b\x42\x61\x63kupState\x12\r\n\x05\x65poch\x18\x01 \x01(\x04\x12\x11\n\tvoted_for\x18\x02 \x01(\t\x12\x14\n\x0c\x63onfig_epoch\x18\x03 \x01(\x04\x12\x0f\n\x07primary\x18\x04 \x01(\t\"C\n\nCheckpoint\x12\r\n\x05index\x18\x01 \x01(\x04\x12&\n\x07history\x18\x02 \x03(\x0b\x32\x15.leader.v1.EpochStartB9\n\x15replication.leader.v1P\x01Z\x1ereplication/leader/v1;leaderv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -36,35 +36,37 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_PRIMARYBACKUPMESSAGE']._serialized_start=76
   _globals['_PRIMARYBACKUPMESSAGE']._serialized_end=638
   _globals['_REPLICATE']._serialized_start=641
-  _globals['_REPLICATE']._serialized_end=774
-  _globals['_REPLICATED']._serialized_start=777
-  _globals['_REPLICATED']._serialized_end=941
-  _globals['_RESYNCCHUNK']._serialized_start=944
-  _globals['_RESYNCCHUNK']._serialized_end=1118
-  _globals['_RESYNCTAKEN']._serialized_start=1120
-  _globals['_RESYNCTAKEN']._serialized_end=1189
-  _globals['_RESYNCLOST']._serialized_start=1191
-  _globals['_RESYNCLOST']._serialized_end=1221
-  _globals['_SUPERSEDED']._serialized_start=1223
-  _globals['_SUPERSEDED']._serialized_end=1259
-  _globals['_ASKDOWN']._serialized_start=1261
-  _globals['_ASKDOWN']._serialized_end=1270
-  _globals['_DOWNOPINION']._serialized_start=1272
-  _globals['_DOWNOPINION']._serialized_end=1299
-  _globals['_ASKFAILOVER']._serialized_start=1301
-  _globals['_ASKFAILOVER']._serialized_end=1333
-  _globals['_FAILOVERVOTE']._serialized_start=1336
-  _globals['_FAILOVERVOTE']._serialized_end=1476
-  _globals['_PROMOTE']._serialized_start=1478
-  _globals['_PROMOTE']._serialized_end=1506
-  _globals['_EPOCHSTART']._serialized_start=1508
-  _globals['_EPOCHSTART']._serialized_end=1550
-  _globals['_STOREDKEY']._serialized_start=1552
-  _globals['_STOREDKEY']._serialized_end=1618
-  _globals['_LOGRECORD']._serialized_start=1620
-  _globals['_LOGRECORD']._serialized_end=1685
-  _globals['_BACKUPSTATE']._serialized_start=1687
-  _globals['_BACKUPSTATE']._serialized_end=1773
-  _globals['_CHECKPOINT']._serialized_start=1775
-  _globals['_CHECKPOINT']._serialized_end=1842
+  _globals['_REPLICATE']._serialized_end=812
+  _globals['_SILENCE']._serialized_start=814
+  _globals['_SILENCE']._serialized_end=861
+  _globals['_REPLICATED']._serialized_start=864
+  _globals['_REPLICATED']._serialized_end=1028
+  _globals['_RESYNCCHUNK']._serialized_start=1031
+  _globals['_RESYNCCHUNK']._serialized_end=1205
+  _globals['_RESYNCTAKEN']._serialized_start=1207
+  _globals['_RESYNCTAKEN']._serialized_end=1276
+  _globals['_RESYNCLOST']._serialized_start=1278
+  _globals['_RESYNCLOST']._serialized_end=1308
+  _globals['_SUPERSEDED']._serialized_start=1310
+  _globals['_SUPERSEDED']._serialized_end=1346
+  _globals['_ASKDOWN']._serialized_start=1348
+  _globals['_ASKDOWN']._serialized_end=1357
+  _globals['_DOWNOPINION']._serialized_start=1359
+  _globals['_DOWNOPINION']._serialized_end=1386
+  _globals['_ASKFAILOVER']._serialized_start=1388
+  _globals['_ASKFAILOVER']._serialized_end=1420
+  _globals['_FAILOVERVOTE']._serialized_start=1423
+  _globals['_FAILOVERVOTE']._serialized_end=1563
+  _globals['_PROMOTE']._serialized_start=1565
+  _globals['_PROMOTE']._serialized_end=1593
+  _globals['_EPOCHSTART']._serialized_start=1595
+  _globals['_EPOCHSTART']._serialized_end=1637
+  _globals['_STOREDKEY']._serialized_start=1639
+  _globals['_STOREDKEY']._serialized_end=1705
+  _globals['_LOGRECORD']._serialized_start=1707
+  _globals['_LOGRECORD']._serialized_end=1772
+  _globals['_BACKUPSTATE']._serialized_start=1774
+  _globals['_BACKUPSTATE']._serialized_end=1860
+  _globals['_CHECKPOINT']._serialized_start=1862
+  _globals['_CHECKPOINT']._serialized_end=1929
 # @@protoc_insertion_point(module_scope)

@@ -108,6 +108,7 @@ class Replicate(_message.Message):
     SENT_NS_FIELD_NUMBER: _builtins.int
     RECORDS_FIELD_NUMBER: _builtins.int
     PROMOTABLE_INDEX_FIELD_NUMBER: _builtins.int
+    SILENCES_FIELD_NUMBER: _builtins.int
     prev_index: _builtins.int
     prev_epoch: _builtins.int
     commit_index: _builtins.int
@@ -119,6 +120,10 @@ class Replicate(_message.Message):
     def records(self) -> _containers.RepeatedScalarFieldContainer[_builtins.bytes]:
         """each a LogRecord, as the primary wrote it to its own log"""
 
+    @_builtins.property
+    def silences(self) -> _containers.RepeatedCompositeFieldContainer[Global___Silence]:
+        """only with `remove_standby_after`"""
+
     def __init__(
         self,
         *,
@@ -128,14 +133,39 @@ class Replicate(_message.Message):
         sent_ns: _builtins.int = ...,
         records: _abc.Iterable[_builtins.bytes] | None = ...,
         promotable_index: _builtins.int = ...,
+        silences: _abc.Iterable[Global___Silence] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["commit_index", b"commit_index", "prev_epoch", b"prev_epoch", "prev_index", b"prev_index", "promotable_index", b"promotable_index", "records", b"records", "sent_ns", b"sent_ns"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["commit_index", b"commit_index", "prev_epoch", b"prev_epoch", "prev_index", b"prev_index", "promotable_index", b"promotable_index", "records", b"records", "sent_ns", b"sent_ns", "silences", b"silences"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___Replicate: _TypeAlias = Replicate  # noqa: Y015
+
+@_typing.final
+class Silence(_message.Message):
+    """A standby that does not respond to the primary. A successor continues to count from here."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    STANDBY_FIELD_NUMBER: _builtins.int
+    DURATION_NS_FIELD_NUMBER: _builtins.int
+    standby: _builtins.str
+    duration_ns: _builtins.int
+    def __init__(
+        self,
+        *,
+        standby: _builtins.str = ...,
+        duration_ns: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["duration_ns", b"duration_ns", "standby", b"standby"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___Silence: _TypeAlias = Silence  # noqa: Y015
 
 @_typing.final
 class Replicated(_message.Message):

@@ -88,6 +88,42 @@ def test_sync_continues_without_a_removed_standby_and_waits_for_it_once_it_retur
     assert cluster.value(other, "k") == b"v"
 
 
+def removed_standbys(cluster: Cluster, primary: str) -> set[str]:
+    standbys = cluster.cores[primary].primary.standbys
+    return {node for node, standby in standbys.items() if not standby.required}
+
+
+@pytest.mark.parametrize("lead_ms", [350, 1000])
+def test_a_new_primary_continues_to_count_the_silence_of_dead_nodes(lead_ms: int) -> None:
+    cluster = Cluster(5, mode=Mode.SYNC, remove_standby_after_ns=700 * MS)
+    old = cluster.primary()
+    standby = cluster.others(old)[0]
+    cluster.kill(standby)
+    cluster.run(lead_ms)
+    cluster.kill(old)
+    killed_ns = cluster.now_ns
+    new = cluster.successor(old)
+    assert removed_standbys(cluster, new) == {standby}
+    cluster.run(700 + 50 - (cluster.now_ns - killed_ns) // MS)
+    assert removed_standbys(cluster, new) == {standby, old}
+    assert isinstance(cluster.result(new, put("k", b"v")), PUT)
+
+
+def test_a_new_primary_keeps_a_standby_to_which_no_message_has_long_been_sent() -> None:
+    """The standby has been up until now, although the other standbys have not heard from it."""
+    cluster = Cluster(5, mode=Mode.SYNC, remove_standby_after_ns=300 * MS)
+    old = cluster.primary()
+    cluster.run(1000)
+    standby = cluster.others(old)[0]
+    cluster.kill(old)
+    cluster.run(300)
+    cluster.kill(standby)
+    new = cluster.successor(old)
+    assert removed_standbys(cluster, new) == {old}
+    cluster.run(300 + 50)
+    assert removed_standbys(cluster, new) == {standby, old}
+
+
 def test_semi_sync_falls_back_to_async_and_returns_when_standbys_have_caught_up() -> None:
     """MySQL's default: after the timeout a commit waits for no standby."""
     cluster = Cluster(async_after_ns=200 * MS, fencing=False)

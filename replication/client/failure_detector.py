@@ -15,6 +15,7 @@ SUSPICION_NS_MAX = 4_000 * MILLISECOND_NS
 # finish. A Raft read can take twice as long as the writes before it.
 PEAK_FACTOR = 3
 PEAK_DECAY = 8  # each response lowers the peak latency by this fraction of it
+STALL_FACTOR = 4
 
 
 class FailureDetector:
@@ -23,6 +24,7 @@ class FailureDetector:
     def __init__(self, network_ns: int) -> None:
         """``network_ns`` is the time for the network round trips of one operation."""
         self.in_flight = 0
+        self.long_waits = 0  # the requests in flight whose timeout exceeds the cap of ``retries``
         self.answered_ns = -1  # the time of the last answer
         self.timeout_ns = self._timeout_ns_min = ATTEMPT_TIMEOUT_NS_MIN + network_ns
         self._peak_ns = 0
@@ -54,6 +56,10 @@ class FailureDetector:
         self._peak_ns = max(latency_ns, self._peak_ns - self._peak_ns // PEAK_DECAY)
         self.timeout_ns = max(self._timeout_ns_min, PEAK_FACTOR * self._peak_ns)
 
+    def is_stall(self, latency_ns: int) -> bool:
+        """Return whether a response took far longer than the shortest timeout."""
+        return latency_ns > STALL_FACTOR * self._timeout_ns_min
+
     def record_stopping(self, now_ns: int) -> None:
         """Avoid a node that is shutting down, so that no request is in flight when it exits."""
         self._stopping_until_ns = now_ns + SUSPICION_NS
@@ -84,6 +90,10 @@ class FailureDetector:
         if not self._suspicion_ns or sent_ns >= self._timed_out_ns:
             self._timed_out_ns = now_ns
             self._suspicion_ns = min(2 * self._suspicion_ns or SUSPICION_NS, SUSPICION_NS_MAX)
+
+    def silence_ns(self, now_ns: int) -> int:
+        """Return for how long the node has left all requests unanswered."""
+        return 0 if self._silent_since_ns is None else now_ns - self._silent_since_ns
 
     def is_suspected(self, now_ns: int) -> bool:
         """Return whether other nodes should be tried first."""

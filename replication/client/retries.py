@@ -9,6 +9,10 @@ each time. An attempt that could be repeated gets the node's adaptive timeout, w
 each timeout of the call (as in RFC 6298). Any other attempt gets all the time that is left.
 Retries after load shedding are limited by ``throttling``, and need the time for another refusal.
 
+A long wait at a frozen node would miss the end of a failover, so the timeout for a silent node has
+a cap. But a node behind a slow link is silent too, and only a longer wait tells the two apart. So
+one request at a time may exceed the cap. If it succeeds, the adaptive timeout rises for all others.
+
 A plain client suspects no node, and gives every attempt all the time that is left.
 """
 
@@ -17,6 +21,7 @@ from typing import TypeAlias
 from replication.client.attempts import Attempt, Wait
 from replication.client.routing import Router
 from replication.errors import (
+    Conflict,
     Indefinite,
     NotLeader,
     OperationError,
@@ -39,6 +44,7 @@ OVERLOAD_BACKOFF_NS = 50 * MILLISECOND_NS  # first backoff after Overloaded; it 
 ANSWER_MARGIN_NS_MAX = 50 * MILLISECOND_NS
 # However many calls wait for an election, one of them asks for the leader in each such interval.
 LEADER_POLL_INTERVAL_NS = RETRY_PAUSES_NS[0]
+SILENT_DOUBLINGS_MAX = 2  # of the adaptive timeout; this is the cap for a silent node
 _BROKEN_CONNECTION_CODES = ("UNAVAILABLE", "CANCELLED")  # of gRPC
 
 NextStep: TypeAlias = Attempt | Wait | None  # None: the call has failed with ``Call.error``
@@ -57,7 +63,11 @@ class Call:
     _node_after_pause: NodeId | None = None
     _pauses = 0
     _overloads = 0
-    _timeouts = 0
+    _timeouts = 0  # how often the timeout has doubled
+    _silences = 0  # the attempts that got no answer
+    _timeout_limit_ns: int | None = None  # of the current attempt
+    _is_long_wait = False  # whether the current attempt counts in ``FailureDetector.long_waits``
+    _is_trial = False  # whether the first attempt tests a node that is avoided as slow
 
     def __init__(
         self, router: Router, request: StorageRequest, deadline_ns: int, resends_max: int = 0
@@ -94,6 +104,7 @@ class Call:
         """Return the first attempt."""
         self.first_node = (
             self._only_node
+            or self._begin_trial(now_ns)
             or self._router.preferred_node(now_ns, self._key, at_home=self._at_home)
             or self._first_node_of_round(now_ns)
         )
@@ -104,20 +115,24 @@ class Call:
         detector = self._router.detectors[self.node]
         if self._router.throttle.admit(self.node, detector.in_flight):
             return False
-        self._is_outstanding = False
+        self._stop_waiting()
         detector.record_cancellation()
         return True
 
     @property
     def answer_timeout_ns(self) -> int:
         """How long to wait for the current node, if another one can be tried afterwards."""
-        return self._router.detectors[self.node].timeout_ns << self._timeouts
+        timeout_ns = self._router.detectors[self.node].timeout_ns << self._timeouts
+        return min(timeout_ns, self._timeout_limit_ns or timeout_ns)
 
     def on_response(self, now_ns: int, response: StorageResponse) -> None:
         """Learn from the response that ends this call."""
         router, node, latency_ns = self._router, self.node, now_ns - self.attempt_start_ns
-        self._is_outstanding = False
-        router.detectors[node].record_success(now_ns, latency_ns)
+        self._stop_waiting()
+        if self._was_stalled(latency_ns):
+            router.detectors[node].record_answer(now_ns)
+        else:
+            router.detectors[node].record_success(now_ns, latency_ns)
         router.throttle.record_success(node)
         has_choice = router.has_choice(at_home=self._at_home)
         if has_choice and self._was_redirected:
@@ -169,6 +184,7 @@ class Call:
         error = error or Indefinite("TIMEOUT", f"no answer from {self.node} in time")
         self._end_attempt(error)
         self._timeouts += 1
+        self._silences += 1
         self._router.detectors[self.node].record_timeout(now_ns, self.attempt_start_ns)
         self._router.slow_nodes.record_silence(now_ns, self.node)
         if error.definite:
@@ -196,13 +212,33 @@ class Call:
     def abandon(self) -> None:
         """End the call without the result of its outstanding attempt, if it has one."""
         if self._is_outstanding:
-            self._is_outstanding = False
+            self._stop_waiting()
             self.may_have_applied |= self._is_write
             self._router.detectors[self.node].record_cancellation()
 
     @property
     def _was_redirected(self) -> bool:
         return self.redirects > 0 and self._router.follows_leader
+
+    def _was_stalled(self, latency_ns: int) -> bool:
+        """Return whether this is a write whose latency must not raise the timeout of reads.
+
+        A write that cannot be repeated waits out any stall, such as that for a dead standby. A
+        timeout of that length would keep reads at the node throughout its next failure.
+        """
+        return not self._is_repeatable and self._router.detectors[self.node].is_stall(latency_ns)
+
+    @property
+    def _is_repeatable(self) -> bool:
+        return not self._is_write or self.resends < self._resends_max
+
+    def _begin_trial(self, now_ns: int) -> NodeId | None:
+        router = self._router
+        if not (router.slow_nodes.due_trials and router.has_choice(at_home=self._at_home)):
+            return None
+        node = router.take_trial(now_ns, self._key, is_write=self._is_write)
+        self._is_trial = node is not None
+        return node
 
     def _is_connection_lost(self, error: OperationError) -> bool:
         if isinstance(error, Indefinite):
@@ -215,6 +251,9 @@ class Call:
         return None if is_transaction_lost else self._try_next_node(now_ns)
 
     def _on_refusal(self, now_ns: int, error: OperationError) -> NextStep:
+        is_trial = self._is_trial and self.attempts == 1
+        if is_trial and isinstance(error, Conflict | QuorumUnreachable):
+            self._router.slow_nodes.repeat_trial(self.node, is_write=self._is_write)
         match error:
             case NotLeader():
                 return self._on_redirect(now_ns, error)
@@ -318,11 +357,16 @@ class Call:
     def _start_attempt(self, now_ns: int, node: NodeId) -> Attempt:
         self.attempts += 1
         self.node, self.attempt_start_ns, self._is_outstanding = node, now_ns, True
-        self._router.detectors[node].record_request(now_ns)
+        detector = self._router.detectors[node]
+        detector.record_request(now_ns)
+        if self._timeouts > SILENT_DOUBLINGS_MAX:
+            self._timeout_limit_ns = self._find_timeout_limit_ns(now_ns)
         timeout_ns = left_ns = self._deadline_ns - now_ns
-        is_repeatable = not self._is_write or self.resends < self._resends_max
-        if is_repeatable and not self._router.is_plain:
+        if self._is_repeatable and not self._router.is_plain:
             timeout_ns = min(left_ns, self.answer_timeout_ns)
+        if timeout_ns > detector.timeout_ns << SILENT_DOUBLINGS_MAX:
+            self._is_long_wait = True
+            detector.long_waits += 1
         return Attempt(
             node,
             self._request,
@@ -332,9 +376,26 @@ class Call:
             left_ns,
         )
 
+    def _find_timeout_limit_ns(self, now_ns: int) -> int | None:
+        """Return the longest wait for the current node, however often the timeout has doubled."""
+        detector = self._router.detectors[self.node]
+        cap_ns = detector.timeout_ns << SILENT_DOUBLINGS_MAX
+        silence_ns = detector.silence_ns(now_ns)
+        if silence_ns >= cap_ns:
+            return cap_ns if detector.long_waits else silence_ns
+        # The timeouts that live nodes have reported count in full, since the cluster may be slow.
+        excess_silences = max(0, self._silences - SILENT_DOUBLINGS_MAX)
+        return detector.timeout_ns << (self._timeouts - excess_silences)
+
+    def _stop_waiting(self) -> None:
+        self._is_outstanding = False
+        if self._is_long_wait:
+            self._is_long_wait = False
+            self._router.detectors[self.node].long_waits -= 1
+
     def _end_attempt(self, error: OperationError) -> None:
         assert self._is_outstanding, "an attempt is outstanding"
-        self._is_outstanding = False
+        self._stop_waiting()
         self._failed_in_round += (self.node,)
         if not (isinstance(error, Unreachable) and self._has_cause_from_live_node()):
             self.error, self.error_node = error, self.node

@@ -56,6 +56,8 @@ class Topology:
     deduplicates: bool = False  # a write that is resent to any node takes effect once
     # A plain client follows a redirect over the follower's link, as a forwarded request would.
     emulates_forwarding: bool = False
+    # Followers are known to forward, so they refuse a request only while they know no leader.
+    always_forwards: bool = False
 
     @classmethod
     def of(
@@ -67,7 +69,16 @@ class Topology:
     ) -> "Topology":
         """Return the topology of a cluster with these guarantees."""
         is_multi_leader = family is Family.LEADER and not promises.has_leader_per_key
-        return cls(family, nodes, spares, is_multi_leader, promises.forwards, promises.deduplicates)
+        return cls(
+            family,
+            nodes,
+            spares,
+            is_multi_leader,
+            promises.forwards,
+            promises.deduplicates,
+            # The followers of a user's program, whose elections are unknown, may refuse instead.
+            always_forwards=promises.forwards and promises.election is not None,
+        )
 
 
 class SharedState:
@@ -111,6 +122,8 @@ class Router:
         self.follows_leader = not (self.is_leaderless or topology.is_multi_leader)
         # Where followers forward, the "leader" is just a node that served after others refused.
         self.leaders = LeaderCache() if topology.forwards else shared.leaders
+        # If every node serves, a redirect during a fault must not take a client from its home.
+        self._keeps_leader = self.follows_leader and not topology.always_forwards
         is_token_aware = self.is_leaderless and client.route is Route.TOKEN_AWARE
         self.ring = shared.ring if is_token_aware else None
         self.pinned_node = client.home if client.route is Route.PINNED else None
@@ -152,7 +165,9 @@ class Router:
             return self._home
         if at_home and self._should_leave_home(now_ns):
             return None
-        node = self._home if at_home else self.leaders.range_containing(key).node
+        node = self._home if at_home else None
+        if self._keeps_leader and not at_home:
+            node = self.leaders.range_containing(key).node
         if node is None:
             node = self._home
             if not self._prefers_home:
@@ -166,6 +181,19 @@ class Router:
         elif self.topology.forwards and not at_home and self.slow_nodes.is_slow(now_ns, node):
             return None
         return None if self.detectors[node].is_suspected(now_ns) else node
+
+    def take_trial(self, now_ns: int, key: str, *, is_write: bool) -> NodeId | None:
+        """Return a node whose trial is due, if the operation could go there were it not slow."""
+        if self.is_plain or self._rotates or (self._reads_at_home and not is_write):
+            return None
+        usual_nodes = [self._home] if self._prefers_home else self._known_nodes()
+        replicas = self.ring.replicas(key) if self.ring else ()
+        for node in replicas or usual_nodes:
+            if self.detectors[node].is_suspected(now_ns):
+                continue
+            if self.slow_nodes.take_trial(now_ns, node, is_write=is_write):
+                return node
+        return None
 
     def order_nodes(self, now_ns: int, key: str) -> list[NodeId]:
         """Return all nodes, in the order in which an operation on ``key`` tries them."""

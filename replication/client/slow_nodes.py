@@ -3,6 +3,11 @@
 A node with a slow disk or slow links to its peers still answers, late or with a timeout error of
 its own, so the failure detector never suspects it. Like the latency-aware policy of Cassandra's
 drivers, a client avoids such a node for a while.
+
+A healthy node is slow too while it waits for a quorum, and a client cannot see what a node waits
+for. So once another node has responded quickly, the avoided node gets one more request, its
+*trial*. A quick response ends the avoidance. A node thus stays avoided only if it was slow both
+before and after another one was fast.
 """
 
 from replication.protocol import MILLISECOND_NS, NodeId
@@ -28,6 +33,9 @@ class SlowNodeTracker:
         self._usual_ns: dict[bool, int] = {}  # of writes (True) and of reads
         self._slow_since_ns: dict[NodeId, dict[bool, int]] = {}
         self._avoid_until_ns: dict[NodeId, int] = {}
+        # Each trial is a node and whether the request is a write.
+        self.due_trials: set[tuple[NodeId, bool]] = set()
+        self._taken_trials: set[tuple[NodeId, bool]] = set()
 
     def record(self, now_ns: int, node: NodeId, latency_ns: int, *, is_write: bool) -> None:
         """Record the latency of a successful attempt at ``node``."""
@@ -40,12 +48,38 @@ class SlowNodeTracker:
             since_ns.pop(is_write, None)
             if not since_ns:
                 self._avoid_until_ns.pop(node, None)
+        if self._avoid_until_ns:
+            self._schedule_trials(now_ns, is_write=is_write)
+
+    def _schedule_trials(self, now_ns: int, *, is_write: bool) -> None:
+        for node, since_ns in self._slow_since_ns.items():
+            trial = node, is_write
+            is_avoided = is_write in since_ns and self.is_slow(now_ns, node)
+            if is_avoided and trial not in self._taken_trials:
+                self.due_trials.add(trial)
+
+    def take_trial(self, now_ns: int, node: NodeId, *, is_write: bool) -> bool:
+        """Return whether a trial of ``node`` is due. If so, the caller sends its request there."""
+        trial = node, is_write
+        if trial not in self.due_trials:
+            return False
+        self.due_trials.remove(trial)
+        self._taken_trials.add(trial)
+        return self.is_slow(now_ns, node)
+
+    def repeat_trial(self, node: NodeId, *, is_write: bool) -> None:
+        """Allow another trial, because a refusal does not show how fast ``node`` serves."""
+        self._taken_trials.discard((node, is_write))
 
     def record_slow(self, now_ns: int, node: NodeId, *, is_write: bool) -> None:
         """Count a response of ``node`` as slow, whatever the usual latency is."""
         since_ns = self._slow_since_ns.setdefault(node, {})
         since_ns.setdefault(is_write, now_ns)
         if now_ns - min(since_ns.values()) >= SLOW_PERIOD_NS:
+            if not self.is_slow(now_ns, node):
+                # The whole cluster may be slow, so the earlier comparisons no longer count.
+                self.due_trials.clear()
+                self._taken_trials.clear()
             self._avoid_until_ns[node] = now_ns + AVOID_NS
 
     def record_silence(self, now_ns: int, node: NodeId) -> None:

@@ -50,8 +50,13 @@ def nodes_asked(
 @pytest.mark.parametrize("family", Family)
 def test_client_leaves_a_slow_node_and_returns_later(family: Family) -> None:
     away = AVOID_NS // SECOND_NS
-    nodes = nodes_asked([2, 100, 100, *[2] * (away + 1)], family)
-    assert nodes == ["n1"] * 3 + ["n2"] * away + ["n1"]
+    nodes = nodes_asked([2, 100, 100, 2, 100, *[2] * (away + 1)], family)
+    assert nodes == ["n1"] * 3 + ["n2", "n1"] + ["n2"] * away + ["n1"]
+
+
+@pytest.mark.parametrize("family", Family)
+def test_client_returns_at_once_to_a_node_that_is_fast_in_its_trial(family: Family) -> None:
+    assert nodes_asked([2, 100, 100, 2, 2, 2, 2], family) == ["n1"] * 3 + ["n2"] + ["n1"] * 3
 
 
 @pytest.mark.parametrize("latencies_ms", [[2, 100, 2, 100, 2], [100] * 5, [10, 1, 40, 40, 10]])
@@ -111,8 +116,15 @@ def nodes_asked_after(
 def test_client_leaves_a_node_that_answers_with_timeouts(
     family: Family, deduplicates: bool, error: OperationError
 ) -> None:
-    asked = nodes_asked_after([error, error, OK, OK], family, deduplicates=deduplicates)
-    assert asked == ["n1", "n1", "n2", "n2"]
+    results = [error, error, OK, error, OK, OK]
+    asked = nodes_asked_after(results, family, deduplicates=deduplicates)
+    assert asked == ["n1", "n1", "n2", "n1", "n2", "n2"]
+
+
+@pytest.mark.parametrize("refusal", [Conflict("another value"), QuorumUnreachable(2, 1)])
+def test_a_refused_trial_is_repeated(refusal: OperationError) -> None:
+    asked = nodes_asked_after([TIMEOUT, TIMEOUT, OK, refusal, OK, OK, OK])
+    assert asked == ["n1", "n1", "n2", "n1", "n2", "n1", "n1"]
 
 
 def test_timeouts_move_neither_a_pinned_client_nor_one_with_a_leader() -> None:
@@ -173,7 +185,7 @@ def test_requests_that_any_follower_serves_move_as_on_dynamo(
     forwards: bool, kind: OperationKind, level: str | None
 ) -> None:
     session = make_session(Family.LEADER, Route.FOLLOW, forwards=forwards)
-    latencies_ms = [2, 100, 100, *[2] * (AVOID_NS // SECOND_NS + 1)]
+    latencies_ms = [2, 100, 100, 2, 100, *[2] * (AVOID_NS // SECOND_NS + 1)]
     nodes = [serve(session, at, kind, ms, level=level) for at, ms in enumerate(latencies_ms)]
     assert nodes == nodes_asked(latencies_ms)
 

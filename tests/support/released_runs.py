@@ -1,4 +1,4 @@
-"""Digests of simulated runs, recorded with lock formats 4 to 10. Never regenerate them."""
+"""Digests of simulated runs, recorded with lock formats 4 to 11. Never regenerate them."""
 
 import hashlib
 import json

@@ -6,13 +6,14 @@ of their own release. The scenarios that grade code set ``run.lab_format``, so t
 
 releases     the lock format of each release, and the settings and scenarios that it had
 substitutes  the table of the classes and functions that replace today's
-protocols    the earlier forwarding of Dynamo, and the earlier timer and resending of Raft
+protocols    Dynamo's earlier forwarding, Raft's timer and resending, and primary-backup's promotion
 experiments  the earlier files of lab 6 and of the built-in scenarios
 scripts      the cases that apply to a course with its own task, and corrected copies of scripts
 course_notes the notes that say where a course is read as an earlier release read it
 faults       overlapping faults up to lock format 10
 client       the routing and retry policy of lock formats 1 to 4
 retries      the retry policy of lock formats 5 and 6, where it differs from today's
+recovery     the timeouts and the routing of clients up to lock format 11
 nodes        the CPU costs and the admission control of lock formats 4 and 5
 metrics      the findings by earlier definitions, and the tolerances for formats 1 and 2
 outages      the earlier definition of an outage

@@ -1,4 +1,4 @@
-"""Raft and Dynamo as they behaved in earlier releases."""
+"""Raft, primary-backup and Dynamo as they behaved in earlier releases."""
 
 from random import Random
 from typing import Any
@@ -11,6 +11,7 @@ from replication.protocol import Instant, Membership, NodeId
 # This package knows protocols only through the registry, so their classes have no static type.
 DynamoCore: Any = load_backend("dynamo").create
 RaftCore: Any = load_backend("raft").create
+PrimaryBackupCore: Any = load_backend("primary_backup").create
 
 
 class _NoEarlyAppends:
@@ -52,6 +53,20 @@ class LegacyRaftCore(ResendingRaftCore):
 
     def _on_election_lost(self) -> None:
         self._restart_election_timer()
+
+
+class _UnreportingPrimary(PrimaryBackupCore.primary_type):  # type: ignore[misc]
+    def _silences_ns(self, now_ns: int) -> dict[NodeId, int]:
+        return {}
+
+
+class TwiceWaitingPrimaryBackupCore(PrimaryBackupCore):  # type: ignore[misc]
+    """A new primary counts ``remove_standby_after`` from its promotion."""
+
+    primary_type = _UnreportingPrimary
+
+    def _peers_silent_since_ns(self) -> dict[NodeId, int]:
+        return {}
 
 
 class _UnprobedTransfers(DynamoCore.transfers_type):  # type: ignore[misc]

@@ -1,11 +1,12 @@
 """The retry policy of lock formats 5 and 6, where it differs from today's."""
 
-from replication.client.retries import Call, NextStep
+from replication.client.retries import NextStep
 from replication.errors import OperationError, Overloaded, QuorumUnreachable, TryAgain
+from replication.lab.legacy.recovery import SlowRecoveryCall
 from replication.lab.legacy.routing import StickySession
 
 
-class _EarlierCall(Call):
+class _EarlierCall(SlowRecoveryCall):
     """Takes every transient refusal for load shedding, and a broken connection for slowness.
 
     It retries a shed request however little time is left.

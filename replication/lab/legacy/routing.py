@@ -1,10 +1,9 @@
 """The routing of lock formats 5 to 8, where it differs from today's."""
 
-from replication.client.routing import Router
-from replication.client.session import Session
+from replication.lab.legacy.recovery import RedirectedRouter, SlowRecoverySession
 
 
-class _StickyRouter(Router):
+class _StickyRouter(RedirectedRouter):
     """Stays with a slow node if the cluster has a leader, and for local reads."""
 
     def has_choice(self, *, at_home: bool) -> bool:
@@ -14,7 +13,7 @@ class _StickyRouter(Router):
         return False
 
 
-class StickySession(Session):
-    """Today's session with the earlier routing."""
+class StickySession(SlowRecoverySession):
+    """The session of lock format 9 with the earlier routing."""
 
     router_type = _StickyRouter

@@ -10,6 +10,7 @@ from replication.lab.legacy import protocols
 from replication.lab.legacy.client import LegacySession
 from replication.lab.legacy.faults import FAULT_SUBSTITUTES
 from replication.lab.legacy.nodes import UnboundedTurnQueue, with_earlier_costs
+from replication.lab.legacy.recovery import SlowRecoverySession
 from replication.lab.legacy.releases import (
     EARLY_HEALING_RELEASE,
     FITTED_RELEASE,
@@ -55,18 +56,23 @@ def _table(plan: Plan) -> list[Substitute]:
     """Return a row for each change since the first release. A class's oldest row comes first."""
     earlier_sessions = partial(session_factory, session_type=EarlierSession)
     sticky_sessions = partial(session_factory, session_type=StickySession)
+    slow_recovery_sessions = partial(session_factory, session_type=SlowRecoverySession)
     dynamo, raft = protocols.DynamoCore, protocols.RaftCore
+    primary_backup = protocols.PrimaryBackupCore
     return [
         Substitute(session_factory, _session_factory, FITTED_RELEASE),
         Substitute(session_factory, earlier_sessions, FREE_FORWARDING_RELEASE),
         Substitute(session_factory, sticky_sessions, INFERRED_LOSSES_RELEASE),
+        Substitute(session_factory, slow_recovery_sessions, SLOW_RECOVERY_RELEASE),
         Substitute(Session, partial(_create_session, plan), FITTED_RELEASE),
         Substitute(Session, EarlierSession, FREE_FORWARDING_RELEASE),
+        Substitute(Session, SlowRecoverySession, SLOW_RECOVERY_RELEASE),
         Substitute(VirtualLink, _StopAndWaitLink, FITTED_RELEASE),
         Substitute(RequestQueue, UnboundedTurnQueue, UNBOUNDED_TURNS_RELEASE),
         Substitute(with_default_costs, with_earlier_costs, UNBOUNDED_TURNS_RELEASE),
         Substitute(raft, protocols.LegacyRaftCore, UNBOUNDED_TURNS_RELEASE),
         Substitute(raft, protocols.ResendingRaftCore, EARLY_HEALING_RELEASE),
+        Substitute(primary_backup, protocols.TwiceWaitingPrimaryBackupCore, SLOW_RECOVERY_RELEASE),
         Substitute(dynamo, protocols.LegacyDynamoCore, FITTED_RELEASE),
         Substitute(dynamo, protocols.FreeForwardingDynamoCore, FREE_FORWARDING_RELEASE),
         Substitute(dynamo, protocols.ConnectionUnawareDynamoCore, UNSEEN_CRASHES_RELEASE),

@@ -1,5 +1,6 @@
 """Hand-ins of earlier lock formats are checked against the runs of their release."""
 
+import json
 from pathlib import Path
 from shutil import copy
 
@@ -16,12 +17,15 @@ from replication.lab.legacy.experiments import question_as_released
 from replication.lab.legacy.releases import as_in_release
 from replication.lab.questions.answers import check_answer
 from replication.lab.questions.experiments import Command, analyse_side, with_scenario_path
-from replication.plan.load import load_scenario
+from replication.plan.load import load_scenario, read_plan
+from replication.plan.scenario import make_plan
 from replication.plan.units import to_toml
 from replication.protocol import Family
 from replication.simulation.execute import simulate
 from tests.support.labs import correct_answer
 from tests.support.released_runs import DIGESTS, digest
+
+LONG_FAULTS = Path(__file__).with_name("long_faults.toml")
 
 
 @pytest.mark.long
@@ -39,6 +43,12 @@ from tests.support.released_runs import DIGESTS, digest
     "leader-crash:blind-writes leaderless 9 11",
     "leader-crash:blind-writes leader 10 11",
     "majority-lost:available leaderless 10 11",
+    "long_faults.toml:slow-election leader 11 11",
+    "long_faults.toml:no-quorum leaderless 11 11",
+    "long_faults.toml:sync leader 11 11",
+    "long_faults.toml:certified leader 11 11",
+    "long_faults.toml:model leader 11 11",
+    "sloppy-stale:strict leaderless 11 11",
 )
 @pytest.mark.parametrize("run", DIGESTS["labs"])
 def test_the_run_of_a_question_has_its_released_history(run: str) -> None:
@@ -46,8 +56,22 @@ def test_the_run_of_a_question_has_its_released_history(run: str) -> None:
     if scenario.startswith("table.toml"):
         earlier = scenario.replace("table", f"table-{max(9, int(release))}")
         scenario = str(Path(legacy.__file__).parent / earlier)
+    if scenario.startswith(LONG_FAULTS.name):
+        scenario = str(LONG_FAULTS.with_name(scenario))
     _, history = analyse_side(scenario, side, int(seed), int(release))
     assert digest(history) == DIGESTS["labs"][run]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("plan_format", "is_released"), [(4, True), (5, False)])
+def test_a_stored_plan_of_format_4_has_its_released_history(plan_format, is_released, tmp_path):
+    plan = make_plan(load_scenario(f"{LONG_FAULTS}:sync"), 11)
+    record = {"format": plan_format, "name": plan.name, "seed": 11, "scenario": plan.scenario}
+    path = tmp_path / "plan.json"
+    path.write_text(json.dumps(record), encoding="utf-8")
+    history = simulate(read_plan(path), Family.LEADER).history
+    released = DIGESTS["labs"]["long_faults.toml:sync leader 11 11"]
+    assert (digest(history) == released) is is_released
 
 
 @pytest.mark.long

@@ -132,7 +132,8 @@ class Recovery:
             return False
         if request.complete_ns is None or request.complete_ns > due_ns:
             return True
-        return request.outcome is not Outcome.OK and request.invoke_ns >= from_ns + CLIENT_DELAY_NS
+        is_served = request.outcome is Outcome.OK or request.is_refused_conflict
+        return not is_served and request.invoke_ns >= from_ns + CLIENT_DELAY_NS
 
     def home(self, request: Operation) -> str:
         return self.history.clients[request.client]

@@ -95,10 +95,10 @@ def test_the_grader_has_the_results_of_variants_that_share_a_run(tmp_path: Path)
     path = tmp_path / "hang.toml"
     path.write_text(SCENARIO.format(target="follower") + VARIANTS)
     runs = simulated(tmp_path / "runs", path, "--seed", 3)
-    assert [*runs["hang:one"].sides] == ["leaderless"]
-    for side, run in ("leader", runs["hang:two"]), ("leaderless", runs["hang:one"]):
+    assert_equal_results(runs["hang:one"].sides["leader"], runs["hang:two"].sides["leader"])
+    for side in ("leader", "leaderless"):
         checked, _ = analyse_side(f"{path}:one", side, 3, FORMAT, Command.ALL_VARIANTS)
-        assert_equal_results(checked, run.sides[side])
+        assert_equal_results(checked, runs["hang:one"].sides[side])
 
 
 def course_with_sheet(folder: Path, command: str):

@@ -19,7 +19,11 @@ from replication.errors import ConfigError
 from replication.history import History
 from replication.lab.definition.catalogue import FORMAT, Lab, Part, Question
 from replication.lab.legacy.metrics import analyse_as_released
-from replication.lab.legacy.releases import UNSEEN_CRASHES_RELEASE, as_in_release
+from replication.lab.legacy.releases import (
+    SLOW_RECOVERY_RELEASE,
+    UNSEEN_CRASHES_RELEASE,
+    as_in_release,
+)
 from replication.lab.legacy.runs import analyse_run_of_release
 from replication.plan.fault_kinds import FaultKind
 from replication.plan.faults import TargetRole, parse_target
@@ -122,7 +126,7 @@ def analyse_side(
     if release < UNSEEN_CRASHES_RELEASE:
         sides = analyse_run_of_release(scenario, families, seed, release)
     elif command is Command.ALL_VARIANTS:
-        sides = _execute(_runs_among_variants(scenario, family, seed), release)
+        sides = _execute(_runs_among_variants(scenario, family, seed, release), release)
     else:
         sides = _execute(_run_alone(scenario, families, seed), release)
     if family not in sides:
@@ -160,9 +164,18 @@ def _all_runs(name: str, seed: int) -> list[PlannedRun]:
     return plan_runs("simulate", tuple(Family), _variants(name), [seed])
 
 
-def _runs_among_variants(scenario: str, family: Family, seed: int) -> tuple[PlannedRun, ...]:
+@lru_cache(maxsize=8)
+def _all_runs_with_one_target_source(name: str, seed: int) -> list[PlannedRun]:
+    """Up to ``SLOW_RECOVERY_RELEASE``, the first run with both sides chose all fault targets."""
+    return [run if run.group is None else replace(run, group=seed) for run in _all_runs(name, seed)]
+
+
+def _runs_among_variants(
+    scenario: str, family: Family, seed: int, release: int
+) -> tuple[PlannedRun, ...]:
     """Return the run with a side of a variant, after the run that chooses its fault targets."""
-    planned = _all_runs(split_variant(scenario)[0], seed)
+    all_runs = _all_runs if release > SLOW_RECOVERY_RELEASE else _all_runs_with_one_target_source
+    planned = all_runs(split_variant(scenario)[0], seed)
     name = shared_variant(scenario, family).scenario.name
     run = next(run for run in planned if run.scenario.name == name)
     if Family.LEADER in run.families:

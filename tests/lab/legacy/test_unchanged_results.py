@@ -10,7 +10,7 @@ from replication.lab.checking.graded_parts import check_lab
 from replication.lab.definition.catalogue import Question, read_task
 from replication.lab.definition.courses import find_lab, read_course
 from replication.lab.questions.answers import check_answer, is_certainly_wrong
-from replication.lab.questions.experiments import analyse_side
+from replication.lab.questions.experiments import Command, analyse_side
 from replication.plan.units import to_toml
 from tests.support.labs import copy_with_code
 from tests.support.paths import TESTS
@@ -107,3 +107,30 @@ def test_the_session_checks_count_as_they_did_in_0_9_0():
     released = {"read-your-writes": 7, "monotonic-writes": 67, "writes-follow-reads": 78}
     side, _ = analyse_side("non-monotonic-reads", "leaderless", 7, release=11)
     assert {check: side.findings[check].violations for check in released} == released
+
+
+VARIANTS = """
+run = { duration = "900ms", warmup = "100ms" }
+workload = { arrival = { kind = "open", rate = "50/s" }, keys.count = 5 }
+cluster.nodes = 5
+fault = [{ kind = "pause", target = "leader", at = "200ms", for = "500ms" }]
+variant = [
+  { name = "five", set = [] },
+  { name = "seven", set = ["cluster.nodes=7"] },
+  { name = "one-ack", set = ["cluster.nodes=7", "w=1"] },
+]
+"""
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("release", "source"), [(11, "five"), (12, "seven")])
+def test_a_variant_takes_its_fault_target_from_the_run_that_its_release_chose(
+    release, source, tmp_path
+):
+    path = own_lab(tmp_path, VARIANTS).path("own.toml")
+    targets = {}
+    for name in ("five", "seven", "one-ack"):
+        _, history = analyse_side(f"{path}:{name}", "leaderless", 1, release, Command.ALL_VARIANTS)
+        targets[name] = history.faults[0].nodes
+    assert targets["five"] != targets["seven"]
+    assert targets["one-ack"] == targets[source]

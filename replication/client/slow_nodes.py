@@ -46,6 +46,8 @@ class SlowNodeTracker:
         self._usual_ns[is_write] = usual_ns + (latency_ns - usual_ns) // SMOOTHING
         if since_ns := self._slow_since_ns.get(node):
             since_ns.pop(is_write, None)
+            # A request that was still under way may yet be slow, and then needs another trial.
+            self._taken_trials.discard((node, is_write))
             if not since_ns:
                 self._avoid_until_ns.pop(node, None)
         if self._avoid_until_ns:

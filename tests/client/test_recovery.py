@@ -6,8 +6,9 @@ time after it has lost a minority, and again from one failover time after the en
 1. While the cluster is available, new requests are served within ``CLIENT_DELAY_NS``. So a failover
    takes no longer than the timers imply.
 2. Once a new leader serves or the cluster is available again, the reads that have been waiting are
-   served within ``CLIENT_DELAY_NS``. During the fault, one read of each home node's clients may
-   wait longer, because it tests whether a silent node is merely slow.
+   served within ``CLIENT_DELAY_NS``. One read of each home node's clients may wait longer, because
+   it tests whether a silent node is merely slow. That wait ends with a pause, but can outlast a
+   partition that has dropped the read.
 3. Without a leader, clients return to a healthy home node after a few requests, and to one that
    had the fault within ``AVOID_NS``.
 
@@ -88,10 +89,15 @@ class Recovery:
                     yield request
 
     def late_after_fault(self) -> Iterator[Operation]:
+        long_waits = set()
         for request in self.requests:
             is_due = not request.kind.is_write or request.invoke_ns >= self.available_ns
-            if is_due and self.is_late(request, self.available_ns, self.history.load_end_ns):
+            if not (is_due and self.is_late(request, self.available_ns, self.history.load_end_ns)):
+                continue
+            may_be_dropped = self.isolated and request.invoke_ns < self.end_ns
+            if not may_be_dropped or self.home(request) in long_waits:
                 yield request
+            long_waits.add(self.home(request))
 
     def away_from_home(self) -> Iterator[Operation]:
         if self.case.protocol in WITH_LEADERS:
@@ -102,7 +108,10 @@ class Recovery:
             if request.kind.is_write and request.outcome is Outcome.OK
             if request.invoke_ns > self.end_ns and request.node in self.faulty
         ]
-        from_ns = min(self.available_ns, *served_ns) if served_ns else self.available_ns
+        from_ns = self.available_ns
+        # EPaxos serves some keys while others still wait for the recovery of an instance.
+        if served_ns and self.case.protocol != "epaxos":
+            from_ns = min(from_ns, *served_ns)
         sent = Counter[tuple[str, bool]]()
         for request in self.requests:
             if request.invoke_ns < from_ns:
@@ -172,3 +181,8 @@ def test_a_property_is_violated_without_its_mechanism(
 @pytest.mark.long
 def test_clients_return_to_a_certifying_node_that_refused_a_read_after_its_restart():
     assert violations("multi_leader", 914017) == {}
+
+
+@pytest.mark.long
+def test_a_node_gets_another_trial_if_a_late_response_follows_the_first():
+    assert violations("epaxos", 515046) == {}

@@ -12,6 +12,7 @@ time after it has lost a minority, and again from one failover time after the en
 3. Without a leader, clients return to a healthy home node after a few requests, and to one that
    had the fault within ``AVOID_NS``.
 
+A client whose requests were slow before the fault may also wait for its adaptive timeout.
 During the fault, two kinds of requests are exempt: those of isolated clients, and the writes that
 went to a faulty node, because they cannot be sent again.
 
@@ -56,6 +57,13 @@ class Recovery:
         self.is_pause = last.kind == "pause"
         has_sides = "sides" in case.tables["fault"][-1]
         self.has_majority = 2 * len(self.faulty) < len(history.nodes) and not has_sides
+        # The adaptive timeout is three times a recent latency, unless that exceeded a second.
+        self.adaptive_waits_ns = Counter[str]()
+        for request in self.requests:
+            if request.outcome is Outcome.OK and request.complete_ns < self.start_ns:
+                latency_ns, home = request.complete_ns - request.invoke_ns, self.home(request)
+                if latency_ns <= SECOND_NS:
+                    self.adaptive_waits_ns[home] = max(self.adaptive_waits_ns[home], 3 * latency_ns)
 
     def violations(self) -> dict[str, list[Operation]]:
         found = {
@@ -137,6 +145,7 @@ class Recovery:
     def is_late(self, request: Operation, from_ns: int, until_ns: int) -> bool:
         """Return whether a cluster that was available in this period left ``request`` waiting."""
         due_ns = max(request.invoke_ns, from_ns) + CLIENT_DELAY_NS
+        due_ns += self.adaptive_waits_ns[self.home(request)]
         if due_ns > until_ns:
             return False
         if request.complete_ns is None or request.complete_ns > due_ns:

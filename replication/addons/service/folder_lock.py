@@ -25,8 +25,9 @@ def lock_for_start(name: str, folder: Path, on_wait: Callable[[], None]) -> Iter
     """Create and lock ``folder``, remove a stale state file, and yield the lock's descriptor.
 
     If a cluster is starting or stopping there, call ``on_wait`` once and wait for the outcome.
-    Raises ConfigError if a cluster is up.
+    Raises ConfigError if a cluster is up. A start that is refused leaves no new empty folder.
     """
+    new_folders = [path for path in (folder, *folder.parents) if not path.exists()]
     has_waited = False
     while True:
         folder.mkdir(parents=True, exist_ok=True)
@@ -45,6 +46,11 @@ def lock_for_start(name: str, folder: Path, on_wait: Callable[[], None]) -> Iter
         _require_down(name, folder)
         (folder / STATE_FILE).unlink(missing_ok=True)
         yield lock
+    except BaseException:
+        with contextlib.suppress(OSError):
+            for path in new_folders:
+                path.rmdir()
+        raise
     finally:
         os.close(lock)
 
@@ -71,12 +77,13 @@ def _try_lock(folder: Path) -> int | None:
         descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     except FileNotFoundError:
         return None
-    try:
+    with contextlib.suppress(BlockingIOError, FileNotFoundError):
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except BlockingIOError:
-        os.close(descriptor)
-        return None
-    return descriptor
+        # The previous holder may have removed the folder in the meantime.
+        if os.path.samestat(os.fstat(descriptor), folder.stat()):
+            return descriptor
+    os.close(descriptor)
+    return None
 
 
 def _require_down(name: str, folder: Path) -> None:

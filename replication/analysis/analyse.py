@@ -45,7 +45,6 @@ from replication.analysis.metrics.availability.leadership import (
     split_brains,
     standby_events,
 )
-from replication.analysis.metrics.availability.phases import run_phases, scheduled_faults
 from replication.analysis.metrics.availability.request_charts import request_charts
 from replication.analysis.metrics.data.applied_updates import report_applied_updates
 from replication.analysis.metrics.data.atomicity import with_atomicity
@@ -77,6 +76,7 @@ from replication.analysis.metrics.nodes.catch_up import catch_up_report
 from replication.analysis.metrics.nodes.consensus import measure_consensus
 from replication.analysis.metrics.nodes.replication_lag import replication_lag
 from replication.analysis.metrics.nodes.traffic import bytes_between_regions, messages_per_s
+from replication.analysis.metrics.phases import all_requests, run_phases, scheduled_faults
 from replication.analysis.metrics.windows import fault_windows
 from replication.analysis.tolerance import excluding_fault, fault_beyond_tolerance
 from replication.checker.findings import Finding, Verdict, worst_verdict
@@ -84,6 +84,7 @@ from replication.checker.verdicts import Check, low_success_reason, versions_ide
 from replication.checker.view import View
 from replication.compat import with_callable_module
 from replication.history import History, Outcome, Phase
+from replication.history.outline import Outline
 from replication.plan.describe import describe_expectation
 from replication.plan.metrics import find_metric, metric_path, unit_ns
 from replication.plan.model import Expectation
@@ -119,6 +120,7 @@ class RunHeader:
     side_labels: Mapping[str, str] = field(default_factory=dict)  # as in ``Plan``
     fault_labels: Mapping[int, str] = field(default_factory=dict)
     shared_sides: Mapping[str, str] = field(default_factory=dict)
+    outline: Outline | None = None  # earlier releases stored only ``setup``
 
 
 @with_callable_module
@@ -166,6 +168,7 @@ def analyse_view(view: View, clock: Clock | None = None) -> SideFindings:
         windows=fault_windows(view),
         schedule=scheduled_faults(view),
         phases=phases,
+        requests=all_requests(view),
         impact=run_impact(view, phases),
         fault_groups=fault_group_impacts(view, phases),
         partition_impacts=partition_side_impacts(view, phases),
@@ -347,6 +350,7 @@ def combine_sides(header: RunHeader, sides: dict[str, SideFindings]) -> RunFindi
         metric_definitions=METRIC_DEFINITIONS,
         stretch=header.stretch,
         setup=header.setup,
+        outline=header.outline,
         side_labels=dict(header.side_labels),
         shared_sides=dict(header.shared_sides),
         scenario_notes=list(header.scenario_notes),

@@ -23,7 +23,7 @@ from replication.analysis.records.impacts import (
     Impact,
     PartitionSideImpact,
 )
-from replication.analysis.records.phases import RunPhase
+from replication.analysis.records.phases import PhaseGroup, RunPhase
 from replication.analysis.records.requests import RequestCharts
 from replication.analysis.records.service import (
     Availability,
@@ -52,6 +52,7 @@ from replication.errors import ConfigError, check_format
 from replication.history import DriverReport, FaultRecord, MachineReport
 from replication.history.load_slices import SlicedLoad
 from replication.history.old_phrases import upgrade_findings
+from replication.history.outline import Outline
 from replication.history.record import LOCAL_SLOW_REQUEST_NS
 from replication.history.schedule import ScheduledFault
 from replication.wording.amounts import format_rate
@@ -109,6 +110,8 @@ class SideFindings:
     schedule: list[ScheduledFault] = field(default_factory=list, kw_only=True)
     # The requests of each phase; empty if the load had steps or slices.
     phases: list[RunPhase] = field(default_factory=list, kw_only=True)
+    # All requests after the warm-up; None in the findings of earlier releases.
+    requests: PhaseGroup | None = field(default=None, kw_only=True)
     # The failed and slow requests of the run; None in the findings of earlier releases.
     impact: Impact | None = field(default=None, kw_only=True)
     # The same for each group of faults that overlap or repeat; empty without phases.
@@ -268,6 +271,8 @@ class RunFindings:
     stretch: int = 1  # the factor by which the scenario's times were multiplied
     scenario_notes: list[Note] = field(default_factory=list)  # as found before the run
     setup: str = field(default="", kw_only=True)  # the cluster and the load, in a few words
+    # The same in more detail; None in the findings of earlier releases.
+    outline: Outline | None = field(default=None, kw_only=True)
     # For each side that several variants share: what tells it from that side's other runs.
     side_labels: dict[str, str] = field(default_factory=dict, kw_only=True)
     # For each side that the run of another variant executed: the name of that run.

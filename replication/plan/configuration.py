@@ -19,10 +19,11 @@ def configuration(plan: Plan, family: Family, backend: Backend) -> str:
     The quorum sizes and the read level are those that the workload's requests use. A backend adds
     phrases of its own through ``Backend.summary``.
     """
-    return ", ".join(_configuration_phrases(plan, family, backend))
+    return ", ".join(configuration_phrases(plan, family, backend))
 
 
-def _configuration_phrases(plan: Plan, family: Family, backend: Backend) -> Iterator[str]:
+def configuration_phrases(plan: Plan, family: Family, backend: Backend) -> Iterator[str]:
+    """Yield the parts of ``configuration``."""
     choice = plan.backends[family]
     promises = backend.promises(choice.settings, len(plan.nodes))
     if promises.n:

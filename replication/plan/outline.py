@@ -2,11 +2,13 @@
 
 from dataclasses import replace
 
+from replication.backends.registry import load_backend
 from replication.history import OperationKind
+from replication.history.outline import Outline
 from replication.history.schedule import ScheduledFault
+from replication.plan.configuration import configuration_phrases
 from replication.plan.faults import ALL_TARGETS, TargetRole, action_values, parse_target
 from replication.plan.model import (
-    DEFAULT_OPERATION_TIMEOUT_NS,
     ClockFault,
     Direction,
     DiskEffect,
@@ -52,38 +54,40 @@ _DISKS = {
     DiskEffect.FULL: "disk of {target} full",
     DiskEffect.LOSE_UNSYNCED: "power loss of {target}",
 }
-_SLOWING_KINDS = (
-    *(FaultKind.DELAY, FaultKind.JITTER, FaultKind.BANDWIDTH, FaultKind.LOSS),
-    *(FaultKind.PAUSE, FaultKind.STUTTER),
-)
+_AVOIDS_FAULTY_NODES = "route around a node that hangs or is slow"
+# Each phrase continues "the clients".
+ROUTING = {
+    Route.FOLLOW: _AVOIDS_FAULTY_NODES,
+    Route.TOKEN_AWARE: _AVOIDS_FAULTY_NODES,
+    Route.READS_AT_HOME: "read from their own node unless it hangs",
+    Route.ROUND_ROBIN: "use the nodes in turn, but skip one that hangs",
+    Route.PINNED: "use only their own node, even if it hangs or is slow",
+    Route.PLAIN: "keep using every node, even one that hangs or is slow",
+}
 _KEY_NOUNS = {"counter": "counter", "set": "set", "append": "list", "transfers": "account"}
 
 
-def outline_setup(plan: Plan) -> str:
-    """Return the cluster and the load: "5 nodes in 3 regions, 50 operations/s, 40 % writes, …"."""
-    parts = [pluralize(len(plan.nodes), "node")]
+def outline_setup(plan: Plan) -> Outline:
+    """Return the phrases that describe the cluster, the clients and the systems of a plan."""
+    cluster = [pluralize(len(plan.nodes), "node")]
     regions = len({*plan.regions[: len(plan.nodes)]})
     if regions > 1:
-        parts[0] += f" in {regions} regions"
-    parts.append(outline_load(plan))
-    avoids = any(client.route in (Route.FOLLOW, Route.TOKEN_AWARE) for client in plan.clients)
-    if avoids and any(map(_slows_some_nodes, plan.omitted_faults or plan.faults)):
-        parts.append("clients avoid a slow node")
-    return ", ".join(filter(None, parts))
+        cluster[0] += f" in {regions} regions"
+    if plan.assumes_request_cost and (request_ns := plan.room.processor.request_ns):
+        cost = format_exact_duration(request_ns)
+        cluster.append(f"an assumed {cost} of CPU per simulated request")
+    if plan.sync != "always":
+        cluster.append("no fsync")
+    timeout = f"timeout {format_exact_duration(plan.timing.operation_timeout_ns)}"
+    settings = {}
+    for family in plan.families:
+        backend = load_backend(plan.backends[family].path)
+        settings[family.value] = [*configuration_phrases(plan, family, backend)]
+    routing = ROUTING[plan.clients[0].route]
+    return Outline(cluster, [*_describe_load(plan), timeout], routing, settings)
 
 
-def _slows_some_nodes(fault: PlannedFault) -> bool:
-    is_slow_disk = fault.disk is not None and fault.disk.effect in (
-        DiskEffect.SLOW,
-        DiskEffect.STALL,
-    )
-    return (
-        fault.kind in _SLOWING_KINDS or is_slow_disk
-    ) and ALL_TARGETS not in fault.targets.values()
-
-
-def outline_load(plan: Plan) -> str:
-    """Return the part of ``outline_setup`` that follows the cluster."""
+def _describe_load(plan: Plan) -> list[str]:
     parts = []
     workload = plan.workload
     if isinstance(workload, GeneratedWorkload):
@@ -101,13 +105,7 @@ def outline_load(plan: Plan) -> str:
         if workload.keys.pick is KeyDistribution.OWN:
             keys = min(keys, len(plan.clients))
         parts.append(pluralize(keys, _KEY_NOUNS.get(workload.kind, "key")))
-    if plan.assumes_request_cost and (request_ns := plan.room.processor.request_ns):
-        parts.append(f"an assumed {format_exact_duration(request_ns)} of CPU per simulated request")
-    if plan.sync != "always":
-        parts.append("no fsync")
-    if plan.timing.operation_timeout_ns != DEFAULT_OPERATION_TIMEOUT_NS:
-        parts.append(f"timeout {format_exact_duration(plan.timing.operation_timeout_ns)}")
-    return ", ".join(parts)
+    return parts
 
 
 def fault_schedule(plan: Plan) -> list[ScheduledFault]:

@@ -39,11 +39,9 @@ from replication.addons.decide.trials import (
     summarize_metric,
     trial_keys,
 )
-from replication.analysis.metrics.lookup import format_metric
-from replication.plan.quantity import upper_limit
+from replication.analysis.metrics.lookup import AT_LEAST, format_metric
+from replication.plan.quantity import bounded_max, upper_limit, with_refused_share
 from replication.plan.regions import ROUND_TRIP_SOURCE
-from replication.report.documents.model import plain_text
-from replication.report.labels.table_rows import median_and_range
 from replication.wording.amounts import format_bytes, format_exact_ms, format_percentage
 from replication.wording.phrases import join_names, pluralize
 
@@ -318,4 +316,13 @@ def _describe_latency(advice: Advice, candidate: Candidate, kind: str) -> str:
 
 def format_with_range(metric: MetricSummary) -> str:
     """Format the median of a metric, followed by its range over the seeds."""
-    return plain_text(median_and_range(metric.measure, metric.value, metric.values))
+    text = format_metric(metric.measure, metric.value)
+    if not metric.values or min(metric.values) == max(metric.values):
+        return text
+    ends = float(min(metric.values)), with_refused_share(bounded_max(metric.values), 0)
+    low, high = (format_metric(metric.measure, end) for end in ends)
+    if high in (low, f"{AT_LEAST} {low}"):
+        return text
+    number, _, unit = low.partition(" ")
+    has_same_unit = number[0].isdigit() and high.partition(" ")[2] == unit
+    return f"{text} ({number if has_same_unit else low} to {high})"

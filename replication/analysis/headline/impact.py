@@ -8,15 +8,11 @@ from replication.analysis.findings import SideFindings
 from replication.analysis.headline.comparison import NOT_MEASURED, compare_sides
 from replication.analysis.metrics.anomalies import catalogued
 from replication.analysis.metrics.lookup import metric_value, runs_of
-from replication.analysis.records.impacts import AffectedRequests, RequestImpact
-from replication.wording.amounts import format_duration_ns, format_percentage
+from replication.analysis.records.impacts import RequestImpact
 
 Kind = Literal["writes", "reads"]
 Harm = Literal["failed", "slow"]
 KINDS: tuple[Kind, ...] = ("writes", "reads")
-AT_LEAST_SIGN = "≥"
-NONE_SERVED = "none served"
-SCATTERED_SHARE_MAX = 0.01  # below it, the time from the first to the last says little
 # Each counts data that is gone. A workload has those of them that it can show.
 LOST_DATA = (
     "lost-writes",
@@ -50,67 +46,38 @@ def request_impact(side: SideFindings, kind: Kind) -> RequestImpact | None:
     return getattr(side.impact, kind, None)
 
 
-def format_failed(failed: AffectedRequests, *, is_closed_loop: bool = False) -> str:
-    """Return "177 (73 % for 5.02 s)", or only the count of requests that failed singly.
-
-    A closed loop has no percentage: a refused client fails once per think time, and a waiting one
-    once per timeout, so the percentage would favour the system that keeps its clients waiting.
-    """
-    if failed.count == failed.episodes:
-        return f"{failed.count:,}"
-    if (failed.share or 0) < SCATTERED_SHARE_MAX and not is_closed_loop:
-        return f"{failed.count:,} (scattered)"
-    duration = format_duration_ns(failed.duration_ns)
-    if "duration_ns" in failed.lower_bounds:
-        duration = AT_LEAST_SIGN + duration
-    if is_closed_loop:
-        return f"{failed.count:,} (in {duration})"
-    return f"{failed.count:,} ({format_percentage(failed.share, 2)} for {duration})"
-
-
-def format_slow(impact: RequestImpact) -> str:
-    """Return the count of slow requests, and the latency of the slowest: "16 (max 330 ms)"."""
-    if not impact.slow.count or impact.slowest_answer_ms is None:
-        return f"{impact.slow.count:,}"
-    return f"{impact.slow.count:,} (max {format_duration_ns(impact.slowest_answer_ms * 1e6)})"
-
-
-def _failed_requests(run: SideFindings, kind: Kind) -> AffectedRequests | None:
+def _count_affected(run: SideFindings, kind: Kind, harm: Harm) -> int | None:
     if (impact := request_impact(run, kind)) is not None:
-        return impact.failed
-    if (group := run.availability.get(kind)) is None:
+        return (impact.failed if harm == "failed" else impact.slow).count
+    # Earlier releases stored only the failures.
+    if harm == "slow" or (group := run.availability.get(kind)) is None:
         return None
-    # Earlier releases stored only counts.
-    count = group.fail + group.unknown if group.unserved is None else group.unserved
-    return AffectedRequests(count=count, episodes=count)
+    return group.fail + group.unknown if group.unserved is None else group.unserved
 
 
 def describe_affected(side: SideFindings, kind: Kind, harm: Harm) -> str:
-    """Return the failed or the slow requests; of several seeds, those of the median run."""
-    records: list[tuple[int, float, str]] = []  # the count, what breaks its ties, and the text
+    """Return the failed or the slow requests, as in "12 of 121"; of seeds, those of the median.
+
+    If only a few seeds had any, it adds the worst one.
+    """
+    records = []
     for run in runs_of(side):
-        impact, failed = request_impact(run, kind), _failed_requests(run, kind)
-        if harm == "slow" and impact is not None:
-            records.append((impact.slow.count, impact.slowest_answer_ms or 0, format_slow(impact)))
-        elif harm == "failed" and failed is not None:
-            text = format_failed(failed, is_closed_loop=run.closed_loop)
-            records.append((failed.count, failed.duration_ns, text))
+        if (count := _count_affected(run, kind, harm)) is not None:
+            records.append((count, count_requests(run, kind)))
     if not records:
         return NOT_MEASURED
     records.sort()
-    (median, _, text), (worst, _, _) = records[len(records) // 2], records[-1]
-    if median or not worst:
-        return text
-    runs = sum(count > 0 for count, _, _ in records)
-    return f"0 ({'up to ' if runs > 1 else ''}{worst:,} in {runs} of {len(records)} runs)"
+    (median, total), (worst, _) = records[len(records) // 2], records[-1]
+    text = f"{median:,} of {total:,.0f}"
+    return text if median or not worst else f"{text} (but {worst:,} in the worst seed)"
 
 
 def describe_served(side: SideFindings, kind: Kind) -> str:
     """Return the number of requests that got a result; of several seeds, the median."""
     counts = []
     for run in runs_of(side):
-        if (failed := _failed_requests(run, kind)) is not None:
-            counts.append(round(count_requests(run, kind)) - failed.count)
+        if (failed := _count_affected(run, kind, "failed")) is not None:
+            counts.append(round(count_requests(run, kind)) - failed)
     return f"{median_low(counts):,}" if counts else NOT_MEASURED
 
 
@@ -127,7 +94,7 @@ def state_served(kind: Kind, sides: Sequence[SideFindings]) -> str:
 
 
 def state_affected(kind: Kind, harm: Harm, sides: Sequence[SideFindings]) -> str:
-    """Return a sentence such as "Failed writes: Raft 0, Dynamo 177 (73 % for 5.02 s)."."""
+    """Return a sentence such as "Failed writes: Raft 0 of 486, Dynamo 177 of 486."."""
     label = f"Failed {kind}" if harm == "failed" else f"Slow {kind}"
     clauses = [f"{side.title} {describe_affected(side, kind, harm)}" for side in sides]
     return f"{label}: {', '.join(clauses)}."

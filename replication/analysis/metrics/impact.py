@@ -6,13 +6,11 @@ not failed.
 """
 
 from collections.abc import Iterable, Sequence
-from copy import deepcopy
 
 import numpy as np
 
 from replication.analysis.metrics.availability.episodes import measure_affected
 from replication.analysis.metrics.availability.latency import partition_sides
-from replication.analysis.metrics.availability.phases import count_phase_requests
 from replication.analysis.metrics.availability.rollbacks import rolled_back_mask
 from replication.analysis.metrics.availability.served_requests import (
     answered_mask,
@@ -21,6 +19,7 @@ from replication.analysis.metrics.availability.served_requests import (
 from replication.analysis.metrics.data.losses import classify_losses
 from replication.analysis.metrics.data.missed_updates import may_hide_stale_reads
 from replication.analysis.metrics.data.staleness import stale_reads
+from replication.analysis.metrics.phases import count_phase_requests
 from replication.analysis.records.impacts import Impact, PartitionSideImpact, RequestImpact
 from replication.analysis.records.phases import PhaseGroup, PhaseRequests, RunPhase
 from replication.checker.view import Mask, View
@@ -113,36 +112,6 @@ def connected_groups(members: Iterable[Iterable[int]]) -> list[set[int]]:
             groups.remove(other)
         touched[0].update(numbers, *touched[1:])
     return groups
-
-
-def merge_impacts(impacts: Sequence[Impact]) -> Impact:
-    """Return the total of several groups of faults in one run."""
-    merged = deepcopy(impacts[0])
-    for other in impacts[1:]:
-        merged.faults += other.faults
-        _add_counts(merged, other, "stale_reads", "lost_updates")
-        for total, part in ((merged.writes, other.writes), (merged.reads, other.reads)):
-            if total is not None and part is not None:
-                _add_requests(total, part)
-    return merged
-
-
-def _add_requests(total: RequestImpact, part: RequestImpact) -> None:
-    _add_counts(total, part, "requests", "conflicts", "rolled_back")
-    if (part.slowest_p50_ms or 0) > (total.slowest_p50_ms or 0):
-        total.slowest_p50_ms, total.lower_bounds = part.slowest_p50_ms, part.lower_bounds
-    total.has_refusing_phase |= part.has_refusing_phase
-    total.slowest_answer_ms = max(total.slowest_answer_ms or 0, part.slowest_answer_ms or 0) or None
-    for ours, theirs in ((total.failed, part.failed), (total.slow, part.slow)):
-        _add_counts(ours, theirs, "count", "episodes", "duration_ns", "due")
-        ours.share = ours.count / ours.due if ours.due else None
-        ours.lower_bounds = ours.lower_bounds or theirs.lower_bounds
-
-
-def _add_counts(total: object, part: object, *names: str) -> None:
-    for name in names:
-        if getattr(total, name) is not None:
-            setattr(total, name, getattr(total, name) + getattr(part, name))
 
 
 def _impact(

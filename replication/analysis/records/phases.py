@@ -7,6 +7,25 @@ from replication.wording.phrases import join_names
 
 
 @dataclass(slots=True)
+class Successes:
+    """The requests that were acknowledged in their phase. Without any, there are no latencies."""
+
+    slow: int = 0  # those that took longer than the run's threshold
+    median_ms: float | None = None
+    mean_ms: float | None = None
+    max_ms: float | None = None
+
+
+@dataclass(slots=True)
+class PhaseOutage:
+    """The longest outage of the reads or of the writes in one phase."""
+
+    longest_ns: int | None  # 0: there was none; None: the run cannot tell
+    is_open: bool = False  # an outage had not ended when the workload did
+    failed_gap_ns: int = 0  # as ``Availability.longest_failed_gap_ns``
+
+
+@dataclass(slots=True)
 class PhaseRequests:
     """The reads or the writes of one group of clients in one phase."""
 
@@ -15,6 +34,11 @@ class PhaseRequests:
     latency: Percentiles
     blocked: int = 0  # those of the failed ones that were answered, but only after the healing
     longest_failure_ms: float = 0  # the longest wait of a failed request, also of a refused one
+    # The findings of earlier releases lack the following fields.
+    successes: Successes | None = None
+    conflicts: int = 0  # those that were served, but refused because of a conflict
+    stale: int | None = None  # stale reads; None for writes
+    outage: PhaseOutage | None = None  # only for all clients together
 
     @property
     def errors(self) -> int:
@@ -44,6 +68,12 @@ class RunPhase:
     writes: PhaseRequests
     reads: PhaseRequests
     groups: list[PhaseGroup] = field(default_factory=list)  # empty: the clients are one group
+    # The clients of each region, if the run has faults and this phase has no ``groups``.
+    regions: list[PhaseGroup] = field(default_factory=list)
+
+    @property
+    def has_fault(self) -> bool:
+        return bool(self.faults) and not self.is_after
 
     @property
     def name(self) -> str:

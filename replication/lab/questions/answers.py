@@ -52,7 +52,7 @@ from replication.plan.load import load_scenario, split_variant
 from replication.plan.plan import Plan
 from replication.plan.units import format_for_message, toml_value
 from replication.protocol import Family
-from replication.report.sections.impact_table import row_label
+from replication.report.sections.metric_rows import row_label
 from replication.wording.amounts import DIGITS
 
 _PREDICTION_FORMAT = 1  # of ``lab.lock``

@@ -26,13 +26,13 @@ from replication.lab.questions.experiments import graded_runs, shared_variant, w
 from replication.plan.load import load_scenario, split_variant
 from replication.plan.metrics import find_metric, metric_label
 from replication.protocol import Family
+from replication.report.documents.figures import Amount
 from replication.report.documents.terminal import WIDTH_MAX
 from replication.report.labels.variants import series_of
 from replication.report.pages.summary import named_metrics
-from replication.report.sections.impact_table import impact_rows, named_rows
+from replication.report.sections.metric_rows import WRONG_DATA, named_values
 from replication.report.storage.run_directory import read_findings
 from replication.util.module_path import child_environment
-from replication.wording.amounts import DASH
 
 _COMMAND = re.compile(r"replication simulate ((?:\\\n|[^`\n])*)")
 _RUNS = "runs"
@@ -92,19 +92,18 @@ def answers_from_sheet(course: Course, lab: Lab, task: Task) -> SheetAnswers:
 def _is_printed(question: Question, run: RunFindings, output: str, *, is_brief: bool) -> bool:
     """Return whether ``output`` has the figure of the question's metric, under its label."""
     columns = [series_of([run], question.side)]
-    # If the variants are rows, a label is a heading that spans several lines.
-    in_summary = {
-        row.name for row in impact_rows(columns, named_metrics(run)) if row.is_named or not is_brief
-    }
-    for row in named_rows(columns, [row_metric(question)]):
-        text = "".join(span.text for span in row.cells[0])
-        figure = _pattern(text)
-        if figure == _pattern(DASH):
+    named = named_metrics(run)
+    for found in named_values(columns, [row_metric(question)]):
+        [value], name = found.medians, found.metric.name
+        if not isinstance(value, Amount):
             continue
-        if row.name in in_summary and re.search(_pattern(text.partition(" (")[0]), output):
+        figure = _pattern(str(value))
+        # If the variants are rows, a label is a heading that spans several lines.
+        is_in_table = name in named or (name in WRONG_DATA and not is_brief)
+        if is_in_table and re.search(figure, output):
             return True
-        # An indented row begins in lower case, and --full has the catalogue's labels.
-        labels = "|".join(map(_pattern, (row.label, metric_label(row.name))))
+        # --full has the catalogue's labels.
+        labels = "|".join(map(_pattern, (found.label, metric_label(name))))
         start = rf"^[| ]*(?:{labels})(?: \([^)]*\))?(?:  | \| )"
         if re.search(rf"{start}(?:.* )?{figure}(?: |$)", output, re.MULTILINE | re.IGNORECASE):
             return True

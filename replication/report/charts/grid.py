@@ -346,12 +346,8 @@ def grid_chart(grid: Grid) -> Chart:
                 drawn += [run.side for run in series.runs]
     if drawn:
         html += request_legend(drawn)
-    names, sizes = zip(*grid.column_groups, strict=True)
-    groups = names if all(names) and len({*sizes}) == 1 and min(sizes) > 1 else ()
-    heads = []
-    for column in grid.columns:
-        head = f"{column.group}: {column.title}" if column.group and not groups else column.title
-        heads.append(f"{head}, {column.note}" if column.note else head)
+    groups = [column.group for column in grid.columns]
+    heads = [", ".join(filter(None, [column.title, column.note])) for column in grid.columns]
     rows: list[list[Cell]] = []
     for group, members in groupby(grid.rows, key=lambda row: row[0].group):
         rows += [[Span(group, "strong"), *[""] * len(heads)]] if group else []

@@ -2,6 +2,8 @@
 
     model         the blocks of a document: paragraphs, tables and charts
     html, markdown, terminal   its three renderers
+    aligned_table  the layout of a table of numbers in a terminal
+    figures       the values of cells, each of which is one figure
     formats       formatting of untrusted text, times and verdicts, shared by the renderers
     series        the runs of one system in one experiment, and a metric's value and spread
     estimates     a median and its confidence interval, with the digits that the runs support

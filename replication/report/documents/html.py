@@ -7,11 +7,14 @@ from functools import cache
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
 
+from replication.report.documents.aligned_table import FIGURE_WIDTH_MAX
 from replication.report.documents.formats import escape_unprintable, join_units
 from replication.report.documents.model import (
     Block,
     Chart,
     Document,
+    indent_of,
+    is_heading,
     lines_of,
     plain_text,
     spans_of,
@@ -54,10 +57,13 @@ def template_environment() -> Environment:
     environment.filters |= {
         "kind": lambda block: type(block).__name__,
         "lines": lines_of,
+        "level": indent_of,
+        "is_heading": is_heading,
         "spans": spans_of,
         "plain": plain_text,
         "printable": escape_unprintable,
         "join_units": join_units,
     }
     environment.globals["records_expanded_max"] = _RECORDS_EXPANDED_MAX
+    environment.globals["figure_width_max"] = FIGURE_WIDTH_MAX
     return environment

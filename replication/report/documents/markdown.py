@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 from urllib.parse import quote
 
 from rich.cells import cell_len
@@ -17,6 +18,7 @@ from replication.report.documents.model import (
     Details,
     Document,
     Drawing,
+    Facts,
     Heading,
     Paragraph,
     Span,
@@ -54,6 +56,8 @@ def _parts(block: Block) -> Iterator[str]:
             yield ("> " if block.role == "warning" else "") + _line_of_block(block.line)
         case Bullets():
             yield "\n".join(f"- {_line_of_block(line)}" for line in block.lines)
+        case Facts():
+            yield "\n".join(_fact(label, text) for label, text in block.entries)
         case Command(label=""):
             fence = _fence(block.text, "```")
             yield f"{fence}\n{escape_unprintable(block.text)}\n{fence}"
@@ -72,13 +76,17 @@ def _parts(block: Block) -> Iterator[str]:
             yield blocks_to_markdown([Heading(block.title), *block.blocks]).rstrip()
 
 
+def _fact(label: Span, text: str) -> str:
+    line = [Span(label.text, "strong"), Span(f": {text}" if text else "")]
+    return f"{'  ' * label.indent}- {_line(line)}"
+
+
 def _table_parts(table: Table) -> Iterator[str]:
     shown = table.rows[: RECORDS_MAX if table.content == "records" else None]
     alignment = "---:" if table.content == "numbers" else "---"
     rows = [[*map(_cell, table.columns)], ["---", *[alignment] * (len(table.columns) - 1)]]
-    for index, name in enumerate(table.groups):
-        first = 1 + index * table.group_size
-        rows[0][first] = f"{_cell(name)}: {rows[0][first]}"
+    for position, name in enumerate(table.groups, 1):
+        rows[0][position] = ": ".join(filter(None, [_cell(name), rows[0][position]]))
     rows += ([*map(_cell, row)] for row in shown)
     yield _line(Span(table.title, "strong"))
     if shown:
@@ -122,8 +130,8 @@ def _span(span: Span, code_bar: str) -> str:
         fence, padding = _fence(text, "`"), " " * ("`" in text)
         return f"{fence}{padding}{text}{padding}{fence}".replace("|", code_bar)
     text = text.translate(_ESCAPES)
-    if span.style == "indented":
-        return f"… {text}"
+    if span.indent:
+        return "… " * span.indent + _span(replace(span, indent=0), code_bar)
     # Anchors within the page differ between the sites that show Markdown.
     if span.href.startswith("#"):
         return text

@@ -6,6 +6,7 @@ chart, and spans with the style "markdown", which is for this project's own pros
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
+from itertools import groupby
 from typing import Literal, TypeAlias
 
 from markupsafe import Markup
@@ -20,7 +21,6 @@ Style: TypeAlias = Literal[
     "unclear",
     "informational",
     "markdown",
-    "indented",
 ]
 
 
@@ -32,6 +32,7 @@ class Span:
     style: Style = ""
     href: str = ""
     tooltip: str = ""
+    indent: int = 0  # the level of a label in the first column of a table
 
 
 Line: TypeAlias = Sequence[Span]
@@ -53,6 +54,15 @@ def lines_of(cell: Cell) -> list[Line]:
 
 def plain_text(text: Text) -> str:
     return "".join(span.text for span in spans_of(text))
+
+
+def indent_of(label: Cell) -> int:
+    return label.indent if isinstance(label, Span) else 0
+
+
+def is_heading(row: Sequence[Cell]) -> bool:
+    """Return whether a row of a table has no values, and so names the rows below it."""
+    return not any(map(lines_of, row[1:]))
 
 
 def join_lines(lines: Iterable[Text], separator: str) -> Line:
@@ -87,6 +97,13 @@ class Bullets:
 
 
 @dataclass(frozen=True, slots=True)
+class Facts:
+    """Short texts, each after its label."""
+
+    entries: Sequence[tuple[Span, str]]
+
+
+@dataclass(frozen=True, slots=True)
 class Command:
     """A command or a path after its label. Readers copy it, so it is never wrapped."""
 
@@ -107,14 +124,14 @@ class Table:
     title: str = ""
     note: Text = ""
     content: Literal["prose", "numbers", "records", "verdicts"] = "prose"
-    groups: Sequence[str] = ()  # headings above equally many of the columns after the first
-    is_unwrapped: bool = False  # each value stays on one line; columns that don't fit follow below
-    has_row_groups: bool = False  # likewise; and a row without values is a heading
-    narrower: "Table | None" = None  # the same with shorter values, for a terminal without room
+    # For each column after the first: a heading that it shares with its neighbours, or "".
+    groups: Sequence[str] = ()
+    is_spaced: bool = False  # a terminal leaves a line empty above each outermost heading
 
     @property
-    def group_size(self) -> int:
-        return (len(self.columns) - 1) // len(self.groups)
+    def column_groups(self) -> list[tuple[str, int]]:
+        """The heading of each group of adjacent columns, and their number."""
+        return [(name, len([*members])) for name, members in groupby(self.groups)]
 
     @property
     def is_shown(self) -> bool:
@@ -155,7 +172,9 @@ class Details:
     anchor: str = ""
 
 
-Block: TypeAlias = Heading | Paragraph | Bullets | Command | Table | Chart | Drawing | Details
+Block: TypeAlias = (
+    Heading | Paragraph | Bullets | Facts | Command | Table | Chart | Drawing | Details
+)
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,21 +4,22 @@ Every verdict is also given as text, so NO_COLOR and pipes lose no information. 
 interpreted as markup.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from io import StringIO
-from itertools import chain
 
 import rich.table
 import rich.text
+from rich.cells import cell_len
 from rich.console import Console
 
+from replication.report.documents.aligned_table import GAP, INDENT, lay_out
+from replication.report.documents.cells import align_left
 from replication.report.documents.formats import (
     NO_BREAK_SPACE,
     TIMES_SIGN,
     escape_unprintable,
     join_units,
 )
-from replication.report.documents.grouped_columns import lay_out_groups
 from replication.report.documents.model import (
     Block,
     Bullets,
@@ -27,6 +28,7 @@ from replication.report.documents.model import (
     Command,
     Details,
     Drawing,
+    Facts,
     Heading,
     Line,
     Paragraph,
@@ -37,21 +39,17 @@ from replication.report.documents.model import (
     plain_text,
     spans_of,
 )
-from replication.report.documents.row_groups import lay_out_row_groups
-from replication.report.documents.unwrapped_columns import lay_out_unwrapped
 from replication.wording.amounts import DASH
 
 WIDTH_MAX = 100  # longer lines are hard to follow across
-COLUMN_GAP = 2
 BARS = "▁▂▃▄▅▆▇█"
-_LABEL_WIDTH_MIN = 16  # with less room for the labels, a table is printed in parts
-_NUMBER_WIDTH_MIN = 16
+_FACT_LABEL_WIDTH_MAX = 22  # the text of a longer label does not begin in the common column
 _STYLES = {"strong": "bold", "note": "dim", "held": "green", "failed": "red", "unclear": "yellow"}
 # Rich breaks lines at a no-break space too. This character is unprintable, so no text has it.
 _JOINER = "\ue000"
 _ASCII = str.maketrans(
     {"✔": "+", "✘": "x", "○": "o", "µ": "u", "…": "...", DASH: "-", TIMES_SIGN: "x"}
-    | {"≥": ">", "≤": "<"}
+    | {"≥": ">", "≤": "<", "─": "-"}
     | dict(zip(BARS, "_.:-=+*#", strict=True))
 )
 
@@ -130,6 +128,8 @@ def _print_block(console: Console, block: Block) -> None:
         case Bullets():
             for line in block.lines:
                 _print_wrapped(console, line, "  ", "    ")
+        case Facts():
+            _print_facts(console, block)
         case Command():
             text = f"{block.label}: {block.text}" if block.label else f"  {block.text}"
             console.print(rich.text.Text(escape_unprintable(text)), soft_wrap=True)
@@ -145,7 +145,7 @@ def _print_block(console: Console, block: Block) -> None:
             for line in block.lines:
                 console.print(_styled(line), soft_wrap=True)
             for caption in block.captions:
-                _print_wrapped(console, caption, "", "  ")
+                _print_wrapped(console, caption)
             console.print()
         case Details() if block.blocks:
             for part in (Heading(block.title), *block.blocks):
@@ -159,94 +159,48 @@ def _print_wrapped(console: Console, text: Text, first_indent: str = "", indent:
         console.print(rich.text.Text(indent if number else first_indent) + line, soft_wrap=True)
 
 
+def _print_facts(console: Console, facts: Facts) -> None:
+    labels = [INDENT * label.indent + escape_unprintable(label.text) for label, _ in facts.entries]
+    widths = [cell_len(label) for label in labels]
+    start = GAP + max((each for each in widths if each <= _FACT_LABEL_WIDTH_MAX), default=0)
+    console.print()
+    for label, (_, text) in zip(labels, facts.entries, strict=True):
+        lead = align_left(label + " " * GAP, start)
+        if cell_len(lead) > start and cell_len(lead + text) > min(console.width, WIDTH_MAX):
+            _print_wrapped(console, label)
+            lead = " " * start
+        _print_wrapped(console, text, lead, " " * start)
+    console.print()
+
+
 def _print_table(console: Console, table: Table) -> None:
     width = min(console.width, WIDTH_MAX)
     console.print()
     _print_wrapped(console, Span(table.title, "strong"))
-    if table.has_row_groups:
-        for line in chain(*lay_out_row_groups(table, width)):
-            console.print(_styled(line), soft_wrap=True)
-    elif table.groups or table.is_unwrapped:
-        lay_out = lay_out_groups if table.groups else lay_out_unwrapped
-        for line in lay_out(table, width):
-            console.print(_styled(line), soft_wrap=True)
+    if table.content == "numbers":
+        for position, block in enumerate(lay_out(table, width)):
+            for line in [[], *block.lines] if position else block.lines:
+                console.print(_styled(line), soft_wrap=True)
     else:
-        _print_columns(console, table, width)
+        console.print(_wrapped_table(table), width=width)
+    if table.is_spaced:
+        console.print()
     _print_wrapped(console, Span(plain_text(table.note), "note"))
     console.print()
 
 
-def _print_columns(console: Console, table: Table, width: int) -> None:
-    heads, *rows = ([*map(_cell, row)] for row in (table.columns, *table.rows))
-    for part in _split_columns(console, table, [heads, *rows], width):
-        own_heads, *own_rows = ([row[index] for index in (0, *part)] for row in (heads, *rows))
-        if part and part[0] > 1:
-            console.print()
-        console.print(_lay_out(console, table, own_heads, own_rows, width), width=width)
-
-
-def _split_columns(
-    console: Console, table: Table, lines: Sequence[Sequence[rich.text.Text]], width: int
-) -> list[list[int]]:
-    """Divide the columns of numbers into parts that leave room for the labels of the rows."""
-    labels, *columns = zip(*lines, strict=True)
-    if table.content != "numbers":
-        return [[*range(1, len(columns) + 1)]]
-    room = width - min(max(console.measure(each).maximum for each in labels), _LABEL_WIDTH_MIN)
-    parts: list[list[int]] = [[]]
-    used = 0
-    for index, cells in enumerate(columns, 1):
-        needed = _least_width(console, cells) + COLUMN_GAP
-        if parts[-1] and used + needed > room:
-            parts.append([])
-            used = 0
-        parts[-1].append(index)
-        used += needed
-    return parts
-
-
-def _least_width(
-    console: Console, cells: Sequence[rich.text.Text], value_width_max: int = _NUMBER_WIDTH_MIN
-) -> int:
-    """Return the width of a column of numbers at which no word and no short value is broken."""
-    longest_word = max(console.measure(cell).minimum for cell in cells)
-    longest_value = max(console.measure(cell).maximum for cell in cells[1:])
-    return max(longest_word, min(longest_value, value_width_max))
-
-
-def _lay_out(
-    console: Console,
-    table: Table,
-    heads: Sequence[rich.text.Text],
-    rows: Sequence[Sequence[rich.text.Text]],
-    width: int,
-) -> rich.table.Table:
-    printed = rich.table.Table(box=None, pad_edge=False, padding=(0, COLUMN_GAP, 0, 0))
-    printed.add_column(heads[0], overflow="fold")
-    # Headings and ranges wrap before the labels of the rows do.
-    label_width = max(console.measure(row[0]).maximum for row in rows)
-    room = (width - label_width) // max(len(heads) - 1, 1) - COLUMN_GAP
-    columns = [*zip(heads, *rows, strict=True)][1:]
-    unbroken = [_least_width(console, cells, value_width_max=width) for cells in columns]
-    values_fit = label_width + sum(unbroken) + COLUMN_GAP * len(columns) <= width
-    for head, cells, needed in zip(heads[1:], columns, unbroken, strict=True):
-        if table.content == "numbers":
-            widest = max(room, needed if values_fit else _least_width(console, cells))
-            printed.add_column(head, justify="right", max_width=widest, overflow="fold")
-        else:
-            printed.add_column(head, overflow="fold")
-    for row in rows:
-        printed.add_row(*row)
+def _wrapped_table(table: Table) -> rich.table.Table:
+    """Return a table of prose, whose cells Rich wraps."""
+    printed = rich.table.Table(box=None, pad_edge=False, padding=(0, GAP, 0, 0))
+    for head in table.columns:
+        printed.add_column(_cell(head), overflow="fold")
+    for row in table.rows:
+        printed.add_row(*map(_cell, row))
     return printed
 
 
 def _cell(cell: Cell) -> rich.text.Text:
-    """Return the lines of a cell. A note after a value, such as its range, gets its own line."""
-    lines: list[Text] = []
-    for *spans, last in lines_of(cell):
-        has_note = last.style == "note" and last.text.startswith(" ")
-        lines += [spans, Span(last.text.lstrip(), "note")] if has_note else [[*spans, last]]
-    return rich.text.Text("\n").join(map(_styled, lines))
+    return rich.text.Text("\n").join(map(_styled, lines_of(cell)))
 
 
 def _styled(text: Text) -> rich.text.Text:

@@ -1,54 +1,114 @@
-"""The sentences that say on which cluster, load, settings and faults a run's results depend."""
+"""Lists the cluster, the clients, the settings and the faults on which a run's results depend."""
 
 import re
+from collections.abc import Iterator, Sequence
+from itertools import groupby
 
 from replication.analysis.findings import RunFindings
 from replication.history import FaultRecord
+from replication.history.outline import Outline
 from replication.history.schedule import ScheduledFault
 from replication.report.documents.formats import sanitize_prose
+from replication.report.documents.model import Facts, Span
 from replication.report.labels.fault_labels import fault_label, repetitions
+from replication.report.labels.variants import Column, columns_of, split_controls, swept_setting
 from replication.wording.amounts import SECOND_NS
-from replication.wording.phrases import pluralize, upper_first
+from replication.wording.phrases import join_names, pluralize
 
 _FAULTS_MAX = 4  # that are described, each with its repetitions
+_VARIANTS_MAX = 9  # of one system that get a line; the report's list of runs has all
+_SEEDS_MAX = 4  # that are listed
 _CLIENT = re.compile(r"c\d+")  # the name of a planned client
 
 
-def describe_setup(*runs: RunFindings) -> str:
-    """Return "5 nodes, 50 operations/s. Dynamo: N=5 R=3 W=3. Leader killed at 3 s for 5 s.".
+def setup_facts(all_runs: Sequence[RunFindings], *, with_faults: bool = False) -> Facts:
+    """Return what all runs have in common, and below each system what its variants have.
 
-    Of several runs, only what is true of all remains.
+    ``with_faults`` is for a table that has no phases, whose headings would name the faults.
     """
-    first, *others = map(_sentences, [run for run in runs if not run.control] or runs)
-    load = [part for part in first[0].split(", ") if all(part in o[0].split(", ") for o in others)]
-    # The note of their table has the settings of variants.
-    has_variants = len({run.name for run in runs if not run.control}) > 1
-    sentences = [", ".join(load)]
-    for text in first[-1:] if has_variants else first[1:]:
-        if all(text in own for own in others):
-            sentences.append(text)
-    return " ".join(sanitize_prose(f"{text}.") for text in sentences if text)
+    runs = split_controls(all_runs)[0]
+    outlines = [*map(_outline, runs)]
+    cluster = _common([outline.cluster for outline in outlines])
+    clients = _common([outline.clients for outline in outlines])
+    routing = _common([[outline.routing] for outline in outlines])
+    faults = _common([_describe_faults(run) for run in runs])
+    entries = [(Span("Cluster"), ", ".join([*cluster, _describe_source(runs)]))]
+    if text := "; ".join(filter(None, [", ".join(clients), *(f"they {r}" for r in routing)])):
+        entries.append((Span("Clients"), text))
+    columns = [column for column in columns_of(runs) if not column.is_control]
+    for system, members in groupby(columns, key=lambda column: column.series.system):
+        entries += _system_entries(system, [*members], {*cluster, *clients, *routing, *faults})
+    if faults and (with_faults or runs[0].control):
+        entries.append((Span("Faults"), "; ".join(faults)))
+    return Facts([(label, sanitize_prose(text)) for label, text in entries])
 
 
-def _sentences(run: RunFindings) -> list[str]:
-    sides = [*run.sides.values()]
-    sentences = [run.setup or pluralize(len(sides[0].nodes), "node")]
-    sentences += [f"{side.title}: {side.configuration}" for side in sides if side.configuration]
-    return [*sentences, _describe_faults(run)]
+def _outline(run: RunFindings) -> Outline:
+    """Earlier releases stored the cluster and the clients as one phrase."""
+    if run.outline is not None:
+        return run.outline
+    nodes = pluralize(len(next(iter(run.sides.values())).nodes), "node")
+    settings = {family: [side.configuration] for family, side in run.sides.items()}
+    return Outline([run.setup or nodes], settings=settings)
 
 
-def _describe_faults(run: RunFindings) -> str:
+def _common(lists: Sequence[Sequence[str]]) -> list[str]:
+    return [phrase for phrase in lists[0] if phrase and all(phrase in other for other in lists)]
+
+
+def _system_entries(
+    system: str, columns: Sequence[Column], stated: set[str]
+) -> Iterator[tuple[Span, str]]:
+    """Yield the common phrases of a system's variants, and then those that each one adds."""
+    lists = []
+    for column in columns:
+        run = column.runs[0]
+        outline = _outline(run)
+        phrases = [*outline.settings.get(column.series.family, ())]
+        others = [*outline.cluster, *outline.clients, *_describe_faults(run)]
+        phrases += [phrase for phrase in others if phrase not in stated]
+        if outline.routing and outline.routing not in stated:
+            phrases.append(f"clients {outline.routing}")
+        lists.append(phrases)
+    common = _common(lists)
+    variants = []
+    _, labels = swept_setting([column.series.label for column in columns])
+    for label, phrases in zip(labels, lists, strict=True):
+        if own := [phrase for phrase in phrases if phrase and phrase not in common]:
+            variants.append((Span(label, indent=1), ", ".join(own)))
+    if len(variants) > _VARIANTS_MAX:
+        variants = []
+    if common or variants:
+        yield Span(system), ", ".join(common)
+    yield from variants
+
+
+def _describe_source(runs: Sequence[RunFindings]) -> str:
+    """Return "simulated with seed 1" or "measured on real processes with seeds 1 to 5"."""
+    simulated = {side.simulated for run in runs for side in run.sides.values()}
+    source = "simulated" if True in simulated else "measured on real processes"
+    if len(simulated) > 1:
+        source = "partly simulated and partly measured on real processes"
+    seeds = sorted({run.seed for run in runs})
+    if len(seeds) == 1:
+        return f"{source} with seed {seeds[0]}"
+    if len(seeds) > 2 and len(seeds) == seeds[-1] - seeds[0] + 1:
+        return f"{source} with seeds {seeds[0]} to {seeds[-1]}"
+    if len(seeds) > _SEEDS_MAX:
+        return f"{source} with {len(seeds):,} seeds"
+    return f"{source} with seeds {join_names([*map(str, seeds)], None)}"
+
+
+def _describe_faults(run: RunFindings) -> list[str]:
     if run.control:
-        return "Control run, without faults"
+        return ["none, because this is a control run"]
     side = next(iter(run.sides.values()))
     firsts = [fault for fault in side.schedule if fault.number == fault.first]
     load_ns = side.load_end_ns - side.load_start_ns
     clauses = [_describe_fault(run, fault, load_ns) for fault in firsts[:_FAULTS_MAX]]
     if hidden := sum(len(repetitions(run, fault.number)) for fault in firsts[_FAULTS_MAX:]):
         clauses.append(f"{hidden:,} more")
-    text = "; ".join(clauses)
-    # The name of a node or of a cloud region keeps its case.
-    return upper_first(text) if text.partition(" ")[0].isalpha() else text
+    return clauses
 
 
 def _describe_fault(run: RunFindings, fault: ScheduledFault, load_ns: int) -> str:

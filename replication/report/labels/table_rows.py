@@ -1,14 +1,12 @@
-"""Rows of the side-by-side metrics table, built from the metric definitions in ``METRICS``."""
+"""The tables of all metrics of one run, built from the metric definitions in ``METRICS``."""
 
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from replication.analysis.findings import SideFindings
-from replication.analysis.headline.comparison import describe_rare_harm
 from replication.analysis.metrics.anomalies import WORKLOAD_ANOMALIES
 from replication.analysis.metrics.lookup import (
-    AT_LEAST,
-    combine_seeds,
+    REFUSED_SHARE_MAX,
     format_metric,
     have_mixed_disks,
     is_lower_bound,
@@ -28,12 +26,13 @@ from replication.plan.metrics import (
     find_metric,
     metric_path,
 )
-from replication.plan.quantity import bounded_max, with_refused_share
+from replication.plan.quantity import refused_share
 from replication.report.documents import formats
-from replication.report.documents.model import Cell, Line, Span, Table
-from replication.report.documents.series import Series
-from replication.wording.amounts import DASH, format_rate
-from replication.wording.phrases import pluralize, upper_first
+from replication.report.documents.figures import Absence, Amount
+from replication.report.documents.model import Cell, Span, Table
+from replication.report.labels.figure_rows import Columns, sides_of
+from replication.wording.amounts import DASH, format_percentage
+from replication.wording.phrases import upper_first
 
 _GROUP_NOTES = {
     MetricGroup.CLIENTS: (
@@ -56,60 +55,24 @@ _OPTIONAL_GROUPS = (MetricGroup.FAULTS, MetricGroup.CONSENSUS, MetricGroup.SERVI
 _COMPARATIVES = {Unit.DURATION: ("longer", "shorter"), Unit.COUNT: ("more", "fewer")}
 
 _FAULTS_MAX = 3  # that get rows of their own
+REFUSALS = "refused requests, which it leaves out"  # the row below a latency
 PART = "… "  # begins the label of a row that has a part of the requests of the row above
-NOT_OBSERVABLE = "not observable"  # cannot be observed from outside the nodes
-SIMULATED_DISK = "simulated disk"  # a simulated disk, while other sides use real disks
 
 
-Columns = Sequence[Series]
-
-
-@dataclass(frozen=True, slots=True)
-class Row:
-    """A label, and the value in each column."""
-
-    label: str
-    cells: Sequence[Line]
-    note: str = ""  # the second column compared with the first: "2.4 times longer"
-    metric: Metric | None = None  # if every column shows an exact value of it
-    name: str = ""  # of its metric
-    is_indented: bool = False  # it belongs to the last row that is not
-    is_named: bool = False  # the scenario asks for it
-    # Of a row on reads or writes: their name and number, and its label without them.
-    requests: str = ""
-    short_label: str = ""
-
-
-def sides_of(columns: Columns) -> list[SideFindings]:
-    return [run.side for column in columns for run in column.runs]
-
-
-def metrics_table(columns: Columns, rows: Sequence[Row]) -> Table:
-    """Return ``rows`` below the name of each column."""
-    heads: list[Cell] = [[column.system, column.label] for column in columns]
-    lines: list[list[Cell]] = []
-    for row in rows:
-        label = Span(row.label, "indented") if row.is_indented else row.label
-        lines.append([label, *([cell] for cell in row.cells)])
-    return Table(["", *heads], lines, content="numbers", is_unwrapped=True)
-
-
-def unreliable_timing_rows(columns: Columns) -> Iterator[Row]:
-    """Yield the rows that say for which columns the timings are not valid, and why."""
-    limits = [[run.side.driver.limit_per_s or 0 for run in column.runs] for column in columns]
-    if any(map(any, limits)):
-        texts = [format_rate(max(rates, default=0) or None) for rates in limits]
-        yield Row("Load generator's limit", [[Span(text)] for text in texts])
-    counts = [(sum(run.side.machine.too_busy for run in c.runs), len(c.runs)) for c in columns]
-    if any(busy for busy, _ in counts):
-        texts = [f"{busy} of {pluralize(runs, 'run')}" if busy else DASH for busy, runs in counts]
-        yield Row("Machine too busy", [[Span(text)] for text in texts])
-
-
-def metric_rows(columns: Columns, name: str) -> list[Row]:
-    """Return the row of a metric, and those of its regions, sides or faults."""
-    metrics = [metric for metric in _expand_metrics(columns, [name]) if metric.name == name]
-    return [metric_row(metric, columns) for metric in metrics]
+def expand_metric(columns: Columns, metric: Metric) -> list[Metric]:
+    """Return a metric with the label that it has for these runs, or a copy for each region."""
+    sides = sides_of(columns)
+    metric = metric.with_thresholds(side.slow_request_ns for side in sides)
+    if metric.path.startswith(BY_REGION):
+        copies = []
+        for name in dict.fromkeys(region.name for side in sides for region in side.regions):
+            label = metric.label_for(region=formats.sanitize_prose(name))
+            path = metric.path.replace("*", path_segment(name), 1)
+            copies.append(replace(metric, label=label, path=path))
+        return copies
+    if len(measured_faults(sides)) > 1 and metric.path.startswith(f"{DURING_FAULTS}."):
+        return [replace(metric, label=metric.label_for(window="over all faults"))]
+    return [metric]
 
 
 def tables_by_subject(columns: Columns, requested: Sequence[str]) -> Iterator[Table]:
@@ -119,44 +82,27 @@ def tables_by_subject(columns: Columns, requested: Sequence[str]) -> Iterator[Ta
     heads = ["", *(column.system for column in columns), *compared]
     for subject in MetricGroup:
         metrics = (m for m in _expand_metrics(columns, requested) if m.subject is subject)
-        rows = [metric_row(m, columns) for m in metrics if _is_worth_a_row(m, columns, requested)]
+        lines: list[list[Cell]] = []
+        for metric in metrics:
+            if _is_worth_a_row(metric, columns, requested):
+                lines += _metric_lines(metric, columns)
         # The leader's region determines the latency that clients see.
         if subject is MetricGroup.CLIENTS and any(side.leader_regions for side in sides):
             regions = [", then ".join(side.leader_regions) or DASH for side in sides]
-            rows.append(Row("Leader's region", [[Span(text)] for text in regions]))
-        lines: list[list[Cell]] = [
-            [
-                row.label,
-                *([cell] for cell in row.cells),
-                *(Span(row.note, "note") for _ in compared),
-            ]
-            for row in rows
-        ]
+            lines.append(["Leader's region", *regions, ""])
         if lines:
-            yield Table(heads, lines, subject.value, _GROUP_NOTES.get(subject, ""), "numbers")
+            rows = [line[: len(heads)] for line in lines]
+            yield Table(heads, rows, subject.value, _GROUP_NOTES.get(subject, ""), "numbers")
 
 
 def _expand_metrics(columns: Columns, requested: Sequence[str]) -> Iterator[Metric]:
     """Yield the metrics to display, with a copy per region or partition side where that applies."""
     sides = sides_of(columns)
-    regions = dict.fromkeys(region.name for side in sides for region in side.regions)
-    faults = measured_faults(sides)
     named = (metric for name in requested if (metric := find_metric(name)) and metric.name == name)
     for metric in dict.fromkeys([*METRICS, *WORKLOAD_ANOMALIES, *named]):
         if metric.counts_mechanism and metric.name not in requested:
             continue
-        metric = metric.with_thresholds(side.slow_request_ns for side in sides)
-        if metric.path.startswith(BY_REGION):
-            for name in regions:
-                label = metric.label_for(region=formats.sanitize_prose(name))
-                yield replace(
-                    metric, label=label, path=metric.path.replace("*", path_segment(name), 1)
-                )
-            continue
-        if len(faults) > 1 and metric.path.startswith(f"{DURING_FAULTS}."):
-            yield replace(metric, label=metric.label_for(window="over all faults"))
-        else:
-            yield metric
+        yield from expand_metric(columns, metric)
         if metric.name == "fault-writes-acknowledged":
             for window, label in _parts_of_faults(sides).items():
                 path = metric.path.replace(DURING_FAULTS, f"windows.{path_segment(window)}")
@@ -215,69 +161,44 @@ def _is_worth_a_row(metric: Metric, columns: Columns, requested: Collection[str]
     values = []
     for side in sides:
         value = metric_value(side, metric.path)
-        if value is not None and not _placeholder_for_hidden_metric(metric, side, mixed=mixed):
+        if value is not None and not hidden_reason(metric, side, is_mixed=mixed):
             values.append(value)
     is_expected = metric.is_primary and (metric.subject not in _OPTIONAL_GROUPS or values)
     return bool(any(values) or is_expected or metric.name in requested)
 
 
-def metric_row(metric: Metric, columns: Columns, absent: str = DASH) -> Row:
-    """Return the row of a metric. A column without a value has the text ``absent``."""
+def _metric_lines(metric: Metric, columns: Columns) -> Iterator[list[Cell]]:
+    """Yield the label, the value of each side and their comparison, and then any refusals."""
     sides = sides_of(columns)
-    mixed = have_mixed_disks(sides)
-    cells: list[Line] = []
-    summaries = []
-    for column in columns:
-        own = sides_of([column])
-        withheld = "".join({_placeholder_for_hidden_metric(metric, s, mixed=mixed) for s in own})
-        figure = None if withheld else column.figure(metric.path)
-        values = [sample.value for sample in figure.samples] if figure else []
-        summaries.append(figure.shown.value if figure else None)
-        if figure is None:
-            shown: Line = [Span(absent)]
-        elif figure.frequency:
-            shown = [Span(figure.text_with_frequency)]
-        elif rare := describe_rare_harm(metric, combine_seeds(own)):
-            shown = [Span(format_metric(metric.path, summaries[-1])), Span(rare)]
-        else:
-            shown = median_and_range(metric.path, summaries[-1], values)
-        cells.append([Span(withheld)] if withheld else shown)
+    is_mixed = have_mixed_disks(sides)
+    values, cells = [], []
+    for side in sides:
+        hidden = hidden_reason(metric, side, is_mixed=is_mixed)
+        value = None if hidden else metric_value(side, metric.path)
+        values.append(value)
+        cells.append(str(hidden or DASH if value is None else Amount(metric.path, value)))
     # On a busy machine the sides take turns, so they ran under different background load.
-    busy = any(side.has_unreliable_timing for side in sides)
-    is_exact = None not in summaries and not any(is_lower_bound(s, metric.path) for s in sides)
-    return Row(
-        label=_metric_row_label(metric, columns),
-        cells=cells,
-        note=_comparison_note(metric, summaries) if is_exact and not busy else "",
-        metric=metric if is_exact else None,
-        name=metric.name,
-    )
+    is_busy = any(side.has_unreliable_timing for side in sides)
+    is_exact = None not in values and not any(is_lower_bound(s, metric.path) for s in sides)
+    note = _comparison_note(metric, values) if is_exact and not is_busy else ""
+    yield [_metric_row_label(metric, columns), *cells, Span(note, "note")]
+    shares = [refused_share(value or 0) for value in values]
+    if max(shares) > REFUSED_SHARE_MAX:
+        yield [Span(REFUSALS, indent=1), *map(format_percentage, shares), ""]
 
 
-def _placeholder_for_hidden_metric(metric: Metric, side: SideFindings, *, mixed: bool) -> str:
-    """Return text such as "not observable" to show instead of a metric, or "" to show its value.
+def hidden_reason(metric: Metric, side: SideFindings, *, is_mixed: bool) -> Absence | None:
+    """Return what a cell shows instead of the value of a metric; None if it shows the value.
 
     Some metrics are reported only by the built-in nodes. Latencies on simulated disks are hidden if
-    ``mixed`` is set, which means that other systems ran on real disks.
+    ``is_mixed`` is set, which means that other systems ran on real disks.
     """
     if side.polled_every_ns > 0 and metric.builtin_only:
-        return NOT_OBSERVABLE
+        return Absence.NOT_OBSERVABLE
     if metric.path.startswith("replication_lag.") and side.replication_lag is None:
-        return NOT_OBSERVABLE
-    return SIMULATED_DISK if mixed and side.simulated_disks and metric.is_latency else ""
-
-
-def median_and_range(metric: str, median: float | None, values: Sequence[float]) -> Line:
-    """Return the median of a metric, followed by the range of its ``values`` if they differ."""
-    spread = ""
-    if values and min(values) != max(values):
-        ends = float(min(values)), with_refused_share(bounded_max(values), 0)
-        low, high = (format_metric(metric, end) for end in ends)
-        if high not in (low, f"{AT_LEAST} {low}"):
-            number, _, unit = low.partition(" ")
-            has_same_unit = number[0].isdigit() and high.partition(" ")[2] == unit
-            spread = f" ({number if has_same_unit else low} to {high})"
-    return [Span(format_metric(metric, median)), Span(spread, "note")]
+        return Absence.NOT_OBSERVABLE
+    is_hidden = is_mixed and side.simulated_disks and metric.is_latency
+    return Absence.SIMULATED_DISK if is_hidden else None
 
 
 def _comparison_note(metric: Metric, values: list[float | None]) -> str:

@@ -27,6 +27,7 @@ class Column:
 
     variant: str
     series: Series
+    runs: Sequence[RunFindings]
     is_control: bool = False
 
     @property
@@ -89,12 +90,23 @@ def columns_of(all_runs: Sequence[RunFindings]) -> list[Column]:
         own = [run for run in groups[name] if family in run.sides]
         if label:
             label = sanitize_prose(own[0].side_labels.get(family, label))
-        columns.append(Column(name, series_of(own, family, label)))
+        columns.append(Column(name, series_of(own, family, label), own))
         wanted = control_run_name(own[0].name)
         if paired := [run for run in controls if run.name == wanted and family in run.sides]:
             series = series_of(paired, family, f"{label} (control)" if label else "control")
-            columns.append(Column(name, series, is_control=True))
+            columns.append(Column(name, series, paired, is_control=True))
     return columns
+
+
+def swept_setting(labels: Sequence[str]) -> tuple[str, list[str]]:
+    """Return the setting that all variants of a sweep change, and their values of it.
+
+    The variants of a sweep are named like "timeout=1s". Any other labels are returned unchanged.
+    """
+    names = {label.partition("=")[0] for label in labels if label}
+    if len(names) != 1 or not all(label.count("=") == 1 for label in labels if label):
+        return "", [*labels]
+    return names.pop(), [label.partition("=")[2] for label in labels]
 
 
 def run_headline(run: RunFindings) -> str:

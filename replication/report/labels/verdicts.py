@@ -9,7 +9,7 @@ from replication.checker.findings import Verdict, worst_verdict
 from replication.plan.metrics import find_metric
 from replication.report.documents.formats import SYMBOLS, sanitize_prose
 from replication.report.documents.model import Style
-from replication.wording.phrases import pluralize
+from replication.wording.phrases import join_names, pluralize
 
 VERDICT_STYLES: dict[Verdict, Style] = {
     Verdict.VALID: "held",
@@ -17,13 +17,35 @@ VERDICT_STYLES: dict[Verdict, Style] = {
     Verdict.UNKNOWN: "unclear",
 }
 _OUTCOMES = {Verdict.VALID: "Passed", Verdict.VIOLATED: "Failed", Verdict.UNKNOWN: "Inconclusive"}
+_CONVERGENCE = "convergence"
+# The checks whose names are no noun for what they guarantee.
+_CHECK_NAMES = {
+    "sequential": "sequential consistency",
+    "causal": "causal consistency",
+    "monotonic-reads": "monotonic reads",
+    "monotonic-writes": "monotonic writes",
+    "freshness": "no stale reads",
+    "conflicts": "no lost concurrent writes",
+    "elements": "no missing items",
+    "counter": "correct counters",
+    "money": "a constant total balance",
+    "orders": "complete orders",
+    "on-call": "no write skew",
+    "posts": "no long fork",
+}
+_SESSIONS = ("read-your-writes", "monotonic-reads", "monotonic-writes", "writes-follow-reads")
+_IMPLIED = {
+    "linearizability": ("sequential", "causal", "freshness", *_SESSIONS),
+    "sequential": ("causal", *_SESSIONS),
+    "causal": _SESSIONS,
+}
 _DEFINITE_FAILURES = {"failed-writes": KINDS[:1], "failed-operations": KINDS}
 
 
 def describe_side_verdict(side: SideFindings) -> str:
     """Return a clause that says whether a system met its guarantees, or why that is unknown."""
     if side.verdict is Verdict.VIOLATED:
-        return f"{side.title} violated its guarantees"
+        return _describe_violation(side)
     if side.problems:
         return f"{side.title} could not be checked: {side.problems[0]}"
     promised = [finding for finding in side.findings.values() if finding.promised]
@@ -43,7 +65,54 @@ def describe_side_verdict(side: SideFindings) -> str:
         count = pluralize(side.conflicts.unexplained_count, "update is", "updates are")
         doubt = f", but {count} missing for an unknown cause"
     limit = ", which allow lost writes" if side.conflicts.lost_count else ""
-    return f"{side.title} met its guarantees{limit}{doubt}"
+    kept = _name_checks(_guaranteed_checks(side, Verdict.VALID))
+    return f"{side.title} met its guarantees ({kept}){limit}{doubt}"
+
+
+def _describe_violation(side: SideFindings) -> str:
+    violated = _guaranteed_checks(side, Verdict.VIOLATED)
+    clauses = []
+    if names := [_CHECK_NAMES.get(name, name) for name in violated if name != _CONVERGENCE]:
+        clauses.append(f"violated its guarantees ({join_names(names, None)})")
+    if _CONVERGENCE in violated:
+        clauses.append(f"did not recover ({side.findings[_CONVERGENCE].summary})")
+    return f"{side.title} {' and '.join(clauses) or 'violated its guarantees'}"
+
+
+def _guaranteed_checks(side: SideFindings, verdict: Verdict) -> list[str]:
+    findings = side.findings.items()
+    return [name for name, finding in findings if finding.promised and finding.verdict is verdict]
+
+
+def _name_checks(names: Sequence[str]) -> str:
+    """Return what the checks guarantee, without those that a stronger one among them implies."""
+    implied = {weaker for name in names for weaker in _IMPLIED.get(name, ())}
+    return join_names([_CHECK_NAMES.get(n, n) for n in names if n not in implied], None)
+
+
+def describe_kept_guarantees(runs: Sequence[RunFindings]) -> Iterator[str]:
+    """Yield what was checked on the systems that passed, unless ``conclusion`` says it."""
+    if len(runs) == 1 and not runs[0].expectations:
+        return
+    by_system: dict[str, list[SideFindings]] = {}
+    for side in (side for run in runs for side in run.sides.values()):
+        by_system.setdefault(side.title, []).append(side)
+    systems: dict[str, list[str]] = {}
+    for title, sides in by_system.items():
+        if any(side.verdict is not Verdict.VALID or side.problems for side in sides):
+            continue
+        checks = [{*_guaranteed_checks(side, Verdict.VALID)} for side in sides]
+        common = [name for name in sides[0].findings if all(name in own for own in checks)]
+        text = f" ({_name_checks(common)})"
+        if any(len(own) > len(common) for own in checks):
+            text = f", which in every variant include {_name_checks(common)}" if common else ""
+        if any(side.conflicts.lost_count for side in sides):
+            text += ", but they allow lost writes"
+        if any(checks):
+            systems.setdefault(text, []).append(title)
+    for text, titles in systems.items():
+        pronoun = "its" if len(titles) == 1 else "their"
+        yield sanitize_prose(f"{join_names(titles)} met {pronoun} guarantees{text}.")
 
 
 def _advice_without_guarantees(side: SideFindings) -> str:
@@ -134,7 +203,7 @@ def _describe_outcome(group: Sequence[ExpectationResult]) -> str:
 def describe_uncounted_timeouts(runs: Sequence[RunFindings]) -> Iterator[str]:
     """Yield a line for each expectation on definite failures that was met next to timeouts.
 
-    The impact table's row "failed" includes timeouts, so the two seem to contradict each other.
+    The table's failed requests include timeouts, so the two seem to contradict each other.
     """
     timeouts: dict[tuple[str, str, tuple[Kind, ...]], int] = {}
     for run in runs:
@@ -152,5 +221,5 @@ def describe_uncounted_timeouts(runs: Sequence[RunFindings]) -> Iterator[str]:
             metrics = " and ".join(f"`unserved-{kind}`" for kind in kinds)
             yield sanitize_prose(
                 f"{SYMBOLS[Verdict.VALID]} {system}: {words}. This leaves out {requests} with an "
-                f'unknown outcome, such as a timeout. The row "failed" is {metrics}.'
+                f"unknown outcome, such as a timeout. To include those, expect {metrics}."
             )

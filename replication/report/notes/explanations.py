@@ -18,8 +18,8 @@ _NUMBERED_FAULT = re.compile(r"\bfault(\d+)-")
 _COUNTS_CONFLICTS = re.compile("discarded|lost-updates")
 _COUNTS_DIVERGENCE = re.compile("converged|differing")
 _LOSSES_ARE_LOWER_BOUNDS = (
-    'A loss with "at least" or "none seen" counts only what reads prove, so it does not rank the '
-    "systems. A later write can hide a loss; more keys make that rarer."
+    'A count of losses with ≥ or "none seen" has only those that reads prove, so it does not rank '
+    "the systems. A later write can hide a loss, which is rarer with more keys."
 )
 _BLIND_PUTS = (
     "A blind put that a later or overlapping put replaces is not lost: a single node overwrites it "

@@ -12,19 +12,15 @@ from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
 from replication.analysis.findings import Finding, RunFindings, SideFindings, Verdict
 from replication.report.documents import formats
-from replication.report.documents.model import plain_text
 from replication.report.labels.variants import series_of
 from replication.report.pages.summary import named_metrics
 from replication.report.sections import checks
-from replication.report.sections.impact_table import impact_rows
+from replication.report.sections.run_table import run_rows
 
 Case = tuple[str, float, str, str, Sequence[str]]  # name, seconds, tag, message, lines
 
 
 def junit_xml(run: RunFindings) -> str:
-    served = [side for side, findings in run.sides.items() if not findings.problems]
-    columns = [series_of([run], side) for side in served]
-    metrics = impact_rows(columns, named_metrics(run))
     root = Element("testsuites", name=run.name)
     for side, findings in run.sides.items():
         name = f"{run.name}.{side}"
@@ -50,11 +46,9 @@ def junit_xml(run: RunFindings) -> str:
             if text:
                 SubElement(case, "system-out").text = text
         lines = [f"guarantees: {findings.promise}"]
-        if side in served:
-            lines += [
-                f"{'  ' * row.is_indented}{row.label}: {plain_text(row.cells[served.index(side)])}"
-                for row in metrics
-            ]
+        if not findings.problems:
+            for row in run_rows([run], [series_of([run], side)], named_metrics(run)):
+                lines.append(": ".join(["  " * row.indent + row.label, *map(str, row.values)]))
         SubElement(suite, "system-out").text = "\n".join(lines)
         _set_totals(suite)
     _set_totals(root)

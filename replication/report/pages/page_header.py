@@ -5,8 +5,7 @@ from collections.abc import Iterator, Sequence
 from replication.analysis.findings import RunFindings
 from replication.report.documents.formats import join_units
 from replication.report.documents.model import Block, Paragraph, Span, join_lines
-from replication.report.labels.run_setup import describe_setup
-from replication.report.pages.summary import describe_source
+from replication.report.labels.run_setup import setup_facts
 
 
 def header_blocks(
@@ -15,6 +14,6 @@ def header_blocks(
     """Yield a paragraph for each part of the ``answer``, and then what it is true of."""
     for text in filter(None, answer):
         yield Paragraph(Span(join_units(text), "strong"), "conclusion")
-    yield Paragraph(join_units(describe_setup(run)))
-    source = f"{describe_source([run])} One run, with seed {run.seed}."
-    yield Paragraph(join_lines([source, *links], " \N{MIDDLE DOT} "), "small")
+    yield setup_facts([run], with_faults=True)
+    if links:
+        yield Paragraph(join_lines(links, " \N{MIDDLE DOT} "), "small")

@@ -11,6 +11,7 @@ from replication.plan.quantity import LowerBound
 from replication.report.charts.series_timelines import conflicts_chart
 from replication.report.documents.model import Block, Cell, Heading, Paragraph, Table
 from replication.report.documents.tables import metric_label
+from replication.report.labels.phase_names import common_phases, phase_heading
 from replication.report.labels.side_figures import (
     MISSING_DATA,
     format_figure,
@@ -26,7 +27,6 @@ from replication.report.sections.conflict_report import (
     conflict_notes,
     key_history_table,
 )
-from replication.report.sections.phase_table import labelled_phases
 from replication.wording.amounts import DASH
 from replication.wording.notes import Priority
 
@@ -173,18 +173,19 @@ def _sides_table(run: RunFindings, rows: list[list[Cell]]) -> Table:
 
 def _phases_table(run: RunFindings) -> Table | None:
     """Return the outcomes during each fault, and in the times before, between and after them."""
-    phases = labelled_phases(run)
+    all_phases = common_phases([side for side in run.sides.values() if not side.problems])
+    phases = [(phase_heading([run], phase, all_phases), phase) for phase in all_phases]
     shown = [row for row in _rows_that_occurred(run) if row is not _RESOLVED]
     if not shown or not any(phase.faults for _, phase in phases):
         return None
     columns = [(side, row) for side in run.sides.values() for row in shown]
     rows: list[list[Cell]] = []
-    for label, phase in [("warm-up", None), *phases]:
+    for label, phase in [("Warm-up", None), *phases]:
         counts = [_count_in_phase(side, row, phase) for side, row in columns]
         if phase is not None or any(counts):
             rows.append([label, *(DASH if n is None else _format_count(n) for n in counts)])
     headings = ["", *(row.name.lower() for _, row in columns)]
-    titles = [side.title for side in run.sides.values()]
+    titles = [side.title for side, _ in columns]
     return Table(headings, rows, note=_PHASES_NOTE, content="numbers", groups=titles)
 
 

@@ -22,7 +22,6 @@ from replication.report.sections import fault_tables
 from replication.report.sections.failover_report import steps_chart
 from replication.report.sections.fault_tables import fault_groups, group_label, injected
 from replication.report.sections.fault_windows import fault_window_tables
-from replication.report.sections.phase_table import phase_table
 from replication.wording.amounts import SECOND_NS
 from replication.wording.notes import Priority
 from replication.wording.phrases import join_names, pluralize
@@ -30,9 +29,8 @@ from replication.wording.phrases import join_names, pluralize
 _CHARTED_MAX = 12  # blocks that have charts, which make a page large
 _MARGIN_S_MIN = 1  # of a chart, before and after its fault
 _DEFINITIONS = (
-    "A request failed if its client got an error or a timeout. In brackets: the percentage of the "
-    "requests that were affected while that lasted, and for how long. In an outage no request was "
-    "served at all. A lost write was acknowledged, perhaps before the fault, and then dropped. "
+    "A request failed if its client got an error or a timeout. In an outage, no request was served "
+    "at all. A lost write was acknowledged, perhaps before the fault, and then dropped. "
     "Recovery time lasts from the fault until the requests served within 0.5 s are back to 95 % of "
     "their earlier level, and the fault's last request has failed. It ignores smaller slowdowns."
 )
@@ -101,9 +99,7 @@ def _group_blocks(run: RunFindings, numbers: Sequence[int], *, has_charts: bool)
     yield Bullets(lines)
     if has_charts and (chart := requests_chart(run, _interval_s(run, numbers))):
         yield chart
-    if phases := phase_table(run, numbers):
-        yield phases
-    else:
+    if not any(side.phases for side in run.sides.values()):
         yield from (replace(table, title="") for table in fault_window_tables(run, numbers))
     if has_charts:
         yield from _step_charts(run, numbers)

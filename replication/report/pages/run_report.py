@@ -1,4 +1,4 @@
-"""The report of one run: its impact table, charts and phases, then the details by topic."""
+"""The report of one run: its table and its charts, then the details by topic."""
 
 import tomllib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -35,6 +35,7 @@ from replication.report.documents.model import (
 )
 from replication.report.labels import table_rows
 from replication.report.labels.fault_labels import fault_label
+from replication.report.labels.run_setup import setup_facts
 from replication.report.labels.variants import series_of
 from replication.report.labels.verdicts import describe_verdict
 from replication.report.notes.collect import collapsed_notes, collect_notes, note_paragraphs
@@ -45,7 +46,6 @@ from replication.report.pages.topic_reports import topic_links
 from replication.report.sections import checks, detail_tables, visibility
 from replication.report.sections.capacity import capacity_chart, steps_table
 from replication.report.sections.fault_windows import fault_window_tables
-from replication.report.sections.phase_table import phase_table
 from replication.report.sections.throughput import node_shares_chart, slices_table, throughput_chart
 from replication.wording.amounts import DASH, format_exact_duration
 from replication.wording.notes import Note, Priority
@@ -77,9 +77,8 @@ def run_report(run: RunFindings, trace: Trace | None = None) -> Document:
         Paragraph(Span("Step by step: the anomaly", href="#trace"))
         if traced and not is_answer
         else None,
-        *summary.impact_tables([run]),
+        summary.main_table([run]),
         *_main_charts(run),
-        phase_table(run),
         *summary.note_blocks([run], notes),
         *summary.command_blocks([run]),
         Paragraph(link, "small") if link else None,
@@ -94,10 +93,10 @@ def all_results(run: RunFindings) -> Iterator[Block]:
     notes = collect_notes([run])
     yield from summary.headline_blocks([run])
     yield from note_paragraphs(notes, Priority.WARNING)
+    yield setup_facts([run])
     yield summary.main_table([run])
     yield from _guarantees(run)
     yield from filter(None, map(steps_table, run.sides.values()))
-    yield from filter(None, [phase_table(run)])
     yield from _metric_tables(run)
     yield from fault_window_tables(run)
     yield from checks.violation_blocks(run)
@@ -146,7 +145,7 @@ def _details(run: RunFindings, notes: Sequence[Note]) -> Iterator[Details]:
 
     yield section("steps", "Steps of the load", *map(steps_table, run.sides.values()))
     yield section("slices", "Slices of the load", *map(slices_table, run.sides.values()))
-    if phase_table(run) is None:
+    if not any(side.phases for side in run.sides.values()):
         yield section("windows", "Before, during and after each fault", *fault_window_tables(run))
     timeline = run_timelines.timeline_chart(run)
     yield section("timeline", "Latency and the role of each node over time", timeline)

@@ -1,16 +1,17 @@
-"""The summary of one or more runs: headlines, the impact table, notes and expectations.
+"""The summary of one or more runs: headlines, the setup, the table, notes and expectations.
 
 The Markdown for sharing and the HTML reports begin with these blocks. ``terminal_summary`` lays
 them out for a terminal.
 """
 
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Iterator, Sequence
 
 from replication.analysis.findings import RunFindings
 from replication.analysis.metrics.anomalies import has_occurred
 from replication.analysis.metrics.control import headline_metrics
 from replication.checker.findings import Verdict
+from replication.plan.metrics import Metric
+from replication.plan.quantity import LowerBound
 from replication.plan.resolution.stretch import stretch_notice
 from replication.report.documents.formats import join_units, sanitize_prose
 from replication.report.documents.model import (
@@ -21,18 +22,16 @@ from replication.report.documents.model import (
     Paragraph,
     Span,
     Table,
-    plain_text,
 )
 from replication.report.documents.series import Series
-from replication.report.labels import table_rows
 from replication.report.labels.commands import reproduce_commands, simulate_command
 from replication.report.labels.database_check import database_commands
-from replication.report.labels.run_setup import describe_setup
-from replication.report.labels.shown_seed import runs_of_shown_seed
+from replication.report.labels.figure_rows import sides_of
+from replication.report.labels.leaders import describe_leaders
+from replication.report.labels.run_setup import setup_facts
 from replication.report.labels.variants import (
     ANSWERS_MAX,
     columns_of,
-    group_by_variant,
     run_headline,
     split_controls,
     variant_headlines,
@@ -40,6 +39,7 @@ from replication.report.labels.variants import (
 from replication.report.labels.verdicts import (
     VERDICT_STYLES,
     conclusion,
+    describe_kept_guarantees,
     describe_uncounted_timeouts,
     describe_verdict,
     name_expectations,
@@ -47,31 +47,28 @@ from replication.report.labels.verdicts import (
 )
 from replication.report.notes.collect import collect_notes, note_paragraphs
 from replication.report.sections.differences import difference_blocks
-from replication.report.sections.impact_table import impact_rows, impact_table, named_rows
-from replication.report.sections.phase_table import labelled_phases, phase_table
-from replication.report.sections.variant_rows import partition_table, transposed_tables
+from replication.report.sections.metric_rows import named_values, summary_metrics
+from replication.report.sections.run_table import full_table
+from replication.report.sections.variant_table import variant_tables
 from replication.wording.notes import Note, Priority
 
-COLUMNS_MAX = 4  # of one table on a page; more variants are rows
-_CONFIGURATIONS_MAX = 9  # of one system, below the table; the report's list of runs has all
+COLUMNS_MAX = 4  # of the table with phases; more variants are rows
 
 
 def shared_summary(runs: Sequence[RunFindings]) -> Iterator[Block]:
     """Yield the summary to paste into an issue or a chat."""
     yield Heading(sanitize_prose(runs[0].question or runs[0].title))
     yield from headline_blocks(runs)
-    yield Paragraph(describe_setup(*runs))
-    yield from impact_tables(runs)
-    yield from phase_blocks(runs)
     notes = collect_notes(runs)
     yield from note_paragraphs(notes, Priority.WARNING)
+    yield setup_facts(runs, with_faults=has_many_columns(runs))
+    yield variant_table(runs) if has_many_columns(runs) else main_table(runs)
     yield from note_blocks(runs, notes)
-    yield Paragraph(describe_source(runs))
     yield from command_blocks(runs)
 
 
 def headline(run: RunFindings) -> str:
-    """Return the sentences above the impact table of one run; "" if there is nothing to add."""
+    """Return the sentences above the table of one run; "" if there is nothing to add."""
     text = run_headline(run) if run.answer else describe_verdict(run)
     return f"{stretch_notice([run.stretch])} {text}".strip()
 
@@ -90,7 +87,7 @@ def headline_blocks(runs: Sequence[RunFindings], answers_max: int = ANSWERS_MAX)
         listed = ", ".join(f"{name}: {factor}" for name, factor in factors.items())
         lists_factors = len({*factors.values()}) > 1 and answers_max > 1
         yield Paragraph(f"{notice} Factors: {listed}." if lists_factors else notice)
-    if len(_compared_columns(runs)) > COLUMNS_MAX:
+    if has_many_columns(runs):
         answers_max = 1
     for name, text in variant_headlines(runs, answers_max):
         label = [Span(f"{name}:", "strong"), Span(" ")] if name else []
@@ -104,107 +101,55 @@ def named_metrics(run: RunFindings) -> list[str]:
     return list(dict.fromkeys([*run.measures, *in_template]))
 
 
-def _compared_columns(runs: Sequence[RunFindings]) -> list[Series]:
+def compared_columns(runs: Sequence[RunFindings]) -> list[Series]:
     # The metrics of a single run that failed would describe the failure.
     return [c.series for c in columns_of(runs) if len(runs) > 1 or not c.sides[0].problems]
 
 
-def main_table(runs: Sequence[RunFindings]) -> Table:
-    """Return the impact table, with a column for each system in each variant."""
-    columns = _compared_columns(runs)
+def has_many_columns(runs: Sequence[RunFindings]) -> bool:
+    return len(compared_columns(runs)) > COLUMNS_MAX
+
+
+def main_table(runs: Sequence[RunFindings], fault_phases_max: int | None = None) -> Table:
+    """Return the table with a column for each system in each variant, and rows for each phase."""
+    columns = compared_columns(runs)
     if not columns:
         return Table([], [])
-    table = impact_table(columns, named_metrics(runs[0]))
-    if len(group_by_variant(split_controls(runs)[0])) == 1:
-        return table
-    return replace(table, note=f"{table.note} {_describe_settings(columns)}".strip())
+    return full_table(runs, columns, named_metrics(runs[0]), fault_phases_max)
 
 
-def _fits_on_page(table: Table) -> bool:
-    return len(table.columns) - 1 <= COLUMNS_MAX
-
-
-def impact_tables(
-    runs: Sequence[RunFindings], fits: Callable[[Table], bool] = _fits_on_page
-) -> list[Table]:
-    """Return ``main_table`` or, if its columns don't fit, tables with a row for each of them.
-
-    The failures on each side of a partition follow if there are several variants.
-    """
-    table, columns = main_table(runs), _compared_columns(runs)
-    tables = [table]
-    if len(runs) > 1 and table.rows and not fits(table):
-        *tables, last = transposed_tables(
-            runs, columns, impact_rows(columns, named_metrics(runs[0]))
-        )
-        tables.append(
-            replace(last, note=f"{plain_text(last.note)} {plain_text(table.note)}".strip())
-        )
-    if len(group_by_variant(split_controls(runs)[0])) > 1:
-        tables += filter(None, [partition_table(columns)])
-    return tables
-
-
-def named_table(runs: Sequence[RunFindings], fits: Callable[[Table], bool]) -> Table:
-    """Return only the scenario's own metrics, laid out as by ``impact_tables``."""
-    columns = _compared_columns(runs)
-    named = named_rows(columns, named_metrics(runs[0])) if columns else []
-    table = table_rows.metrics_table(columns, named)
-    if len(runs) == 1 or not named or fits(table):
-        return table
-    return next(transposed_tables(runs, columns, named))
-
-
-def _describe_settings(columns: Sequence[Series]) -> str:
-    """Return the settings of each system, with the variants that have them if those differ."""
-    settings: dict[str, dict[str, list[str]]] = {}
-    for column in columns:
-        own = settings.setdefault(column.system, {})
-        own.setdefault(column.runs[0].side.configuration, []).append(column.label)
-    sentences = []
-    for system, configurations in settings.items():
-        if len(configurations) > _CONFIGURATIONS_MAX:
-            continue
-        for configuration, labels in configurations.items():
-            variants = ", ".join(filter(None, labels)) if len(configurations) > 1 else ""
-            name = f"{system} ({variants})" if variants else system
-            if configuration:
-                sentences.append(f"{name}: {configuration}.")
-    return " ".join(sentences)
-
-
-def phase_blocks(runs: Sequence[RunFindings]) -> Iterator[Table]:
-    """Yield the phases of the seed that a summary shows, unless the runs are several variants.
-
-    A single phase of all clients would only repeat the impact table.
-    """
-    shown = split_controls(runs_of_shown_seed(runs))[0]
-    phases = [phase for _, phase in labelled_phases(shown[0])] if len(shown) == 1 else []
-    is_needed = len(phases) > 1 or any(phase.groups for phase in phases)
-    if is_needed and (table := phase_table(shown[0])):
-        has_seeds = len({run.seed for run in runs}) > 1
-        yield replace(table, title=f"Seed {shown[0].seed}") if has_seeds else table
+def variant_table(runs: Sequence[RunFindings]) -> Table:
+    """Return the table with a row for each variant."""
+    return variant_tables(compared_columns(runs), named_metrics(runs[0]))[0]
 
 
 def differences(runs: Sequence[RunFindings]) -> Iterator[Block]:
-    """Yield by how much two systems differ over several seeds, in each row that is not all 0."""
+    """Yield by how much two systems differ over several seeds, in each metric that is not 0."""
     if len(runs) == 1:
         return
-    columns = _compared_columns(runs)
-    named, sides = named_metrics(runs[0]), table_rows.sides_of(columns)
-    first_rows: dict[str, table_rows.Row] = {}
-    for row in impact_rows(columns, named):
-        if row.name in named or (row.metric and has_occurred(row.metric, sides)):
-            first_rows.setdefault(row.name, row)
-    yield from difference_blocks(runs, [*first_rows.values()])
+    columns = compared_columns(runs)
+    named, sides = named_metrics(runs[0]), sides_of(columns)
+    metrics: dict[str, Metric] = {}
+    for found in named_values(columns, summary_metrics(columns, named)):
+        metric = found.metric
+        is_bound = any(isinstance(value, LowerBound) for own in found.values for value in own)
+        if (
+            all(found.values)
+            and not is_bound
+            and (metric.name in named or has_occurred(metric, sides))
+        ):
+            metrics.setdefault(metric.name, metric)
+    yield from difference_blocks(runs, [*metrics.values()])
 
 
 def note_blocks(runs: Sequence[RunFindings], notes: Sequence[Note]) -> Iterator[Block]:
-    """Yield what follows the table: differences, explanations, conclusion and expectations."""
+    """Yield what follows the table: leaders, differences, explanations and the verdict."""
+    if not has_many_columns(runs):
+        yield from describe_leaders(runs)
     yield from differences(runs)
     yield from note_paragraphs(notes, Priority.EXPLANATION)
     judged, _ = split_controls(runs)
-    if text := conclusion(judged):
+    if text := " ".join([conclusion(judged), *describe_kept_guarantees(judged)]).strip():
         yield Paragraph(text)
     if expectations := name_expectations(judged):
         lines = [
@@ -217,16 +162,6 @@ def note_blocks(runs: Sequence[RunFindings], notes: Sequence[Note]) -> Iterator[
 
 def has_unreliable_timing(runs: Sequence[RunFindings]) -> bool:
     return any(side.has_unreliable_timing for run in runs for side in run.sides.values())
-
-
-def describe_source(runs: Sequence[RunFindings]) -> str:
-    """Return a sentence that says whether these results were measured or simulated."""
-    simulated = {side.simulated for run in runs for side in run.sides.values()}
-    if len(simulated) > 1:
-        return "Partly measured on real processes and partly simulated."
-    if simulated == {True}:
-        return "Simulated: virtual time, network and disk."
-    return "Measured on real processes."
 
 
 def advice_blocks(runs: Sequence[RunFindings]) -> Iterator[Block]:

@@ -14,13 +14,12 @@ from replication.report.documents.model import (
     Chart,
     Document,
     Heading,
-    Paragraph,
     Span,
     Table,
     join_lines,
 )
 from replication.report.labels.changed_settings import DEFAULT, changed_settings
-from replication.report.labels.run_setup import describe_setup
+from replication.report.labels.run_setup import setup_facts
 from replication.report.labels.variants import (
     columns_of,
     group_by_variant,
@@ -31,7 +30,6 @@ from replication.report.notes.collect import collapsed_notes, collect_notes, not
 from replication.report.pages import summary
 from replication.report.sections.capacity import capacity_chart
 from replication.wording.notes import Priority
-from replication.wording.phrases import pluralize
 
 CHARTS_MAX = 4  # of metrics on a page
 _AVAILABILITY = "fault-writes-acknowledged"
@@ -39,24 +37,25 @@ _DEFAULT_METRICS = ("throughput", "write-p50", "read-p50")  # for a scenario tha
 
 
 def sweep_report(runs: Sequence[RunFindings]) -> Document:
-    """Return headlines, the impact table, charts, expectations, and what each variant changes."""
+    """Return headlines, the table, charts, expectations, and what each variant changes."""
     groups = group_by_variant(runs)
     changes = changed_settings({name: group[0] for name, group in groups.items()})
     columns = columns_of(runs)
     variants = [sweep.Variant(c.series, changes[c.variant], c.is_control) for c in columns]
     blocks: list[Block] = [*summary.headline_blocks(runs)]
-    if setup := describe_setup(*runs):
-        blocks.append(Paragraph(setup))
     notes = collect_notes(runs)
     blocks += note_paragraphs(notes, Priority.WARNING)
     blocks += summary.advice_blocks(runs)
-    source = f"{summary.describe_source(runs)} {pluralize(len(runs), 'run')}."
-    blocks += [Paragraph(source, "small"), *summary.impact_tables(runs)]
+    has_many_columns = summary.has_many_columns(runs)
+    blocks.append(setup_facts(runs, with_faults=has_many_columns))
+    blocks.append(summary.variant_table(runs) if has_many_columns else summary.main_table(runs))
     metrics = _main_metrics(runs)
     blocks += filter(None, [capacity_chart("", [c.series for c in columns if not c.is_control])])
     blocks += _metric_charts(metrics, variants)
-    blocks += [*summary.phase_blocks(runs), *summary.note_blocks(runs, notes)]
+    blocks += summary.note_blocks(runs, notes)
     blocks += summary.command_blocks(runs)
+    if has_many_columns:
+        blocks += [Heading("Each phase"), summary.main_table(runs)]
     blocks += [Heading("Variants and runs"), _runs_table(groups, changes)]
     with_writes = [c.series for c in columns if all("writes" in s.availability for s in c.sides)]
     typical_by = metrics[0].path if metrics else "acknowledged-writes"

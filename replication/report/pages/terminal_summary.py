@@ -1,22 +1,23 @@
 """The summary of one scenario in a terminal or a notebook cell.
 
-It has the question, the impact table, a timeline if there was a fault, the phases and the verdict.
-Only prose is limited, and the report has the rest of it.
+It has the question, the warnings, the setup, the table, the causes and the verdict. Only prose is
+limited, and the report has the rest of it.
 """
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
-from functools import partial
 
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.checker.findings import Verdict
 from replication.plan.validation.model_coverage import MODEL_COVERAGE
+from replication.report.documents.aligned_table import lay_out
 from replication.report.documents.formats import SYMBOLS, sanitize_prose
-from replication.report.documents.model import Block, Bullets, Paragraph, Span
-from replication.report.documents.unwrapped_columns import fits_side_by_side
+from replication.report.documents.model import Block, Bullets, Paragraph, Span, Table
 from replication.report.labels import verdicts
-from replication.report.labels.run_setup import describe_setup
+from replication.report.labels.figure_rows import sides_of
+from replication.report.labels.leaders import describe_leaders
+from replication.report.labels.phase_names import common_phases
+from replication.report.labels.run_setup import setup_facts
 from replication.report.labels.variants import (
     scenario_title,
     split_controls,
@@ -25,12 +26,16 @@ from replication.report.notes.caveats import LOAD
 from replication.report.notes.clients import CAUSE
 from replication.report.notes.collect import note_paragraphs
 from replication.report.pages import summary
+from replication.report.sections.metric_rows import metric_rows, named_values
+from replication.report.sections.run_table import run_table
 from replication.report.sections.terminal_timeline import timeline_blocks
+from replication.report.sections.variant_table import variant_tables
 from replication.wording.notes import Note, Priority
 from replication.wording.phrases import join_names, pluralize
 
 PROSE_CHARACTERS_MAX = 400  # of the explanations
 _WARNINGS_MAX = 2  # of one kind, for one side
+_FAULT_PHASES_MAX = 6  # with more, the table has the totals of the run instead
 _MODELS_MAX = 2  # that get a warning of their own
 
 
@@ -41,9 +46,7 @@ def short_summary(runs: Sequence[RunFindings], notes: Sequence[Note], width: int
     return [
         *_headline_blocks(runs),
         *note_paragraphs(shown, Priority.WARNING),
-        *_impact_blocks(runs, width),
-        *timeline_blocks(runs, width),
-        *summary.phase_blocks(runs),
+        *_table_blocks(runs, width),
         *summary.differences(runs),
         *note_paragraphs(shown, Priority.EXPLANATION),
         *_verdict_blocks(runs, len(notes) - len(shown)),
@@ -55,13 +58,18 @@ def brief_summary(runs: Sequence[RunFindings], notes: Sequence[Note], width: int
 
     A scenario that names no metric gets the short summary.
     """
-    table = summary.named_table(runs, partial(fits_side_by_side, width=width))
-    if not table.rows:
+    columns, named = summary.compared_columns(runs), summary.named_metrics(runs[0])
+    rows = [row for found in named_values(columns, named) for row in metric_rows(found)]
+    if not (columns and rows):
         return short_summary(runs, notes, width)
+    tables = [run_table(columns, rows)]
+    if summary.has_many_columns(runs):
+        tables = variant_tables(columns, named, only_named=True)
     return [
         *_question(runs),
         *note_paragraphs([*_select_warnings(notes)], Priority.WARNING),
-        replace(table, title=describe_setup(*runs)),
+        setup_facts(runs, with_faults=True),
+        _first_that_fits(tables, width),
         *_verdict_blocks(runs),
     ]
 
@@ -73,12 +81,24 @@ def _question(runs: Sequence[RunFindings]) -> Iterator[Paragraph]:
         yield Paragraph(Span(sanitize_prose(text), "strong"))
 
 
-def _impact_blocks(runs: Sequence[RunFindings], width: int) -> Iterator[Block]:
-    """Yield the tables of the impact. The title of the first is the setup."""
-    first, *others = summary.impact_tables(runs, partial(fits_side_by_side, width=width))
-    setup = describe_setup(*runs)
-    yield replace(first, title=setup) if first.rows else Paragraph(setup)
-    yield from others
+def _table_blocks(runs: Sequence[RunFindings], width: int) -> Iterator[Block]:
+    """Yield the setup and the table. The timeline and the leaders need few variants."""
+    if summary.has_many_columns(runs):
+        tables = variant_tables(summary.compared_columns(runs), summary.named_metrics(runs[0]))
+        yield setup_facts(runs, with_faults=True)
+        yield _first_that_fits(tables, width)
+        return
+    phases = common_phases(sides_of(summary.compared_columns(runs)))
+    count = sum(phase.has_fault for phase in phases)
+    yield setup_facts(runs, with_faults=not 0 < count <= _FAULT_PHASES_MAX)
+    yield summary.main_table(runs, _FAULT_PHASES_MAX)
+    yield from timeline_blocks(runs, width)
+    yield from describe_leaders(runs)
+
+
+def _first_that_fits(tables: Sequence[Table], width: int) -> Table:
+    """Return the first of several forms of a table that needs the fewest blocks."""
+    return min(tables, key=lambda table: len(lay_out(table, width)))
 
 
 def _headline_blocks(runs: Sequence[RunFindings]) -> Iterator[Block]:
@@ -140,16 +160,15 @@ def _verdict_blocks(runs: Sequence[RunFindings], omitted_notes: int = 0) -> Iter
     judged, _ = split_controls(runs)
     conclusion = verdicts.conclusion(judged)
     hint = f"The report has {pluralize(omitted_notes, 'more note')}." if omitted_notes else ""
-    if text := f"{conclusion} {hint}".strip():
+    if text := " ".join([conclusion, *verdicts.describe_kept_guarantees(judged), hint]).strip():
         yield Paragraph(text)
     reasons = [line for line in verdicts.name_expectations(judged) if line[0] is not Verdict.VALID]
     failed = (run for run in judged if run.verdict is not Verdict.VALID)
     for side in (side for run in failed for side in run.sides.values()):
-        promised = (finding for finding in side.findings.values() if finding.promised)
         clause = verdicts.describe_side_verdict(side)
-        if violated := [f.title.lower() for f in promised if f.verdict is Verdict.VIOLATED]:
-            line = f"{SYMBOLS[Verdict.VIOLATED]} {clause}: {', '.join(violated)}"
-            reasons.append((Verdict.VIOLATED, line))
+        if side.verdict is Verdict.VIOLATED:
+            if clause not in conclusion:
+                reasons.append((Verdict.VIOLATED, f"{SYMBOLS[Verdict.VIOLATED]} {clause}"))
         elif _is_inconclusive(side) and clause not in conclusion:
             reasons.append((Verdict.UNKNOWN, f"{SYMBOLS[Verdict.UNKNOWN]} {clause}"))
     if reasons:

@@ -14,7 +14,6 @@ from replication.report.documents.formats import NOISE_FACTOR
 from replication.report.documents.model import Block, Bullets, Command, Paragraph
 from replication.report.documents.series import Series, pair_runs
 from replication.report.labels.commands import reproduce_commands, with_seeds
-from replication.report.labels.table_rows import Row
 from replication.report.labels.variants import columns_of
 from replication.wording.amounts import format_significant
 from replication.wording.phrases import pluralize, upper_first
@@ -89,13 +88,13 @@ def measure_difference(first: Series, second: Series, metric: Metric) -> Differe
     return Difference(metric, (first.name, second.name), pairs)
 
 
-def difference_blocks(runs: Sequence[RunFindings], rows: Sequence[Row]) -> Iterator[Block]:
-    """Yield the differences in the metrics of ``rows``, if two systems ran with several seeds."""
+def difference_blocks(runs: Sequence[RunFindings], metrics: Sequence[Metric]) -> Iterator[Block]:
+    """Yield the differences in ``metrics``, if two systems ran with several seeds."""
     compared = [column.series for column in columns_of(runs) if not column.is_control]
     seeds = sorted({run.seed for run in runs})
     if len(compared) != 2 or len(seeds) < 2:
         return
-    metrics = [row.metric for row in rows if row.metric and row.metric.unit is not Unit.LEVEL]
+    metrics = [metric for metric in metrics if metric.unit is not Unit.LEVEL]
     measured = (measure_difference(compared[0], compared[1], metric) for metric in metrics)
     differences = [difference for difference in measured if difference.pairs]
     if differences and len(seeds) < SAMPLES_MIN:

@@ -14,7 +14,7 @@ from replication.report.documents.model import Block, Cell, Chart, Table
 from replication.report.documents.series import Series
 from replication.report.documents.tables import metric_label, series_by_column, source_note
 from replication.report.labels.failover_steps import observed_steps, successor
-from replication.report.sections.impact_table import OUTAGE_LABELS, WRONG_DATA
+from replication.report.sections.metric_rows import OUTAGE_LABELS, WRONG_DATA
 from replication.wording.amounts import SECOND_NS, format_duration_ns
 
 # The step that ends each phase of a failover, and the name of the phase.

@@ -1,34 +1,31 @@
-"""The impact table of each group of faults in one run, and the overview of all groups.
+"""The table of each group of faults in one run, and the overview of all groups.
 
 Faults that overlap are one group, so that none is blamed for another's harm. So are repetitions.
 """
 
-from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Sequence
 
 from replication.analysis.findings import RunFindings, SideFindings
-from replication.analysis.headline.comparison import NOT_MEASURED
-from replication.analysis.headline.impact import KINDS, describe_affected, request_kinds
-from replication.analysis.metrics.impact import connected_groups, merge_impacts
-from replication.analysis.metrics.lookup import format_metric, metric_value
+from replication.analysis.headline.impact import KINDS, Kind, request_kinds
+from replication.analysis.metrics.impact import connected_groups
+from replication.analysis.metrics.lookup import metric_value
 from replication.analysis.records.service import StepName
 from replication.history import FaultRecord
 from replication.plan.quantity import LowerBound, bounded_max
+from replication.report.documents.figures import Absence, Amount, Fraction, Value
 from replication.report.documents.model import Cell, Span, Table
-from replication.report.documents.tables import UNKNOWN_OUTAGE
 from replication.report.labels.fault_labels import fault_label, repetitions
-from replication.report.labels.table_rows import Row, metrics_table
-from replication.report.labels.variants import series_of
-from replication.report.sections.impact_table import (
-    OUTAGE_LABELS,
-    WRONG_DATA,
-    as_part_of_lost_writes,
-    describe_absence,
-    explain_latency,
-    explain_outages,
-    request_rows,
+from replication.report.labels.figure_rows import FigureRow, is_measured
+from replication.report.labels.phase_names import (
+    around_faults,
+    common_phases,
+    name_faults,
+    phase_heading,
 )
-from replication.wording.amounts import DASH
+from replication.report.labels.variants import series_of
+from replication.report.sections.metric_rows import OUTAGE_LABELS
+from replication.report.sections.phase_rows import phase_rows
+from replication.report.sections.run_table import explain_latency, run_table
 
 _LABELS_MAX = 3  # of the faults of one group
 
@@ -81,21 +78,19 @@ def group_label(run: RunFindings, numbers: Sequence[int]) -> str:
 
 
 def group_table(run: RunFindings, numbers: Sequence[int]) -> Table:
-    """Return the rows of the impact table for a group of faults, and its recovery time."""
-    sides = [*run.sides.values()]
-    narrowed = [_narrow(side, numbers) for side in sides]
-    rows = [*request_rows(narrowed)] if any(side.impact for side in narrowed) else []
-    outages = []
-    for kind in request_kinds(sides):
-        operation = kind.removesuffix("s")
-        texts = [_describe_outage(side, numbers, operation) for side in sides]
-        rows.append(_row(OUTAGE_LABELS[f"{operation}-outage"], texts))
-        outages += [_outage(side, numbers, operation) for side in sides if injected(side, numbers)]
-    rows += _data_rows(sides, narrowed, numbers)
-    rows.append(_row("Recovery time", [_describe_recovery(side, numbers) for side in sides]))
-    table = metrics_table([series_of([run], family) for family in run.sides], rows)
-    notes = [*explain_latency(sides), *explain_outages(narrowed, outages)]
-    return replace(table, note=" ".join(notes))
+    """Return the lost writes and the recovery time of some faults, and the phases around them."""
+    sides = [side for side in run.sides.values() if not side.problems]
+    columns = [series_of([run], side.family) for side in sides]
+    rows = [FigureRow("Recovery time", [_recovery(side, numbers) for side in sides])]
+    if is_measured("lost-writes", sides):
+        rows.insert(0, FigureRow("Lost writes", [_lost_writes(side, numbers) for side in sides]))
+    if any(side.requests is None for side in sides):
+        outages = [_outage(side, numbers, "write") for side in sides]
+        rows.append(FigureRow(OUTAGE_LABELS["write-outage"], outages, is_outage=True))
+    phases = common_phases(sides)
+    for phase in around_faults(phases, numbers):
+        rows += phase_rows(columns, phase, phase_heading([run], phase, phases))
+    return run_table(columns, rows if sides else [], [*explain_latency(sides)])
 
 
 def overview(run: RunFindings, groups: Sequence[Sequence[int]]) -> Table:
@@ -104,55 +99,23 @@ def overview(run: RunFindings, groups: Sequence[Sequence[int]]) -> Table:
     kind = (request_kinds(sides) or KINDS)[0]
     rows = []
     for numbers in groups:
-        label = f"{', '.join(map(str, numbers))} {group_label(run, numbers)}"
+        label = f"{name_faults(numbers)}: {group_label(run, numbers)}"
         row: list[Cell] = [Span(label, href=f"#fault-{numbers[0]}")]
         for side in sides:
-            narrowed = _narrow(side, numbers)
-            row.append(describe_affected(narrowed, kind, "failed") if narrowed.impact else DASH)
-            row.append(_describe_outage(side, numbers, kind.removesuffix("s")))
-            row.append(_describe_lost_writes(side, numbers))
+            outage = _outage(side, numbers, kind.removesuffix("s"))
+            row += map(str, (_failed(side, numbers, kind), outage, _lost_writes(side, numbers)))
         rows.append(row)
-    headings = [f"failed {kind}", "longest outage", "lost writes"]
-    titles = [side.title for side in sides]
-    return Table(["Fault", *headings * len(sides)], rows, content="numbers", groups=titles)
+    headings = [f"{kind} failed during it", "longest outage", "lost writes"]
+    titles = [side.title for side in sides for _ in headings]
+    return Table(["", *headings * len(sides)], rows, content="numbers", groups=titles)
 
 
-def _row(label: str, texts: Sequence[str]) -> Row:
-    return Row(label, [[Span(text)] for text in texts])
-
-
-def _narrow(side: SideFindings, numbers: Sequence[int]) -> SideFindings:
-    """Return the findings with the impact of some faults in place of that of the whole run."""
-    # A fault that waits for a trigger can overlap another on one side only.
-    impacts = [impact for impact in side.fault_groups if {*impact.faults} & {*numbers}]
-    if not impacts:
-        return replace(side, impact=None, availability={})
-    return replace(side, impact=merge_impacts(impacts))
-
-
-def _data_rows(
-    sides: Sequence[SideFindings], narrowed: Sequence[SideFindings], numbers: Sequence[int]
-) -> Iterator[Row]:
-    """Yield the wrong data. What only the final state shows belongs to no single fault."""
-    is_only_group = all(len(injected(side, numbers)) == len(side.faults) for side in sides)
-    for name, label in WRONG_DATA.items():
-        values = [metric_value(side, name) for side in sides]
-        if all(value is None for value in values):
-            continue
-        if name == "lost-writes":
-            yield _row(label, [_describe_lost_writes(side, numbers) for side in sides])
-            continue
-        if name == "deletes-undone" and not is_only_group:
-            continue  # it is a part of the whole run's lost writes
-        field = name.replace("-", "_")
-        in_group = [metric_value(side, f"impact.{field}") for side in narrowed]
-        if all((a is None) == (b is None) for a, b in zip(values, in_group, strict=True)):
-            values = in_group
-        elif not is_only_group:
-            label += ", in the whole run"
-        absent = describe_absence(name, sides)
-        texts = [absent if value is None else format_metric(name, value) for value in values]
-        yield as_part_of_lost_writes(replace(_row(label, texts), name=name))
+def _failed(side: SideFindings, numbers: Sequence[int], kind: Kind) -> Value:
+    phases = [phase for phase in around_faults(side.phases, numbers) if phase.has_fault]
+    requests = [getattr(phase, kind) for phase in phases]
+    if count := sum(each.count for each in requests):
+        return Fraction(sum(each.errors for each in requests), count)
+    return Absence.NOT_APPLICABLE if side.phases else Absence.UNKNOWN
 
 
 def fault_value(side: SideFindings, number: int, field: str) -> float | None:
@@ -182,29 +145,24 @@ def _values(side: SideFindings, numbers: Sequence[int], field: str) -> list[floa
     return _known([fault_value(side, fault.number, field) for fault in injected(side, numbers)])
 
 
-def _outage(side: SideFindings, numbers: Sequence[int], operation: str) -> float | None:
+def _outage(side: SideFindings, numbers: Sequence[int], operation: str) -> Value:
+    if not injected(side, numbers):
+        return Absence.NOT_APPLICABLE
     values = _values(side, numbers, f"{operation}_outage_ns")
-    return bounded_max(values) if values else None
+    return Amount(f"{operation}-outage", bounded_max(values)) if values else Absence.UNKNOWN
 
 
-def _describe_outage(side: SideFindings, numbers: Sequence[int], operation: str) -> str:
+def _lost_writes(side: SideFindings, numbers: Sequence[int]) -> Value:
     if not injected(side, numbers):
-        return DASH
-    outage = _outage(side, numbers, operation)
-    return UNKNOWN_OUTAGE if outage is None else format_metric(f"{operation}-outage", outage)
-
-
-def _describe_lost_writes(side: SideFindings, numbers: Sequence[int]) -> str:
-    if not injected(side, numbers):
-        return DASH
+        return Absence.NOT_APPLICABLE
     counts = _values(side, numbers, "lost_writes")
     if not counts:
-        return NOT_MEASURED
+        return Absence.UNKNOWN
     is_bound = any(isinstance(count, LowerBound) for count in counts)
-    return format_metric("lost-writes", LowerBound(sum(counts)) if is_bound else sum(counts))
+    return Amount("lost-writes", LowerBound(sum(counts)) if is_bound else sum(counts))
 
 
-def _describe_recovery(side: SideFindings, numbers: Sequence[int]) -> str:
+def _recovery(side: SideFindings, numbers: Sequence[int]) -> Value:
     """Return the time from the start of a period until its last recovery; of several, the most."""
     times_ns: list[float | None] = []
     for period in _periods(side, numbers):
@@ -216,10 +174,10 @@ def _describe_recovery(side: SideFindings, numbers: Sequence[int]) -> str:
                 time_ns = LowerBound(time_ns + delay_ns) if is_bound else time_ns + delay_ns
             times_ns.append(time_ns)
     if not times_ns:
-        return DASH
+        return Absence.NOT_APPLICABLE
     known = _known(times_ns)
     if not known:
-        return NOT_MEASURED
+        return Absence.UNKNOWN
     longest_ns = bounded_max(known)
     is_needed = longest_ns or isinstance(longest_ns, LowerBound)
-    return format_metric("recovered", longest_ns) if is_needed else "not needed"
+    return Amount("recovered", longest_ns) if is_needed else Absence.NOT_NEEDED

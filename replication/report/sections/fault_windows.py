@@ -11,9 +11,9 @@ from replication.analysis.metrics.lookup import (
 )
 from replication.analysis.records.windows import ALL_CLIENTS, PERIODS, window_name
 from replication.report.documents import formats
+from replication.report.documents.figures import Absence
 from replication.report.documents.model import Table
 from replication.report.labels.fault_labels import fault_label
-from replication.report.labels.table_rows import SIMULATED_DISK
 from replication.wording.amounts import DASH
 
 FAULTS_MAX = 12  # findings.json and results.db have all of them
@@ -73,7 +73,7 @@ def _fault_table_rows(sides: Sequence[SideFindings], number: int) -> Iterator[li
                 f"windows.{path_segment(window_name(p, group, number))}.{path}" for p in PERIODS
             ]
             cells = [
-                SIMULATED_DISK
+                Absence.SIMULATED_DISK
                 if mixed_disks and side.simulated_disks and path.endswith("_ms")
                 else format_metric(period, metric_value(side, period))
                 for side in sides

@@ -16,19 +16,13 @@ from replication.analysis.findings import RunFindings
 from replication.analysis.metrics.lookup import have_mixed_disks
 from replication.analysis.records.requests import RequestInterval
 from replication.report.charts.request_data import request_data
+from replication.report.documents.aligned_table import GAP
 from replication.report.documents.cells import align_left
-from replication.report.documents.model import Block, Drawing, Line, Paragraph, Span
-from replication.report.documents.terminal import BARS, COLUMN_GAP
+from replication.report.documents.model import Block, Drawing, Line, Span
+from replication.report.documents.terminal import BARS
 from replication.report.labels.shown_seed import runs_of_shown_seed
-from replication.report.sections.timeline_captions import (
-    describe_faults,
-    failover_captions,
-    fault_captions,
-    format_seconds,
-)
 from replication.report.sections.timeline_lanes import Lane, lanes_of
-from replication.wording.amounts import MILLISECOND_NS, format_duration_ns
-from replication.wording.phrases import join_names
+from replication.wording.amounts import MILLISECOND_NS, SECOND_NS, format_duration_ns
 
 SOME_FAILED, ALL_FAILED = "x", "X"
 _WIDTH_MIN = 20  # of a line, without its name
@@ -39,7 +33,10 @@ _SHARED_AXIS_FRACTION_MIN = 0.5  # that a shorter run must fill
 
 
 def timeline_blocks(runs: Sequence[RunFindings], width: int) -> Iterator[Block]:
-    """Yield the timeline of each system in each variant; of several seeds, that of one."""
+    """Yield the timeline of each system in each variant; of several seeds, that of one.
+
+    A timeline in which no request failed or was slow would add nothing to the table.
+    """
     lanes = lanes_of(runs_of_shown_seed(runs))
     # Latencies on simulated disks cannot be compared with those on real disks.
     is_mixed = have_mixed_disks([lane.side for lane in lanes])
@@ -48,33 +45,28 @@ def timeline_blocks(runs: Sequence[RunFindings], width: int) -> Iterator[Block]:
         for lane in lanes
         if lane.side.latency_points and not (is_mixed and lane.side.simulated_disks)
     ]
-    if drawn:
-        seeds = {run.seed for run in runs}
-        seed = f"Seed {drawn[0].side.seed}. " if len(seeds) > 1 else ""
-        lines, captions = _draw(drawn, width, seed)
-        yield Drawing(lines, [*captions, *map(Span, failover_captions(lanes))])
-    else:
-        yield from (Paragraph(Span(text)) for text in failover_captions(lanes))
+    if any(map(_is_eventful, drawn)):
+        has_seeds = len({run.seed for run in runs}) > 1
+        yield _draw(drawn, width, f"This is seed {drawn[0].side.seed}. " if has_seeds else "")
 
 
-def _draw(lanes: Sequence[Lane], width: int, prefix: str) -> tuple[list[Line], list[Span]]:
-    """Return the lines of the timeline, and the captions that explain its symbols and faults."""
-    name_width = max(cell_len(lane.name) for lane in lanes) + COLUMN_GAP
+def _is_eventful(lane: Lane) -> bool:
+    slow_ms = lane.side.slow_request_ns / MILLISECOND_NS
+    intervals = request_data(lane.side).intervals
+    return any(interval.failed or interval.slowest_ms > slow_ms for interval in intervals)
+
+
+def _draw(lanes: Sequence[Lane], width: int, prefix: str) -> Drawing:
+    """Return the lines of the timeline, and the caption that explains its symbols."""
+    name_width = max(cell_len(lane.name) for lane in lanes) + GAP
     has_names_above = width - name_width < max(_WIDTH_MIN, width // 2)
     indent = 0 if has_names_above else name_width
     length = width - indent
     peak_ms = _peak_latency_ms(lanes)
-    groups = _group_by_axis(lanes)
     lines: list[Line] = []
-    faults: list[str] = []
     symbols: set[str] = set()
-    for group in groups:
-        axis, described = _draw_axis(group, length)
-        lines.append([Span(" " * indent + axis)])
-        if len(groups) > 1:
-            names = join_names([lane.series.full_name for lane in group])
-            described = [f"{names}: {text}" for text in described]
-        faults += described
+    for group in _group_by_axis(lanes):
+        lines.append([Span(" " * indent + _draw_axis(group[0], length))])
         for lane in group:
             bars = _draw_requests(lane, length, peak_ms)
             symbols.update(bars)
@@ -83,14 +75,14 @@ def _draw(lanes: Sequence[Lane], width: int, prefix: str) -> tuple[list[Line], l
             else:
                 lines.append([Span(align_left(lane.name, indent) + bars)])
     peak = format_duration_ns(round(peak_ms * MILLISECOND_NS))
-    legend = f"{prefix}Height: slowest answer ({BARS[-1]} {peak})."
-    if SOME_FAILED in symbols:
-        legend += f" {SOME_FAILED}: some requests failed."
-    if ALL_FAILED in symbols:
-        legend += f" {ALL_FAILED}: all failed."
+    legend = f"{prefix}A bar shows the slowest request of its time, up to {peak}."
+    meanings = {SOME_FAILED: "some requests failed", ALL_FAILED: "all requests failed"}
+    for symbol, meaning in meanings.items():
+        if symbol in symbols:
+            legend += f" At an {symbol}, {meaning}."
     if any(lane.side.thinned and lane.side.request_charts is None for lane in lanes):
         legend += " Only a sample of the requests was stored."
-    return lines, [Span(legend, "note"), *map(Span, faults)]
+    return Drawing(lines, [Span(legend, "note")])
 
 
 def _peak_latency_ms(lanes: Sequence[Lane]) -> float:
@@ -170,25 +162,16 @@ def _symbol(parts: Sequence[RequestInterval], peak_ms: float) -> str:
     return BARS[max(height, 1) - 1]
 
 
-def _draw_axis(group: Sequence[Lane], length: int) -> tuple[str, list[str]]:
-    """Return the line above the requests, and the descriptions of the faults that it numbers.
-
-    A single fault is described in the line itself, if it has room.
-    """
-    lane = group[0]
-    faults = lane.faults
-    columns = [lane.position(lane.injected_ns(fault), length) for fault in faults]
-    text = describe_faults(group, [faults[0].number])
-    if len(lane.side.faults) == 1 and columns[0] + cell_len(text) <= length:
-        axis, described = " " * columns[0] + text, []
-    else:
-        axis, described = _number_faults(lane, columns, length), fault_captions(group)
-    start, end = format_seconds(lane.start_ns), format_seconds(lane.axis_end_ns)
+def _draw_axis(lane: Lane, length: int) -> str:
+    """Return the line above the requests, with the start, the faults and the end."""
+    columns = [lane.position(lane.injected_ns(fault), length) for fault in lane.faults]
+    axis = _number_faults(lane, columns, length)
+    start, end = (f"{round(ns / SECOND_NS, 1):g} s" for ns in (lane.start_ns, lane.axis_end_ns))
     if len(start) < min(columns):
         axis = start + axis[len(start) :]
     if cell_len(axis) + len(end) < length:
         axis = align_left(axis, length - len(end)) + end
-    return axis, described
+    return axis
 
 
 def _number_faults(lane: Lane, columns: Sequence[int], length: int) -> str:
@@ -198,7 +181,11 @@ def _number_faults(lane: Lane, columns: Sequence[int], length: int) -> str:
         if lane.has_end(fault):
             end = lane.position(lane.healed_ns(fault), length)
             line[column:end] = "-" * (end - column)
-    for fault, column in zip(lane.faults, columns, strict=True):
-        number = str(fault.number)
+    for fault, column, next_column in zip(
+        lane.faults, columns, [*columns[1:], length], strict=True
+    ):
+        number = f"fault {fault.number}"
+        if column + len(number) >= next_column:
+            number = str(fault.number)
         line[column : column + len(number)] = number
     return "".join(line[:length]).rstrip()

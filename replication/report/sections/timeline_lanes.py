@@ -14,7 +14,6 @@ class Lane:
     """The run of one system in one variant. Its times are ns since the workload began."""
 
     series: Series
-    run: RunFindings
     axis_end_ns: int = 0  # the end of the longest run that shares its axis
 
     @property
@@ -58,10 +57,9 @@ class Lane:
 
 def lanes_of(runs: Sequence[RunFindings]) -> list[Lane]:
     """Return each system in each variant, if it had a fault. The runs have one seed."""
-    run_of = {id(side): run for run in runs for side in run.sides.values()}
     lanes = []
     for column in columns_of(runs):
-        lane = Lane(column.series, run_of[id(column.series.runs[0].side)])
+        lane = Lane(column.series)
         if lane.faults:
             lanes.append(lane)
     return lanes

@@ -61,6 +61,8 @@ _CHART_FIELDS = {
     "lease_setting",
     "side_labels",
     "shared_sides",
+    "outline",
+    "requests",
     "impact",
     "fault_groups",
     "partition_impacts",

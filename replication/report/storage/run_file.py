@@ -28,6 +28,7 @@ def make_header(
     plan: Plan, versions: Mapping[str, str], again: str | None, command: str
 ) -> RunHeader:
     """Return the header of a run that begins now; ``again`` is the command that reproduces it."""
+    outline = outline_setup(plan)
     return RunHeader(
         name=plan.name,
         title=plan.title,
@@ -42,7 +43,8 @@ def make_header(
         measures=plan.measures,
         stretch=plan.stretch,
         scenario_notes=plan.notes,
-        setup=outline_setup(plan),
+        setup=", ".join([*outline.cluster, *outline.clients]),
+        outline=outline,
         side_labels=plan.side_labels,
         shared_sides=plan.shared_sides,
         fault_labels=plan.fault_labels,

@@ -12,7 +12,7 @@ from replication.plan.configuration import configuration
 from replication.plan.faults import TargetRole
 from replication.plan.guarantees import effective_quorums
 from replication.plan.model import FaultKind, PlannedFault, Route
-from replication.plan.outline import label_fault, name_target
+from replication.plan.outline import ROUTING, label_fault, name_target
 from replication.plan.plan import Plan
 from replication.plan.redundancy import redundancy
 from replication.plan.regions import assign_regions
@@ -35,16 +35,6 @@ SETUP_NAMES = (
     "location", "name", "client-nodes",
 )  # fmt: skip
 _ROLES_OF_ONE_NODE = ("leader", "follower", "random node")
-_AVOIDS_FAULTY_NODES = "avoid a node that hangs or is slow, unlike plain drivers"
-_KEEPS_FAULTY_NODES = "keep using a node that hangs or is slow"
-_ROUTING = {
-    Route.FOLLOW: _AVOIDS_FAULTY_NODES,
-    Route.TOKEN_AWARE: _AVOIDS_FAULTY_NODES,
-    Route.READS_AT_HOME: "read from their own node, but avoid one that hangs",
-    Route.ROUND_ROBIN: "use the nodes in turn, but avoid one that hangs",
-    Route.PINNED: _KEEPS_FAULTY_NODES,
-    Route.PLAIN: _KEEPS_FAULTY_NODES,
-}
 
 
 def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
@@ -58,7 +48,7 @@ def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
     route = plan.clients[0].route
     facts = {
         "client": "default client" if route is Route.FOLLOW else f"{route} client",
-        "routing": _ROUTING[route],
+        "routing": ROUTING[route],
         "system": backend.title,
         "name": backend.name if backend.model else backend.title,
         "system-and-quorums": backend.title,

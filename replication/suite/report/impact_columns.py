@@ -7,7 +7,7 @@ from enum import IntEnum
 from replication.analysis.findings import SideFindings
 from replication.analysis.headline.impact import Harm, Kind
 from replication.analysis.metrics.lookup import metric_value
-from replication.report.sections.impact_table import WRONG_DATA
+from replication.report.sections.metric_rows import WRONG_DATA
 from replication.suite.report.impact_rows import ImpactRow, has_wrong_data
 from replication.wording.amounts import format_exact_duration
 from replication.wording.phrases import lower_first

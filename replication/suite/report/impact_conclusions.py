@@ -8,7 +8,7 @@ from replication.analysis.records.impacts import ConflictOutcome
 from replication.plan.metrics import WRITE
 from replication.report.documents.model import Line, Span
 from replication.report.documents.series import Figure, Run
-from replication.report.sections.impact_table import WRONG_DATA
+from replication.report.sections.metric_rows import WRONG_DATA
 from replication.suite.definition.schema import ChartTable
 from replication.suite.report.impact_rows import (
     ImpactRow,

@@ -1,6 +1,5 @@
 """The impact tables of a suite: the figures of a single run's, with a row for each variant."""
 
-import re
 from collections.abc import Iterator, Sequence, Set
 from dataclasses import replace
 from itertools import groupby
@@ -9,9 +8,7 @@ from markupsafe import Markup
 
 from replication.analysis.findings import SideFindings
 from replication.analysis.headline.impact import (
-    AT_LEAST_SIGN,
     KINDS,
-    NONE_SERVED,
     Kind,
     count_requests,
     describe_affected,
@@ -38,14 +35,12 @@ from replication.report.charts.grid import (
     whole_percent,
 )
 from replication.report.charts.requests import load_axis, request_marks
+from replication.report.documents.figures import AT_LEAST_SIGN
 from replication.report.documents.model import Cell, Chart, Span, Table
 from replication.report.documents.series import Run, Series
 from replication.report.documents.tables import UNKNOWN_OUTAGE, source_note, worst_run_note
-from replication.report.sections.impact_table import (
-    WRONG_DATA,
-    explain_latency,
-    explain_outages,
-)
+from replication.report.sections.metric_rows import WRONG_DATA
+from replication.report.sections.run_table import explain_latency
 from replication.suite.definition.schema import ChartTable
 from replication.suite.report.impact_columns import (
     COMPLETED_UPDATES,
@@ -68,14 +63,14 @@ from replication.wording.amounts import DASH
 from replication.wording.phrases import join_names
 
 PENDING = "..."
+NONE_SERVED = "none served"
 _PICTURE = Column("all requests over time", "", "requests")
 _PICTURE_HEIGHT = 30
 # The other kinds of wrong data concern the whole run.
 _OF_CLIENTS = ("lost-writes", "unexplained-losses", "lost-updates", "stale-reads")
 _UP_TO_SIGN = "≤"
 _LEGENDS = {
-    "impact": '"9 (50 %, 2 s)": 9 requests, 50 % of those due in 2 s. "≥": the run ended first. '
-    "Medians are those during the fault.",
+    "impact": "Medians are those during the fault.",
     "remedies": "An isolated node or region keeps its clients. A sibling set is a conflict that "
     "clients must merge.",
 }
@@ -207,14 +202,7 @@ def _draw(
         all_series = [row.series] * len(drawn)
         rows.append((Row(row.label, all_series, group=row.heading), [*own, *pictures]))
     chart = grid_chart(Grid(title, drawn, rows, ""))
-    table = None
-    ranks = sorted({column.rank for column in columns})
-    for rank in ranks:
-        kept = [position for position, column in enumerate(columns) if column.rank <= rank]
-        shown = [(row, [own[position] for position in kept]) for row, own in cells]
-        most, least = 3 if rank == ranks[0] else 2, 0 if rank == ranks[-1] else 2
-        for brevity in range(most, least - 1, -1):
-            table = _as_table([columns[position] for position in kept], shown, brevity, table)
+    table = _as_table(columns, cells)
     return replace(chart, data=table)
 
 
@@ -228,43 +216,13 @@ def _picture(row: ImpactRow) -> GridCell:
     return GridCell(Span(""), drawing=Markup(drawing))
 
 
-def _as_table(
-    columns: Sequence[ImpactColumn], cells: _Cells, brevity: int, narrower: Table | None
-) -> Table:
+def _as_table(columns: Sequence[ImpactColumn], cells: _Cells) -> Table:
     rows: list[list[Cell]] = []
     for heading, members in groupby(cells, key=lambda each: each[0].heading):
         rows.append([Span(heading, "strong"), *[""] * len(columns)])
         for row, own in members:
-            texts = (_text(cell, c, brevity) for cell, c in zip(own, columns, strict=True))
-            rows.append([Span(row.label, "indented"), *texts])
-    heads = ["", *(column.title for column in columns)]
-    return Table(heads, rows, content="numbers", has_row_groups=True, narrower=narrower)
-
-
-def _text(cell: GridCell, column: ImpactColumn, brevity: int) -> str:
-    """Return a cell's text, which is abbreviated from ``brevity`` 1 on.
-
-    From 2 on, slow requests have only their count, and a missing median has one word. At 3, an
-    anomaly lacks its number of runs, and the units of the failed requests lack their spaces.
-    """
-    text = cell.value.text
-    if cell.anomaly and brevity < 3:
-        text += f" ({cell.anomaly.affected} of {cell.anomaly.runs} runs)"
-    if brevity >= 2 and column.harm == "slow":
-        return text.partition(" (")[0]
-    if brevity >= 2 and text == NONE_SERVED:
-        return "refused"
-    if brevity >= 1:
-        for long, short in (
-            (" for ", ", "),
-            (f"{UP_TO} ", _UP_TO_SIGN),
-            (" of ", "/"),
-            (" runs", ""),
-        ):
-            text = text.replace(long, short)
-    if brevity >= 3 and column.harm:
-        text = re.sub(r"(?<=\d) (?=%|m?s)", "", text)
-    return text
+            rows.append([Span(row.label, indent=1), *(cell.value.text for cell in own)])
+    return Table(["", *(column.title for column in columns)], rows, content="numbers")
 
 
 def _describe_plan(chart: ChartTable, rows: Sequence[ImpactRow], results: Results) -> Iterator[str]:
@@ -304,10 +262,3 @@ def _notes(
             yield f"In a partition, the first row has the {titles} of all clients."
     if any(side.closed_loop for side in sides):
         yield "A client that waits sends nothing, so compare the requests served."
-    if chart.kind == "impact":
-        outages = []
-        for row in rows:
-            for kind in request_kinds([run.side for run in row.series.runs]):
-                figure = row.series.figure(f"{kind.removesuffix('s')}-outage")
-                outages.append(figure.shown.value if figure else None)
-        yield from (text.replace(UP_TO, _UP_TO_SIGN) for text in explain_outages(sides, outages))

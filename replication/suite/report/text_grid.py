@@ -23,11 +23,10 @@ from replication.report.charts.grid import (
     describe_repetitions,
     value_cells,
 )
+from replication.report.documents.aligned_table import INDENT, lay_out
 from replication.report.documents.cells import align_center, align_left, align_right, wrap_cells
 from replication.report.documents.formats import NO_BREAK_SPACE, join_units
-from replication.report.documents.grouped_columns import INDENT, cell_text
-from replication.report.documents.model import Line, Span, Style, Table, plain_text
-from replication.report.documents.row_groups import fitting_form, lay_out_row_groups
+from replication.report.documents.model import Line, Span, Style, plain_text
 from replication.report.documents.tables import UNKNOWN_OUTAGE, UNKNOWN_OUTAGE_REASON, source_note
 from replication.report.sections.capacity import CAPACITY
 from replication.suite.definition.schema import ChartTable
@@ -42,7 +41,6 @@ from replication.suite.report.charts import (
 )
 from replication.suite.report.impact_tables import PENDING, impact_charts
 from replication.suite.results import Results, control_id
-from replication.wording.amounts import DASH
 
 NO_VALUE = "n/a"
 _NO_VALUE_LEGEND = f"{NO_VALUE}: no result; the report says why."
@@ -142,7 +140,9 @@ def _impact_text(chart: ChartTable, results: Results, width: int, pending: Set[s
     layouts = []
     for each in charts:
         assert each.data is not None, "it is a table"
-        headings, rows = lay_out_row_groups(each.data, width)
+        blocks = lay_out(each.data, width)
+        headings = blocks[0].headings
+        rows = [line for block in blocks for line in block.lines][len(headings) :]
         layouts.append(([*headings, *rows], len(headings)))
         lines += [
             *([[]] if lines else []),
@@ -154,23 +154,10 @@ def _impact_text(chart: ChartTable, results: Results, width: int, pending: Set[s
     shown = results.suite.case_ids(chart.selectors)
     shown += (control_id(row.of[0]) for row in chart.row if row.control)
     if pending.isdisjoint(shown):
-        notes = [charts[-1].caption, *(_describe_omitted(each.data, width) for each in charts)]
+        notes = [charts[-1].caption]
         lines += _wrapped(" ".join(filter(None, notes)), width, "note")
         final_count = len(lines)
     return TextGrid(lines, final_count, caption_start, *layouts[0])
-
-
-def _describe_omitted(table: Table | None, width: int) -> str:
-    """Return sentences with the columns that don't fit; "" if all do."""
-    assert table is not None, "it is a table"
-    shown = fitting_form(table, width).columns
-    omitted: dict[str, list[str]] = {}
-    for position, title in enumerate(table.columns):
-        if title not in shown:
-            is_zero = all(cell_text(row[position]) in ("", "0", DASH) for row in table.rows)
-            lead = "0 in every run" if is_zero else "Only in the report"
-            omitted.setdefault(lead, []).append(cell_text(title))
-    return " ".join(f"{lead}: {'; '.join(titles)}." for lead, titles in omitted.items())
 
 
 def control_notes(chart: ChartTable, results: Results) -> Iterator[str]:

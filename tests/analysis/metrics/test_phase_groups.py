@@ -1,6 +1,6 @@
 """The groups of clients divide the requests of a phase."""
 
-from replication.analysis.metrics.availability.phases import run_phases
+from replication.analysis.metrics.phases import run_phases
 from replication.checker.view import View
 from replication.history.schedule import ScheduledFault
 from tests.support.histories import FAIL, MS, Script

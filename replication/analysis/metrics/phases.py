@@ -12,12 +12,15 @@ import numpy as np
 
 from replication.analysis.metrics.availability.latency import (
     fault_latency_percentiles,
+    nearest_rank,
     partition_sides,
     region_clients,
 )
+from replication.analysis.metrics.availability.phase_outages import record_outages
 from replication.analysis.metrics.availability.served_requests import classify_requests
-from replication.analysis.records.phases import PhaseGroup, PhaseRequests, RunPhase
-from replication.checker.view import Mask, View
+from replication.analysis.metrics.data.staleness import stale_reads
+from replication.analysis.records.phases import PhaseGroup, PhaseRequests, RunPhase, Successes
+from replication.checker.view import Mask, Times, View
 from replication.history import FaultRecord
 from replication.history.schedule import ScheduledFault
 
@@ -55,10 +58,18 @@ def run_phases(view: View) -> list[RunPhase]:
         spans_ns = [(interval.start_ns, interval.end_ns) for interval in intervals]
         selected = np.logical_or.reduce([_requests_in(view, each) for each in intervals])
         groups = _count_groups(view, intervals, has_faults=len(parts) > 1)
-        phases.append(
-            RunPhase([*numbers], is_after, spans_ns, *count_phase_requests(view, selected), groups)
-        )
+        requests = count_phase_requests(view, selected)
+        phase = RunPhase([*numbers], is_after, spans_ns, *requests, groups)
+        if not groups:
+            phase.regions = _count_groups(view, intervals, has_faults=False)
+        phases.append(phase)
+    record_outages(view, phases)
     return phases
+
+
+def all_requests(view: View) -> PhaseGroup:
+    """Return the figures of all phases together."""
+    return PhaseGroup("all clients", *count_phase_requests(view, view.columns.measured))
 
 
 def scheduled_faults(view: View) -> list[ScheduledFault]:
@@ -125,15 +136,37 @@ def count_phase_requests(view: View, selected: Mask) -> tuple[PhaseRequests, Pha
 
     def count(requests: Mask) -> PhaseRequests:
         failed = requests & ~classes.served
+        acknowledged = requests & classes.served & view.columns.ok
         return PhaseRequests(
             count=int(requests.sum()),
             failed=int(failed.sum()),
             latency=fault_latency_percentiles(view, requests),
             blocked=int((requests & classes.blocked).sum()),
             longest_failure_ms=int(classes.latency_ns[failed].max(initial=0)) / 1e6,
+            successes=_successes(classes.latency_ns[acknowledged], view.history.slow_request_ns),
+            conflicts=int((requests & classes.served & ~view.columns.ok).sum()),
         )
 
-    return count(selected & view.columns.write), count(selected & ~view.columns.write)
+    writes, reads = count(selected & view.columns.write), count(selected & ~view.columns.write)
+    reads.stale = int((selected & view.cached(_stale_mask)).sum())
+    return writes, reads
+
+
+def _successes(latencies_ns: Times, slow_request_ns: int) -> Successes:
+    if not len(latencies_ns):
+        return Successes()
+    return Successes(
+        slow=int((latencies_ns > slow_request_ns).sum()),
+        median_ms=nearest_rank(np.sort(latencies_ns), 0.5) / 1e6,
+        mean_ms=int(latencies_ns.sum()) / len(latencies_ns) / 1e6,
+        max_ms=int(latencies_ns.max()) / 1e6,
+    )
+
+
+def _stale_mask(view: View) -> Mask:
+    indexes = {read.index for read, _ in view.cached(stale_reads)}
+    is_stale = (operation.index in indexes for operation in view.columns.operations)
+    return np.fromiter(is_stale, dtype=np.bool_, count=len(view.columns.operations))
 
 
 def _count_groups(

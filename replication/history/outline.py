@@ -1,0 +1,13 @@
+"""The setup of a run in a few phrases, so that a summary can pick those that runs share."""
+
+from dataclasses import dataclass, field
+
+
+@dataclass(frozen=True, slots=True)
+class Outline:
+    """The phrases that describe the cluster, the clients and the systems of a run."""
+
+    cluster: list[str]  # "5 nodes in 3 regions", "no fsync"
+    clients: list[str] = field(default_factory=list)  # "50 operations/s", "timeout 1 s"
+    routing: str = ""  # how the clients treat a faulty node; it continues "the clients"
+    settings: dict[str, list[str]] = field(default_factory=dict)  # of each side's system

@@ -1,0 +1,75 @@
+"""Says which node was the leader when, and how long a failover took."""
+
+from collections.abc import Iterator, Sequence
+
+from replication.analysis.findings import RunFindings, SideFindings
+from replication.analysis.records.service import RolePeriod, StepName
+from replication.report.documents.formats import sanitize_prose
+from replication.report.documents.model import Paragraph
+from replication.report.labels.failover_steps import observed_steps, successor
+from replication.report.labels.shown_seed import runs_of_shown_seed
+from replication.report.labels.variants import columns_of
+from replication.wording.amounts import SECOND_NS, format_duration_ns
+from replication.wording.phrases import join_names, pluralize
+
+_PERIODS_MAX = 5  # that are listed
+# A deposed leader that resumes keeps its role for a moment, until it hears of its successor.
+_PERIOD_NS_MIN = 20_000_000
+
+
+def describe_leaders(runs: Sequence[RunFindings]) -> Iterator[Paragraph]:
+    """Yield a sentence for each system with a leader and a fault; of several seeds, for one."""
+    has_seeds = len({run.seed for run in runs}) > 1
+    led = []
+    for column in columns_of(runs_of_shown_seed(runs)):
+        side = column.sides[0]
+        if not side.has_several_leaders and len(_periods(side)) > (0 if side.faults else 1):
+            led.append((column.series.full_name, side))
+    for name, side in led:
+        subject = f"With seed {side.seed}, the" if has_seeds else "The"
+        sentences = [f"{subject} leader of {name} {_describe_periods(side, _periods(side))}."]
+        if len(led) == 1:
+            sentences += _describe_failover(side)
+        yield Paragraph(sanitize_prose(" ".join(sentences)), "conclusion")
+
+
+def _periods(side: SideFindings) -> list[RolePeriod]:
+    periods = []
+    for period in sorted(side.roles, key=lambda period: period.start_ns):
+        start_ns = max(period.start_ns, side.load_start_ns)
+        length_ns = min(period.end_ns, side.load_end_ns) - start_ns
+        if period.role == "leader" and length_ns > _PERIOD_NS_MIN:
+            periods.append(period)
+    return periods
+
+
+def _describe_periods(side: SideFindings, periods: Sequence[RolePeriod]) -> str:
+    def seconds(at_ns: int) -> str:
+        return f"{round((at_ns - side.load_start_ns) / SECOND_NS, 1):g} s"
+
+    if len(periods) > _PERIODS_MAX:
+        return f"was elected {pluralize(len(periods), 'time')}; the report has the timeline"
+    clauses = []
+    for period in periods:
+        times = []
+        if period.start_ns > side.load_start_ns:
+            times.append(f"from {seconds(period.start_ns)}")
+        if period.end_ns < side.load_end_ns:
+            times.append(f"until {seconds(period.end_ns)}")
+        clauses.append(f"{period.node} {' '.join(times) or 'throughout'}")
+    return f"was {join_names(clauses, None)}"
+
+
+def _describe_failover(side: SideFindings) -> Iterator[str]:
+    """Yield the steps of a run's only failover. The table has the outages of several."""
+    replaced = [failover for failover in side.failovers if successor(side, failover)]
+    if len(replaced) != 1:
+        return
+    steps = observed_steps(replaced[0])
+    fault = "the fault" if len(side.faults) == 1 else f"fault {replaced[0].fault}"
+    elected = format_duration_ns(steps[StepName.ELECTED].after_fault_ns)
+    text = f"{successor(side, replaced[0])} was elected {elected} after {fault}"
+    if StepName.DETECTED in steps:
+        detected = format_duration_ns(steps[StepName.DETECTED].after_fault_ns)
+        text += f", of which {detected} went into detecting it"
+    yield f"{text}."

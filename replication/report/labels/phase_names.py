@@ -1,0 +1,133 @@
+"""The phases that several runs have, and the heading of each."""
+
+from collections.abc import Collection, Sequence
+
+from replication.analysis.findings import RunFindings, SideFindings
+from replication.analysis.records.phases import RunPhase
+from replication.report.documents.formats import sanitize_prose
+from replication.report.labels.fault_labels import fault_label, repetitions
+from replication.wording.amounts import SECOND_NS
+from replication.wording.phrases import join_names, lower_first
+
+_NAMES_MAX = 3  # of the nodes or the faults in one heading
+_SAME_TIME_FRACTION_MAX = 0.05  # of the run's length; a restart takes longer with some systems
+
+
+def find_phase(phases: Sequence[RunPhase], like: RunPhase) -> RunPhase | None:
+    for phase in phases:
+        if (phase.faults, phase.is_after) == (like.faults, like.is_after):
+            return phase
+    return None
+
+
+def common_phases(sides: Sequence[SideFindings]) -> list[RunPhase]:
+    """Return each phase once. One without a fault is left out if no side had a request in it."""
+    phases: list[RunPhase] = []
+    for side in sides:
+        position = 0
+        for phase in side.phases:
+            if known := find_phase(phases, phase):
+                position = phases.index(known) + 1
+            elif phase.writes.count or phase.reads.count or phase.has_fault:
+                phases.insert(position, phase)
+                position += 1
+    return phases
+
+
+def around_faults(phases: Sequence[RunPhase], numbers: Collection[int]) -> list[RunPhase]:
+    """Return the phases in which any of these faults was active, and their neighbours."""
+    active = set()
+    for index, phase in enumerate(phases):
+        if phase.has_fault and not {*numbers}.isdisjoint(phase.faults):
+            active.add(index)
+    shown = []
+    for index, phase in enumerate(phases):
+        if index in active or (not phase.has_fault and active & {index - 1, index + 1}):
+            shown.append(phase)
+    return shown
+
+
+def phase_name(runs: Sequence[RunFindings], phase: RunPhase, phases: Sequence[RunPhase]) -> str:
+    """Return "Before the fault", "Faults 1 and 2 together" or "Afterwards"."""
+    numbers = {number for each in phases for first in each.faults for number in _all(runs, first)}
+    if not phase.faults:
+        if not numbers:
+            return "Without a fault"
+        return "Before the fault" if len(numbers) == 1 else "Before the faults"
+    if phase.is_after and phase is phases[-1] and len(phase.intervals_ns) == 1:
+        return "Afterwards"
+    own = sorted(number for first in phase.faults for number in _all(runs, first))
+    name = name_faults(own)
+    if phase.is_after:
+        return f"After {lower_first(name)}"
+    return f"{name} together" if len(phase.faults) > 1 else name
+
+
+def phase_heading(runs: Sequence[RunFindings], phase: RunPhase, phases: Sequence[RunPhase]) -> str:
+    """Return "Fault 1, 2.5 to 5.5 s: leader killed (n4)", without what differs between runs."""
+    heading = ", ".join(
+        filter(None, [phase_name(runs, phase, phases), _describe_time(runs, phase)])
+    )
+    labels = [describe_fault(runs, first) for first in phase.faults] if phase.has_fault else []
+    if not labels or len(labels) > _NAMES_MAX:
+        return heading
+    return f"{heading}: {'; '.join(labels) if all(labels) else 'it differs between the variants'}"
+
+
+def name_faults(numbers: Sequence[int]) -> str:
+    first, last = numbers[0], numbers[-1]
+    if first == last:
+        return f"Fault {first}"
+    if len(numbers) > 2 and len(numbers) == last - first + 1:
+        return f"Faults {first} to {last}"
+    return f"Faults {join_names([*map(str, numbers)], _NAMES_MAX + 1)}"
+
+
+def _all(runs: Sequence[RunFindings], first: int) -> list[int]:
+    return max((repetitions(run, first) for run in runs), key=len)
+
+
+def describe_fault(runs: Sequence[RunFindings], number: int) -> str:
+    """Return "leader killed (n4)"; "" if the runs have different faults with this number."""
+    labels: set[str] = set()
+    nodes: set[tuple[str, ...]] = set()
+    for run in [run for run in runs if not run.control] or runs:
+        sides = run.sides.values()
+        known = [fault.number for side in sides for fault in side.schedule]
+        known += [fault.number for side in sides for fault in side.faults]
+        if number not in known:
+            return ""
+        labels.add(fault_label(run, number))
+        nodes.update(_targets(side, repetitions(run, number)) for side in sides)
+    if len(labels) > 1:
+        return ""
+    label, targets = labels.pop(), nodes.pop()
+    is_named = {*targets} <= {word.strip(",()") for word in label.split()}
+    if not (nodes or is_named or len(targets) > _NAMES_MAX):
+        label += f" ({', '.join(targets)})"
+    return sanitize_prose(label)
+
+
+def _targets(side: SideFindings, numbers: Sequence[int]) -> tuple[str, ...]:
+    """Return the nodes that these faults hit; none if they hit the whole cluster."""
+    nodes = [node for fault in side.faults if fault.number in numbers for node in fault.nodes]
+    return () if {*nodes} >= {*side.nodes} else tuple(dict.fromkeys(nodes))
+
+
+def _describe_time(runs: Sequence[RunFindings], like: RunPhase) -> str:
+    """Return "2.5 to 5.5 s"; "" if the phase has several parts, or the runs differ in it."""
+    starts_ns, ends_ns, tolerance_ns = [], [], 0.0
+    for side in (side for run in runs for side in run.sides.values()):
+        if phase := find_phase(side.phases, like):
+            parts = [
+                (start, end) for start, end in phase.intervals_ns if phase.has_fault or end > start
+            ]
+            if len(parts) > 1:
+                return ""
+            starts_ns += [start - side.load_start_ns for start, _ in parts]
+            ends_ns += [end - side.load_start_ns for _, end in parts]
+            tolerance_ns = _SAME_TIME_FRACTION_MAX * (side.load_end_ns - side.load_start_ns)
+    if not starts_ns or any(max(ns) - min(ns) > tolerance_ns for ns in (starts_ns, ends_ns)):
+        return ""
+    start_s, end_s = (round(min(ns) / SECOND_NS, 1) for ns in (starts_ns, ends_ns))
+    return f"{start_s:g} to {end_s:g} s" if start_s < end_s else f"at {start_s:g} s"

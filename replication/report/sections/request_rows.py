@@ -1,0 +1,137 @@
+"""The rows on the reads or the writes of one group of clients in one phase."""
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+
+from replication.analysis.headline.impact import Kind
+from replication.analysis.metrics.lookup import have_mixed_disks
+from replication.plan.quantity import LowerBound, bounded_median
+from replication.report.documents.figures import Absence, Amount, Fraction, Value
+from replication.report.labels.figure_rows import (
+    MEDIAN_OF_SEEDS,
+    SUM_OF_SEEDS,
+    WORST_SEED,
+    Columns,
+    FigureRow,
+    amounts,
+    has_seeds,
+    sides_of,
+    with_statistic,
+)
+from replication.report.labels.request_counts import RequestCounts
+from replication.wording.amounts import format_exact_duration
+
+_LATENCY = "write-p50"  # it gives every latency its unit
+_OUTLIER_FACTOR = 2  # a seed whose latency is this much above the median gets a row
+_Outcome = Callable[[RequestCounts], float | None]
+
+
+@dataclass(frozen=True, slots=True)
+class RequestRows:
+    """Builds the rows from the counts of each seed of each column."""
+
+    kind: Kind
+    columns: Columns
+    counts: Sequence[Sequence[RequestCounts]]
+    indent: int
+    absence: Absence = Absence.NOT_APPLICABLE  # for a column that has no such requests
+
+    def count(self, outcome: _Outcome) -> float:
+        return sum(outcome(each) or 0 for own in self.counts for each in own)
+
+    @property
+    def is_eventful(self) -> bool:
+        """Whether any request did not succeed promptly, or was stale."""
+        if any(self.count(outcome) for _, outcome in self._outcomes()):
+            return True
+        return self._has_slow() or bool(self.count(lambda each: each.stale))
+
+    def _outcomes(self) -> list[tuple[str, _Outcome]]:
+        thresholds_ns = {side.slow_request_ns for side in sides_of(self.columns)}
+        slow = f"slow {self.kind}"
+        if len(thresholds_ns) == 1:
+            slow = f"{self.kind} slower than {format_exact_duration(thresholds_ns.pop())}"
+        return [
+            (f"{self.kind} failed", lambda each: each.failed),
+            (f"{self.kind} refused in a conflict", lambda each: each.conflicts),
+            (f"{self.kind} answered only after the fault", lambda each: each.late),
+            (slow, lambda each: each.slow),
+        ]
+
+    def outcome_rows(self, *, with_zero_failures: bool) -> Iterator[FigureRow]:
+        """Yield the count of each outcome that occurred."""
+        for position, (label, outcome) in enumerate(self._outcomes()):
+            if self.count(outcome) or (with_zero_failures and not position):
+                yield from self.count_rows(label, outcome)
+
+    def count_rows(self, label: str, outcome: _Outcome) -> Iterator[FigureRow]:
+        totals: list[Value] = []
+        worst: list[Value] = []
+        for own in self.counts:
+            known = [(n, each.count) for each in own if (n := outcome(each)) is not None]
+            if not known:
+                totals.append(Absence.UNKNOWN if own else self.absence)
+                worst.append(Absence.EMPTY)
+                continue
+            total = sum(count for count, _ in known)
+            if any(isinstance(count, LowerBound) for count, _ in known):
+                total = LowerBound(total)
+            totals.append(Fraction(total, sum(requests for _, requests in known)))
+            worst.append(Fraction(*max(known, key=lambda pair: pair[0])))
+        yield FigureRow(with_statistic(label, SUM_OF_SEEDS, self.columns), totals, self.indent)
+        if has_seeds(self.columns) and self.count(outcome):
+            yield FigureRow(WORST_SEED, worst, self.indent + 1)
+
+    def latencies_ms(self, field: str) -> list[list[float]]:
+        """Return a field of ``Successes`` for each seed that has it, in each column."""
+        is_mixed = have_mixed_disks(sides_of(self.columns))
+        values = []
+        for column, own in zip(self.columns, self.counts, strict=True):
+            found = [getattr(each.latency, field, None) for each in own]
+            is_hidden = is_mixed and column.runs[0].side.simulated_disks
+            values.append([] if is_hidden else [value for value in found if value is not None])
+        return values
+
+    def _absences(self) -> list[Absence]:
+        absences = []
+        for column, own in zip(self.columns, self.counts, strict=True):
+            if not own:
+                absences.append(self.absence)
+            elif not any(each.succeeded for each in own):
+                absences.append(Absence.NONE_SERVED)
+            elif column.runs[0].side.simulated_disks and all(each.latency for each in own):
+                absences.append(Absence.SIMULATED_DISK)
+            else:
+                absences.append(Absence.UNKNOWN)
+        return absences
+
+    def _has_slow(self) -> bool:
+        threshold_ms = min(side.slow_request_ns for side in sides_of(self.columns)) / 1e6
+        for own in self.counts:
+            for each in own:
+                longest_ms = each.latency.max_ms if each.latency else None
+                if each.slow or (each.slow is None and (longest_ms or 0) > threshold_ms):
+                    return True
+        return False
+
+    def latency_rows(self, statistic: str) -> Iterator[FigureRow]:
+        """Yield the "median" or the "mean" of the successful requests, and the slowest one."""
+        operation, absences = self.kind.removesuffix("s"), self._absences()
+        values = self.latencies_ms(f"{statistic}_ms")
+        label = with_statistic(f"{statistic} {operation}", MEDIAN_OF_SEEDS, self.columns)
+        yield FigureRow(label, amounts(_LATENCY, values, bounded_median, absences), self.indent)
+        if any(own and max(own) > _OUTLIER_FACTOR * bounded_median(own) for own in values):
+            yield FigureRow(WORST_SEED, amounts(_LATENCY, values, max, absences), self.indent + 1)
+        if self._has_slow():
+            label = with_statistic(f"slowest {operation}", WORST_SEED, self.columns)
+            cells = amounts(_LATENCY, self.latencies_ms("max_ms"), max, absences)
+            yield FigureRow(label, cells, self.indent)
+
+    def throughput_row(self, seconds: Sequence[float]) -> FigureRow:
+        """Return the successful requests per second. ``seconds`` is the time of all seeds."""
+        cells: list[Value] = []
+        for own, time_s in zip(self.counts, seconds, strict=True):
+            succeeded = sum(each.succeeded for each in own)
+            cells.append(Amount("throughput", succeeded / time_s) if time_s else self.absence)
+        label = f"{self.kind.removesuffix('s')} throughput"
+        return FigureRow(with_statistic(label, "mean of seeds", self.columns), cells, self.indent)

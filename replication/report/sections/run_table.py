@@ -1,0 +1,159 @@
+"""The table of a run. Systems and variants are its columns, and each cell has one figure.
+
+It begins with the scenario's measures and the totals of lost or stale data. A group of rows for
+each phase follows.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from replication.analysis.findings import RunFindings, SideFindings
+from replication.analysis.headline.impact import request_impact, request_kinds
+from replication.analysis.metrics.anomalies import catalogued
+from replication.analysis.metrics.lookup import metric_value
+from replication.checker.findings import Verdict
+from replication.checker.linearizability import keys as linearizability
+from replication.plan.metrics import unit_ns
+from replication.plan.quantity import BelowRange, LowerBound
+from replication.report.documents.figures import AT_LEAST_SIGN, AT_MOST_SIGN, Absence, Amount
+from replication.report.documents.model import Cell, Span, Style, Table
+from replication.report.labels.figure_rows import Columns, FigureRow, sides_of
+from replication.report.labels.phase_names import common_phases, phase_heading
+from replication.report.labels.variants import swept_setting
+from replication.report.sections import metric_rows
+from replication.report.sections.phase_rows import phase_rows, whole_run_rows
+from replication.wording.phrases import join_names, lower_first
+
+_LOWER_BOUNDS = (
+    f"A time with {AT_LEAST_SIGN} is a lower bound, because the run ended or requests timed out "
+    "first."
+)
+_UNPROVEN_OUTAGES = (
+    f"An outage with {AT_MOST_SIGN} means that every request failed for that long, but too few "
+    "were sent to prove an outage."
+)
+_UNKNOWN_OUTAGES = "An outage is unknown if too few requests were sent to prove it or rule it out."
+
+
+def run_rows(
+    runs: Sequence[RunFindings],
+    columns: Columns,
+    named: Sequence[str],
+    fault_phases_max: int | None = None,
+) -> list[FigureRow]:
+    """Return all rows. With more phases than the limit, one group has all requests instead."""
+    sides = sides_of(columns)
+    phases = common_phases(sides)
+    with_faults = [phase for phase in phases if phase.has_fault]
+    if fault_phases_max is not None and len(with_faults) > fault_phases_max:
+        phases = []
+    found = metric_rows.named_values(columns, named)
+    for name in _metrics_without_phases(sides, has_phases=bool(phases)):
+        if name not in named:
+            found.append(metric_rows.metric_values(columns, catalogued(name)))
+    found += metric_rows.wrong_data_values(columns, named)
+    found += metric_rows.stale_age_values(columns, named)
+    rows = [*metric_rows.reliability_rows(columns)] if len(sides) > 2 else []
+    for values in found:
+        rows += metric_rows.metric_rows(values)
+    for phase in phases:
+        rows += phase_rows(columns, phase, phase_heading(runs, phase, phases))
+    return rows if phases else rows + whole_run_rows(columns)
+
+
+def _metrics_without_phases(sides: Sequence[SideFindings], *, has_phases: bool) -> Iterator[str]:
+    """Yield the metrics of the whole run that take the place of missing figures of the phases."""
+    if any(side.closed_loop and side.slices is None for side in sides):
+        for name in ("update-throughput",) if has_phases else ("throughput", "update-throughput"):
+            if any(metric_value(side, name) is not None for side in sides):
+                yield name
+    has_outages = has_phases and all(side.requests is not None for side in sides)
+    if not has_outages and any(side.faults for side in sides):
+        yield from (f"{kind.removesuffix('s')}-outage" for kind in request_kinds(sides)[:1])
+
+
+def run_table(columns: Columns, rows: Sequence[FigureRow], notes: Sequence[str] = ()) -> Table:
+    """Return ``rows`` below the name of each column, with the notes that their figures need."""
+    lines: list[list[Cell]] = []
+    for row in rows:
+        style: Style = "" if row.values or row.indent else "strong"
+        cells = [*map(str, row.values)] or [""] * len(columns)
+        lines.append([Span(row.label, style, indent=row.indent), *cells])
+    setting, labels = swept_setting([column.label for column in columns])
+    heads, groups = [], []
+    for column, label in zip(columns, labels, strict=True):
+        heads.append(label or column.system)
+        groups.append(column.system if label else "")
+    note = " ".join([*notes, *explain_signs(rows)])
+    return Table(
+        [setting, *heads], lines, note=note, content="numbers", groups=groups, is_spaced=True
+    )
+
+
+def full_table(
+    runs: Sequence[RunFindings],
+    columns: Columns,
+    named: Sequence[str],
+    fault_phases_max: int | None = None,
+) -> Table:
+    """Return the whole table of ``runs``. ``named`` are the scenario's measures."""
+    rows = run_rows(runs, columns, named, fault_phases_max)
+    notes = [*describe_absent(columns, named), *explain_figures(sides_of(columns))]
+    table = run_table(columns, rows, notes)
+    count = sum(phase.has_fault for phase in common_phases(sides_of(columns)))
+    if fault_phases_max is not None and count > fault_phases_max:
+        hint = f"The report and --full have rows for each of the {count} phases with a fault."
+        return replace(table, note=f"{table.note} {hint}".strip())
+    return table
+
+
+def describe_absent(columns: Columns, named: Sequence[str]) -> Iterator[str]:
+    """Yield the sentence that names the kinds of lost or stale data that did not occur."""
+    if labels := metric_rows.absent_wrong_data(columns, named):
+        yield f"There were no {join_names([*map(lower_first, labels)], None, 'or')}."
+
+
+def explain_figures(sides: Sequence[SideFindings]) -> Iterator[str]:
+    """Yield the sentences without which a figure of these runs would be misunderstood."""
+    titles = []
+    for side in sides:
+        finding = side.findings.get(linearizability.CHECK.name)
+        is_linearizable = finding and finding.promised and finding.verdict is Verdict.VALID
+        if is_linearizable and side.faults and metric_value(side, "lost-updates"):
+            titles.append(side.title)
+    if systems := join_names([*dict.fromkeys(titles)], None):
+        yield (
+            f"The lost updates of {systems} are races between clients, which also happen without a "
+            "fault and on a single node."
+        )
+    yield from explain_latency(sides)
+    if any(metric_value(side, "impact.writes.rolled_back") for side in sides):
+        yield "A write that an isolated leader acknowledged and then lost does not end an outage."
+
+
+def explain_latency(sides: Sequence[SideFindings]) -> Iterator[str]:
+    """Yield a sentence if the latency of a side's writes includes a read."""
+    including: list[str] = []
+    others: list[str] = []
+    for side in sides:
+        writes = request_impact(side, "writes")
+        (including if writes and writes.includes_read else others).append(side.title)
+    if including and not others:
+        yield "A write's latency includes the read before it."
+    elif including and {*including}.isdisjoint(others):
+        systems = join_names([*dict.fromkeys(including)], None)
+        yield f"With {systems}, a write's latency includes the read before it."
+    elif including:
+        yield "Where clients read before they write, a write's latency includes that read."
+
+
+def explain_signs(rows: Sequence[FigureRow]) -> Iterator[str]:
+    """Yield the meaning of the bounds in ``rows``, and of an outage that is unknown."""
+    shown = [value for row in rows for value in row.values if isinstance(value, Amount)]
+    durations = [each.value for each in shown if unit_ns(each.metric)]
+    if any(isinstance(value, LowerBound) for value in durations):
+        yield _LOWER_BOUNDS
+    if any(isinstance(value, BelowRange) for value in durations):
+        yield _UNPROVEN_OUTAGES
+    if any(row.is_outage and Absence.UNKNOWN in row.values for row in rows):
+        yield _UNKNOWN_OUTAGES

@@ -1,0 +1,138 @@
+"""The table of a run with many variants, which has a row for each of them and no phases."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from replication.report.documents.figures import Absence, Amount, Fraction, Value
+from replication.report.documents.model import Cell, Span, Table
+from replication.report.labels.figure_rows import (
+    MEDIAN_OF_SEEDS,
+    WORST_SEED,
+    Columns,
+    FigureRow,
+    has_seeds,
+    read_alike,
+    sides_of,
+)
+from replication.report.labels.request_counts import RequestCounts
+from replication.report.labels.variants import swept_setting
+from replication.report.sections import metric_rows
+from replication.report.sections.phase_rows import whole_run_requests
+from replication.report.sections.run_table import (
+    describe_absent,
+    explain_figures,
+    explain_signs,
+    run_table,
+)
+from replication.wording.phrases import join_names, lower_first, upper_first
+
+
+@dataclass(frozen=True, slots=True)
+class _Measure:
+    """One figure of each variant: that of its median seed, and that of its worst."""
+
+    typical: FigureRow
+    worst: Sequence[Value]
+
+
+def variant_tables(
+    columns: Columns, named: Sequence[str], *, only_named: bool = False
+) -> list[Table]:
+    """Return the table with a row for each variant, and then the same with a column for each.
+
+    A terminal that is too narrow for the first may have room for the second.
+    """
+    measures = [*_metric_measures(metric_rows.named_values(columns, named))]
+    notes: list[str] = []
+    if not only_named:
+        reliability = [_Measure(row, row.values) for row in metric_rows.reliability_rows(columns)]
+        failures, spared = _failure_measures(columns, named)
+        wrong_data = _metric_measures(metric_rows.wrong_data_values(columns, named))
+        measures = [*reliability, *measures, *failures, *wrong_data]
+        if spared:
+            notes.append(f"No {join_names(spared, None, 'or')} failed.")
+        notes += [*describe_absent(columns, named), *explain_figures(sides_of(columns))]
+    rows = []
+    for measure in measures:
+        if has_seeds(columns):
+            rows.append(
+                replace(measure.typical, label=f"{measure.typical.label} ({MEDIAN_OF_SEEDS})")
+            )
+            rows.append(replace(measure.typical, label=WORST_SEED, values=measure.worst, indent=1))
+        else:
+            rows.append(measure.typical)
+    table = _by_variant(columns, measures)
+    return [
+        replace(table, note=" ".join([*notes, *explain_signs(rows)])),
+        run_table(columns, rows, notes),
+    ]
+
+
+def _metric_measures(found: Sequence[metric_rows.MetricValues]) -> Iterator[_Measure]:
+    for values in found:
+        row = FigureRow(
+            values.label,
+            values.medians,
+            metric=values.metric.name,
+            is_outage=values.metric.is_outage,
+        )
+        yield _Measure(row, values.worst)
+        if refused := metric_rows.refusals(values):
+            yield _Measure(FigureRow("Refused, and not in that latency", refused), refused)
+
+
+def _failure_measures(columns: Columns, named: Sequence[str]) -> tuple[list[_Measure], list[str]]:
+    """Return the failed reads and writes, and the kinds of request of which none failed."""
+    measures, spared = [], []
+    for requests in whole_run_requests(columns):
+        if f"unserved-{requests.kind}" in named:
+            continue
+        if not requests.count(lambda each: each.failed):
+            spared.append(requests.kind.removesuffix("s"))
+            continue
+        # A denominator that all runs share is stated once, which makes the column narrower.
+        totals = {each.count for own in requests.counts for each in own}
+        label = f"{upper_first(requests.kind)} failed"
+        if len(totals) == 1:
+            label += f", of {min(totals):,}"
+        typical, worst = [], []
+        for own in requests.counts:
+            ordered = sorted(own, key=lambda each: each.failed)
+            typical.append(_failed(ordered, len(own) // 2, with_total=len(totals) > 1))
+            worst.append(_failed(ordered, -1, with_total=len(totals) > 1))
+        measures.append(_Measure(FigureRow(label, typical), worst))
+    return measures, spared
+
+
+def _failed(counts: Sequence[RequestCounts], position: int, *, with_total: bool) -> Value:
+    if not counts:
+        return Absence.NOT_APPLICABLE
+    failed, total = counts[position].failed, counts[position].count
+    return Fraction(failed, total) if with_total else Amount("unserved-writes", failed)
+
+
+def _by_variant(columns: Columns, measures: Sequence[_Measure]) -> Table:
+    """Return the rows below the name of their system. Several seeds take two rows."""
+    setting, labels = swept_setting([column.label for column in columns])
+    no_values = [""] * len(measures)
+    lines: list[list[Cell]] = []
+    for position, (column, label) in enumerate(zip(columns, labels, strict=True)):
+        previous = columns[position - 1] if position else None
+        if label and not (previous and previous.label and previous.system == column.system):
+            lines.append([column.system, *no_values])
+        name = Span(label, indent=1) if label else Span(column.system)
+        typical = [measure.typical.values[position] for measure in measures]
+        worst = [measure.worst[position] for measure in measures]
+        if not has_seeds(columns):
+            lines.append([name, *map(str, typical)])
+        elif read_alike(typical, worst):
+            lines.append(
+                [replace(name, text=f"{name.text} (median and worst seed)"), *map(str, typical)]
+            )
+        else:
+            lines.append(
+                [replace(name, text=f"{name.text} ({MEDIAN_OF_SEEDS})"), *map(str, typical)]
+            )
+            lines.append([Span(WORST_SEED, indent=name.indent + 1), *map(str, worst)])
+    heads = [lower_first(measure.typical.label) for measure in measures]
+    return Table([setting, *heads], lines if measures else [], content="numbers")

@@ -62,7 +62,6 @@ _CHART_FIELDS = {
     "side_labels",
     "shared_sides",
     "outline",
-    "requests",
     "impact",
     "fault_groups",
     "partition_impacts",
@@ -71,6 +70,7 @@ _CHART_FIELDS = {
 }
 # As columns, these would make released joins ambiguous. The table "measures" has what they say.
 _OMITTED_FIELDS = {
+    (SideFindings, "requests"),
     (SideFindings, "unmeasured"),
     (SnapshotInstall, "lower_bounds"),
     (SplitBrain, "lower_bounds"),

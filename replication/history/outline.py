@@ -10,4 +10,4 @@ class Outline:
     cluster: list[str]  # "5 nodes in 3 regions", "no fsync"
     clients: list[str] = field(default_factory=list)  # "50 operations/s", "timeout 1 s"
     routing: str = ""  # how the clients treat a faulty node; it continues "the clients"
-    settings: dict[str, list[str]] = field(default_factory=dict)  # of each side's system
+    systems: dict[str, list[str]] = field(default_factory=dict)  # the settings of each side

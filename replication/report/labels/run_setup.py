@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Iterator, Sequence
-from itertools import groupby
 
 from replication.analysis.findings import RunFindings
 from replication.history import FaultRecord
@@ -35,9 +34,12 @@ def setup_facts(all_runs: Sequence[RunFindings], *, with_faults: bool = False) -
     entries = [(Span("Cluster"), ", ".join([*cluster, _describe_source(runs)]))]
     if text := "; ".join(filter(None, [", ".join(clients), *(f"they {r}" for r in routing)])):
         entries.append((Span("Clients"), text))
-    columns = [column for column in columns_of(runs) if not column.is_control]
-    for system, members in groupby(columns, key=lambda column: column.series.system):
-        entries += _system_entries(system, [*members], {*cluster, *clients, *routing, *faults})
+    systems: dict[str, list[Column]] = {}
+    for column in columns_of(runs):
+        if not column.is_control:
+            systems.setdefault(column.series.system, []).append(column)
+    for system, members in systems.items():
+        entries += _system_entries(system, members, {*cluster, *clients, *routing, *faults})
     if faults and (with_faults or runs[0].control):
         entries.append((Span("Faults"), "; ".join(faults)))
     return Facts([(label, sanitize_prose(text)) for label, text in entries])
@@ -48,8 +50,8 @@ def _outline(run: RunFindings) -> Outline:
     if run.outline is not None:
         return run.outline
     nodes = pluralize(len(next(iter(run.sides.values())).nodes), "node")
-    settings = {family: [side.configuration] for family, side in run.sides.items()}
-    return Outline([run.setup or nodes], settings=settings)
+    systems = {family: [side.configuration] for family, side in run.sides.items()}
+    return Outline([run.setup or nodes], systems=systems)
 
 
 def _common(lists: Sequence[Sequence[str]]) -> list[str]:
@@ -64,7 +66,7 @@ def _system_entries(
     for column in columns:
         run = column.runs[0]
         outline = _outline(run)
-        phrases = [*outline.settings.get(column.series.family, ())]
+        phrases = [*outline.systems.get(column.series.family, ())]
         others = [*outline.cluster, *outline.clients, *_describe_faults(run)]
         phrases += [phrase for phrase in others if phrase not in stated]
         if outline.routing and outline.routing not in stated:
@@ -103,11 +105,29 @@ def _describe_faults(run: RunFindings) -> list[str]:
     if run.control:
         return ["none, because this is a control run"]
     side = next(iter(run.sides.values()))
+    if not side.schedule:
+        return _describe_injected_faults(run)
     firsts = [fault for fault in side.schedule if fault.number == fault.first]
     load_ns = side.load_end_ns - side.load_start_ns
     clauses = [_describe_fault(run, fault, load_ns) for fault in firsts[:_FAULTS_MAX]]
     if hidden := sum(len(repetitions(run, fault.number)) for fault in firsts[_FAULTS_MAX:]):
         clauses.append(f"{hidden:,} more")
+    return clauses
+
+
+def _describe_injected_faults(run: RunFindings) -> list[str]:
+    """Earlier releases stored no schedule, and each side has its own label for a fault."""
+    systems: dict[tuple[int, str], list[str]] = {}
+    for side in run.sides.values():
+        for fault in side.faults:
+            if fault.injected_ns is not None:
+                systems.setdefault((fault.number, fault.label), []).append(side.title)
+    clauses = []
+    for (_, label), titles in sorted(systems.items()):
+        is_shared = len(titles) == len(run.sides)
+        clauses.append(label if is_shared else f"{label} with {join_names(titles, None)}")
+    if len(clauses) > _FAULTS_MAX:
+        clauses[_FAULTS_MAX:] = [f"{len(clauses) - _FAULTS_MAX:,} more"]
     return clauses
 
 

@@ -91,8 +91,12 @@ def _name_checks(names: Sequence[str]) -> str:
 
 
 def describe_kept_guarantees(runs: Sequence[RunFindings]) -> Iterator[str]:
-    """Yield what was checked on the systems that passed, unless ``conclusion`` says it."""
-    if len(runs) == 1 and not runs[0].expectations:
+    """Yield what was checked on the systems that passed, unless another sentence says it.
+
+    For a single run, ``conclusion`` does if there is no expectation, and the headline does if there
+    is no answer.
+    """
+    if len(runs) == 1 and not (runs[0].expectations and runs[0].answer):
         return
     by_system: dict[str, list[SideFindings]] = {}
     for side in (side for run in runs for side in run.sides.values()):

@@ -3,6 +3,8 @@
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from replication.analysis.findings import SideFindings
+from replication.analysis.headline.impact import request_kinds
 from replication.report.documents.figures import Absence, Amount, Fraction, Value
 from replication.report.documents.model import Cell, Span, Table
 from replication.report.labels.figure_rows import (
@@ -42,6 +44,9 @@ def variant_tables(
 
     A terminal that is too narrow for the first may have room for the second.
     """
+    systems = [column.system for column in columns]
+    columns = sorted(columns, key=lambda column: systems.index(column.system))
+    named = named or _default_metrics(sides_of(columns))
     measures = [*_metric_measures(metric_rows.named_values(columns, named))]
     notes: list[str] = []
     if not only_named:
@@ -66,6 +71,15 @@ def variant_tables(
         replace(table, note=" ".join([*notes, *explain_signs(rows)])),
         run_table(columns, rows, notes),
     ]
+
+
+def _default_metrics(sides: Sequence[SideFindings]) -> list[str]:
+    """Return the metrics for a scenario that names none. They differ even if nothing failed."""
+    names = ["throughput"] if any(side.closed_loop for side in sides) else []
+    operations = [kind.removesuffix("s") for kind in request_kinds(sides)]
+    if any(side.faults for side in sides):
+        return names + [f"{operation}-outage" for operation in operations[:1]]
+    return names + [f"{operation}-p50" for operation in operations]
 
 
 def _metric_measures(found: Sequence[metric_rows.MetricValues]) -> Iterator[_Measure]:

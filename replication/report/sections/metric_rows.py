@@ -133,8 +133,11 @@ def absent_wrong_data(columns: Columns, named: Sequence[str]) -> list[str]:
 
 
 def stale_age_values(columns: Columns, named: Sequence[str]) -> list[MetricValues]:
-    is_stale = has_occurred(catalogued("stale-reads"), sides_of(columns))
-    return [metric_values(columns, _STALE_AGE)] if is_stale and _STALE_AGE.name not in named else []
+    sides = sides_of(columns)
+    if _STALE_AGE.name in named or not is_measured(_STALE_AGE.name, sides):
+        return []
+    is_stale = has_occurred(catalogued("stale-reads"), sides)
+    return [metric_values(columns, _STALE_AGE)] if is_stale else []
 
 
 def summary_metrics(columns: Columns, named: Sequence[str]) -> list[str]:

@@ -126,6 +126,8 @@ def explain_figures(sides: Sequence[SideFindings]) -> Iterator[str]:
             f"The lost updates of {systems} are races between clients, which also happen without a "
             "fault and on a single node."
         )
+    if any(metric_value(side, "deletes-undone") for side in sides):
+        yield "An undone delete that was acknowledged also counts as a lost write."
     yield from explain_latency(sides)
     if any(metric_value(side, "impact.writes.rolled_back") for side in sides):
         yield "A write that an isolated leader acknowledged and then lost does not end an outage."

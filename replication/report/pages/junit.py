@@ -12,6 +12,7 @@ from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
 from replication.analysis.findings import Finding, RunFindings, SideFindings, Verdict
 from replication.report.documents import formats
+from replication.report.labels.figure_rows import FigureRow
 from replication.report.labels.variants import series_of
 from replication.report.pages.summary import named_metrics
 from replication.report.sections import checks
@@ -21,6 +22,9 @@ Case = tuple[str, float, str, str, Sequence[str]]  # name, seconds, tag, message
 
 
 def junit_xml(run: RunFindings) -> str:
+    served = [side for side, findings in run.sides.items() if not findings.problems]
+    columns = [series_of([run], side) for side in served]
+    rows = run_rows([run], columns, named_metrics(run)) if served else []
     root = Element("testsuites", name=run.name)
     for side, findings in run.sides.items():
         name = f"{run.name}.{side}"
@@ -46,14 +50,23 @@ def junit_xml(run: RunFindings) -> str:
             if text:
                 SubElement(case, "system-out").text = text
         lines = [f"guarantees: {findings.promise}"]
-        if not findings.problems:
-            for row in run_rows([run], [series_of([run], side)], named_metrics(run)):
-                lines.append(": ".join(["  " * row.indent + row.label, *map(str, row.values)]))
+        if side in served:
+            lines += _column_lines(rows, served.index(side))
         SubElement(suite, "system-out").text = "\n".join(lines)
         _set_totals(suite)
     _set_totals(root)
     indent(root)
     return '<?xml version="1.0" encoding="utf-8"?>\n' + tostring(root, encoding="unicode") + "\n"
+
+
+def _column_lines(rows: Sequence[FigureRow], position: int) -> Iterable[str]:
+    """Yield the headings of the run's table, and the figures of one of its columns."""
+    for row in rows:
+        label = "  " * row.indent + row.label
+        if not row.values:
+            yield label
+        elif figure := str(row.values[position]):
+            yield f"{label}: {figure}"
 
 
 def _test_cases(run: RunFindings, findings: SideFindings) -> Iterable[Case]:

@@ -26,13 +26,8 @@ from replication.plan.units import (
 from replication.wording.amounts import DASH
 
 _CHARACTERS_MAX = 100
-_NO_VALUE = (
-    "-",
-    "n/a",
-    "unknown",
-    "notmeasured",
-    "doesnotapply",
-)  # as tables print a missing value
+# The ways in which tables print a missing value.
+_NO_VALUE = ("-", "n/a", "unknown", "notmeasured", "doesnotapply")
 _BOUNDS = {
     **dict.fromkeys(("atleast", "≥", ">="), AT_LEAST),
     **dict.fromkeys(("upto", "atmost", "below", "≤", "<=", "<"), UP_TO),

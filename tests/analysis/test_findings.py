@@ -106,7 +106,7 @@ def test_an_inconclusive_check_is_shown_with_its_reason() -> None:
     sides["leader"].faults[0].effective = False
     result = run(sides)
     reason = "could not be checked: fault 1 (kill n2) left no evidence that it took effect"
-    assert f"Raft {reason}; Dynamo met its guarantees." in describe_verdict(result)
+    assert f"Raft {reason}; Dynamo met its guarantees (" in describe_verdict(result)
     assert reason in reports.junit(result)
     assert reason in reports.markdown(result)
 

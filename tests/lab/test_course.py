@@ -252,8 +252,8 @@ def test_answers_copied_from_the_output_are_accepted(
     run, *_ = re.findall(r"replication (simulate .*)", sheet)
     output = " ".join(command(*run.split()).split())
     for name, pattern in {
-        "raft-outage": r"Longest total write outage (\S+ ms)",
-        "dynamo-outage": r"Longest total write outage \S+ ms (no outage)",
+        "raft-outage": r"Longest write outage (\S+ ms)",
+        "dynamo-outage": r"Longest write outage \S+ ms (none)",
         "dynamo-p99": r"Write latency during the fault, p99\D+\S+ m?s\D+(\S+ m?s)",
         "raft-acknowledged": r"Acknowledged writes, including the warm-up (\d+)",
         "dynamo-acknowledged": r"Acknowledged writes, including the warm-up \d+ (\d+)",

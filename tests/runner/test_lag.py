@@ -18,10 +18,9 @@ from replication.node.progress_file import decode_reports, encode_report
 from replication.plan.model import Expectation
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
-from replication.report.documents.series import Series
-from replication.report.sections.impact_table import impact_rows
 from replication.runner.lag import progress_key_stride, replication_lag_samples
 from replication.simulation.execute import simulate
+from tests.support import reports
 from tests.support.harness import short_runs
 
 # Name -> backend and settings.
@@ -131,8 +130,8 @@ def test_lost_writes_are_censored_and_shown_as_a_lower_bound() -> None:
     ]
     assert len(history.replication_lag.censored_ns) == sum(map(len, dropped)) > 0
     side = analyse(history)
-    [row, *_] = impact_rows([Series.of([side])], ["replication-lag-max"])
-    assert row.cells[0][0].text.startswith("at least ")
+    [row] = reports.named_rows([side], "replication-lag-max")
+    assert str(row.values[0]).startswith("≥")
     limit = Expectation("expect[1]", Family.LEADER, measure="replication-lag-max", below=60_000)
     results = judge([limit, replace(limit, below=100)], {"leader": side})
     assert [result.verdict for result in results] == [Verdict.UNKNOWN, Verdict.VIOLATED]
@@ -147,10 +146,7 @@ def test_measuring_changes_nothing_and_unmeasured_lag_is_not_zero(backend: str) 
     assert (measured.operations, measured.events) == (unmeasured.operations, unmeasured.events)
     side = analyse(unmeasured)
     assert metric_value(side, "replication-lag-max") is None
-    assert (
-        impact_rows([Series.of([side])], ["replication-lag-max"])[0].cells[0][0].text
-        == "not observable"
-    )
+    assert reports.named_rows([side], "replication-lag-max")[0].values == ["not observable"]
 
 
 def test_censored_writes_count_in_the_percentiles() -> None:

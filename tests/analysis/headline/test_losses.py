@@ -9,7 +9,7 @@ from replication import api
 from replication.analysis.findings import Finding, SideFindings, Verdict
 from replication.analysis.headline.compose import build_answer, build_headline
 from replication.report.documents.series import Series
-from replication.report.sections.impact_table import impact_rows
+from replication.report.sections.metric_rows import wrong_data_values
 from tests.support.findings_sample import leader_crash
 from tests.support.oracles import recount
 from tests.support.own_scenarios import summary_text
@@ -97,8 +97,8 @@ def test_a_violated_invariant_reaches_the_summary_even_if_not_guaranteed(
     check: str, violations: int, counts: dict[str, int], metric: str, value: int
 ) -> None:
     side = raft(check, violations, **counts)
-    [row] = (row for row in impact_rows([Series.of([side])], []) if row.name == metric)
-    assert row.cells[0][0].text == str(value)
+    shown = {found.metric.name: found.worst for found in wrong_data_values([Series.of([side])], [])}
+    assert [*map(str, shown[metric])] == [str(value)]
 
 
 @pytest.mark.long

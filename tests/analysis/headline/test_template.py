@@ -45,7 +45,7 @@ def test_bracketed_text_is_repeated_for_each_side() -> None:
     headline = build_headline(OUTAGE, result)
     assert headline == (
         f"Writes were unavailable for 358 ms with {titles[0]}, for 6.40 ms with {titles[1]}."
-        f" Failed writes: {titles[0]} 7, {titles[1]} 6."
+        f" Failed writes: {titles[0]} 7 of 1,836, {titles[1]} 6 of 1,835."
     )
 
 

@@ -62,7 +62,7 @@ def test_the_control_run_is_shown_next_to_the_result(simulate, tmp_path):
     result = simulate("leader-crash", "--control", "--format", "md")
     assert result.exit_code == 0, result.output
     assert 'The fault had no effect on "longest write outage" with Dynamo.' in result.stdout
-    assert re.search(r"write outage.* \| +\d+ ms( \| +no outage){3} \|", result.stdout)
+    assert re.search(r"write outage.* \| +\d+ ms( \| +none){3} \|", result.stdout)
     stored = CliRunner().invoke(main, ["report", "--out", str(tmp_path), "--format", "md"])
     assert stored.stdout == result.stdout
 
@@ -90,8 +90,9 @@ def test_control_without_a_fault_is_reported(simulate):
 @pytest.mark.long
 def test_the_table_of_seeds_has_the_median_and_the_range(simulate):
     text = simulate("leader-crash", "--seeds", "1-4", "--side", "leader", "--format", "md").stdout
-    [outage] = re.findall(r"write outage.* \| +(\d+) ms \((\d+) to (\d+) ms\)", text)
-    median, low, high = map(int, outage)
+    labels = r"Longest write outage \S*median of seeds\S*", "lowest seed", "highest seed"
+    rows = r" \|\n.*".join(rf"{label} +\| +(\d+) ms" for label in labels)
+    median, low, high = map(int, re.search(rows, text).groups())
     assert low < median < high
 
 

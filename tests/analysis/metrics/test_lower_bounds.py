@@ -69,10 +69,10 @@ def test_the_suggested_duration_decides_the_expectation(short, long):
 def test_every_format_marks_the_bound(short):
     folder = Path(short.folder)
     assert "at least 1.00 s (not recovered)" in short.answer
-    assert "outage at least 1.00 s" in summary_text(short)
+    assert "outage ≥1.00 s" in summary_text(short)
     for name in "report.html", "report.md", "failover.html", "failover.md", "junit.xml":
         text = " ".join((folder / name).read_text(encoding="utf-8").split())
-        assert "at least 1.00 s" in text, name
+        assert "≥1.00 s" in text, name
     [row] = csv.DictReader(StringIO(as_csv([short])))
     assert {*row["lower-bounds"].split()} >= {*CUT_OFF}
     with closing(sqlite3.connect(folder.parent / "results.db")) as database:

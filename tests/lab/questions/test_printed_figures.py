@@ -12,7 +12,8 @@ from replication.lab.definition.catalogue import ANSWERS, Lab, Task, apply_twist
 from replication.lab.definition.courses import built_in_course
 from replication.lab.questions.asked_metrics import row_metric
 from replication.lab.questions.sheet_answers import answers_from_sheet
-from replication.report.sections.impact_table import row_label
+from replication.report.sections.metric_rows import row_label
+from replication.wording.phrases import lower_first
 from tests.support.labs import LABS
 
 ASKING_LABS = [lab for lab in LABS if ANSWERS in lab.files]
@@ -70,7 +71,7 @@ def test_a_student_sees_the_public_metrics_that_the_scenario_does_not_name(cours
         run("lab", "start", 12, "mine", "--course", course)
         _, output = run("simulate", "mine/t.toml", "--side", "leader", "--brief")
     rows = (
-        r"Writes acknowledged during the fault 100 % Longest total read outage no outage "
+        r"Writes acknowledged during the fault 100 % Longest read outage none "
         r"Read latency, 99th percentile \S+ ms Durability violations 0 Raft met"
     )
     assert re.search(rows, output), output
@@ -99,8 +100,9 @@ def test_each_question_names_its_row(lab: Lab) -> None:
     for question in (each for part in lab.all_parts() for each in part.question):
         if question.is_asked() and not (question.needs or question.write):
             above = text[: text.index(f"\n{question.name} =")]
-            rows = re.findall(r"Rows? .*", above)[-1]
-            assert f'"{row_label(row_metric(question), 1)}"' in rows
+            kind, names = re.findall(r"(Row|Column)s? (\".*)", above)[-1]
+            label = row_label(row_metric(question), 1)
+            assert f'"{label if kind == "Row" else lower_first(label)}"' in names
 
 
 @pytest.mark.extended

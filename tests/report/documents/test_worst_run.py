@@ -20,7 +20,7 @@ from replication.report.documents.model import plain_text
 from replication.report.documents.series import Run, Series
 from replication.report.documents.tables import series_by_column
 from replication.report.sections.differences import Difference
-from replication.report.sections.impact_table import impact_rows
+from replication.report.sections.metric_rows import metric_rows, named_values
 from replication.suite.report.statements import fill_text
 from replication.suite.report.text_grid import text_grid
 from tests.support.harness.made_results import made_results
@@ -76,8 +76,8 @@ def test_every_summary_has_the_worst_run_and_the_number_of_runs_with_any(seed: i
         figure = series.figure(metric)
         assert numbers(plain_text(figure.with_interval())) == expected
         assert counts[figure.shown.run.side.seed] == max(counts)
-        cell = plain_text(impact_rows([series], [metric])[0].cells[0])
-        assert numbers(cell.partition(" (max age")[0]) == expected
+        rows = metric_rows(*named_values([series], [metric]))
+        assert numbers(" ".join(str(row.values[0]) for row in rows)) == expected
         template = f"[{{system}} had {{{metric}}}]."
         first_sentence = build_headline(template, {"leader": combined}).partition(". ")[0]
         assert numbers(first_sentence) == expected

@@ -2,6 +2,7 @@
 
 import csv
 import io
+import re
 from dataclasses import replace
 from pathlib import Path
 from xml.etree.ElementTree import fromstring
@@ -21,7 +22,6 @@ from replication.report.labels.verdicts import conclusion
 from replication.report.pages import summary
 from replication.report.pages.spreadsheet import as_csv
 from replication.report.storage.run_directory import create, write_reports
-from replication.wording.amounts import DASH
 from tests.support import reports
 from tests.support.findings_sample import leader_crash as sample
 
@@ -59,7 +59,7 @@ def test_a_single_run_is_as_short_in_markdown_as_in_a_terminal() -> None:
     run = replace(sample(), answer="It | is *so*.", answer_form="It | is *so*.")
     lines = outputs.markdown([run]).splitlines()
     assert lines[:3] == [f"## {run.question}", "", r"**It \| is \*so\*.**"]
-    assert "| Longest total write outage | 347 ms | 9.00 ms |" in (
+    assert "| Longest write outage | 347 ms | 9.00 ms |" in (
         " ".join(line.split()) for line in lines
     )
     assert lines[-1] == f"Reproduce: `{run.again}`"
@@ -109,17 +109,16 @@ def printed_lines(width: int, count: int) -> list[str]:
 
 
 def test_variants_are_columns_if_they_fit() -> None:
-    assert any(line.startswith("Longest total write") for line in printed_lines(160, 2))
+    assert any(line.startswith("Longest write") for line in printed_lines(160, 2))
 
 
 @pytest.mark.parametrize("count", [3, 6])
-def test_variants_that_do_not_fit_side_by_side_are_rows_below_the_question(count: int) -> None:
+def test_variants_with_more_than_four_columns_are_rows_below_the_question(count: int) -> None:
     question, remark, *lines = printed_lines(70, count)
     assert (question, remark) == (sample().question, "It is.")
     assert not any("It is" in line for line in lines)
-    first = [line.split() for line in lines if line.startswith(("Raft, v", "Dynamo-style, v"))]
-    assert [words[1:3] for words in first[: 2 * count]] == [
-        [f"v{index}", outage] for index in range(count) for outage in ("347", "9.00")
+    assert [line.split()[:2] for line in lines if re.match(r"v\d ", line)] == [
+        [f"v{index}", outage] for outage in ("347", "9.00") for index in range(count)
     ]
 
 
@@ -127,7 +126,7 @@ def test_the_metrics_of_the_scenario_come_before_the_harms() -> None:
     runs = [replace(sample(), name=f"demo:{name}", measures=["cpu"]) for name in ("one", "two")]
     labels = [*filter(None, reports.rows_of(summary.main_table(runs)))]
     cpu = "CPU time of all nodes per operation sent"
-    assert labels.index(cpu) < labels.index("Longest total write outage")
+    assert labels.index(cpu) < labels.index("Longest write outage")
     runs = [replace(run, answer_form="[{system} used {cpu}].") for run in runs]
     labels = [*filter(None, reports.rows_of(summary.main_table(runs)))]
     assert labels[0] == cpu
@@ -138,8 +137,8 @@ def test_the_metrics_of_the_scenario_come_before_the_harms() -> None:
 def test_columns_whose_machine_was_too_busy_are_marked() -> None:
     runs = [replace(sample(), name=f"demo:{name}") for name in ("one", "two")]
     runs[1].sides["leader"].machine = MachineReport(driver_waited_share=0.9)
-    cells = reports.rows_of(summary.main_table(runs))["Machine too busy"]
-    assert cells == [DASH, DASH, "1 of 1 run", DASH]
+    cells = reports.rows_of(summary.main_table(runs))["Runs on a busy machine"]
+    assert cells == ["0 of 1", "0 of 1", "1 of 1", "0 of 1"]
 
 
 def test_a_variant_that_did_not_pass_is_named_with_its_reason() -> None:

@@ -10,11 +10,12 @@ from random import Random
 import pytest
 
 from replication.analysis.headline.comparison import compare_sides
-from replication.analysis.headline.impact import format_failed
 from replication.analysis.metrics.anomalies import catalogued
 from replication.analysis.metrics.lookup import metric_value
 from replication.report.notes.collect import collect_notes
 from replication.report.notes.scope import scope_warnings
+from replication.report.pages import summary
+from tests.support import reports
 from tests.support.levels import sample_sizes
 from tests.support.oracles import recount
 from tests.support.own_scenarios import simulate_text, summary_text
@@ -73,7 +74,15 @@ def test_a_variant_that_fails_its_reads_does_not_look_best(tmp_path, healthy, te
     side = runs[0].sides["leaderless"]
     shown = summary_text(*runs)
     assert side.impact.reads.failed.share == 1
-    assert format_failed(side.impact.reads.failed) in shown
+    table = (summary.variant_table if healthy > 1 else summary.main_table)(runs)
+    cells = reports.columns_of(table) if healthy > 1 else reports.figures_of(table)
+    [[first, *others]] = (
+        [*filter(None, own)]
+        for label, own in cells.items()
+        if re.match("(Fault 1 / )?reads failed", label)
+    )
+    assert int(first.split()[0]) > 0.9 * side.impact.reads.failed.count
+    assert {cell.split()[0] for cell in others} == {"0"}
     assert "no quorum" in shown
 
 
@@ -154,7 +163,7 @@ def test_the_summary_agrees_with_an_independent_recount(tmp_path, size):
         [family] = run.sides
         history = recount.read_records(Path(run.folder) / family / "history.jsonl")
         shown = summary_text(run)
-        lost = number_after("Lost writes (?:at least )?N", shown)
+        lost = number_after("Lost writes ≥?N", shown)
         lost_ids = lost_write_ids(history)
         assert bool(lost) == bool(lost_ids), text
         seen |= {"loss"} if lost else set()

@@ -67,7 +67,7 @@ def test_a_busy_machine_gets_a_warning_the_table_and_the_simulate_command() -> N
     command = "replication simulate leader-crash --seed 7"
     lines = printed(run)
     assert lines[:2] == [run.question, warning]
-    assert any(line.startswith("Longest total write outage") and "347 ms" in line for line in lines)
+    assert any(line.startswith("Longest write outage") and "347 ms" in line for line in lines)
     assert lines[-5:] == [
         f"Try: {command}",
         f"Report: {run.folder}/report.html",

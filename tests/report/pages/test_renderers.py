@@ -13,7 +13,7 @@ from rich.console import Console
 from replication.analysis.findings import RunFindings, Verdict, findings_to_json
 from replication.history import DriverReport, MachineReport
 from replication.report import outputs
-from replication.report.labels.table_rows import SIMULATED_DISK
+from replication.report.documents.figures import Absence
 from replication.report.labels.verdicts import describe_verdict
 from replication.report.notes.collect import collect_notes
 from replication.report.pages import summary
@@ -171,9 +171,9 @@ def test_latencies_on_simulated_and_real_disks_are_not_compared() -> None:
     rows = reports.all_metrics(run)
     for label in ("Write latency, median", "Read latency, 99th percentile"):
         leader, leaderless, comparison = rows[label]
-        assert (leader, comparison) == (SIMULATED_DISK, "")
-        assert leaderless not in (SIMULATED_DISK, DASH)
-    assert rows["Longest write outage"][0] != SIMULATED_DISK
+        assert (leader, comparison) == (Absence.SIMULATED_DISK, "")
+        assert leaderless not in (Absence.SIMULATED_DISK, DASH)
+    assert rows["Longest write outage"][0] != Absence.SIMULATED_DISK
     points = re.findall(r"<metadata>(.*?)</metadata>", reports.html(run))
     assert [bool(json.loads(text)["points"]) for text in points] == [False, True]
     assert run.sides["leader"].latency_points, "the findings themselves are unchanged"

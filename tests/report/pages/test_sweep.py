@@ -72,10 +72,9 @@ def test_other_variants_are_bars_whose_median_is_that_of_the_table(tmp_path: Pat
         2,
     )
     page = reports.html(*runs)
-    assert (
-        reports.rows_of(main_table(runs))["Longest total write outage"][0]
-        == "150 ms (100 to 200 ms)"
-    )
+    shown = reports.figures_of(main_table(runs))
+    outages = [cells[0] for path, cells in shown.items() if path.startswith("Longest write outage")]
+    assert outages == ["150 ms", "100 ms", "200 ms"]
     assert "<code>quorum=sloppy</code>" in page
     assert "run.seed" not in page
     assert 'href="../sloppy-2/report.html"' in page

@@ -17,10 +17,11 @@ from replication.plan.metrics import metric_label
 from replication.plan.model import DiskEffect, DiskFault
 from replication.plan.resolution.stretch import stretch_notice
 from replication.report import outputs
+from replication.report.documents.aligned_table import lay_out
 from replication.report.documents.model import Command, Table, lines_of, plain_text
 from replication.report.documents.terminal import blocks_to_text
 from replication.report.pages.topic_reports import reports_of_run
-from replication.report.sections.impact_table import OUTAGE_LABELS, WRONG_DATA
+from replication.report.sections.metric_rows import OUTAGE_LABELS, WRONG_DATA
 from tests.support import findings_sample as sample
 from tests.support import reports
 from tests.support.histories import Script
@@ -54,8 +55,6 @@ def test_every_metric_that_the_scenario_names_is_in_the_table(width, count, temp
     runs = [replace(run, measures=names, answer_form=template) for run in variants(count)]
     cells = [c for t in tables(runs, width) for c in (*t.columns, *(row[0] for row in t.rows))]
     labels = [" ".join(map(plain_text, lines_of(cell))).lower() for cell in cells]
-    # The heading of a column begins with its fault.
-    labels = [re.sub(r"^(fault \d) ([^,]*)", r"\2 during \1", label) for label in labels]
     for name in [*names, "messages"] if template else names:
         expected = (OUTAGE_LABELS | WRONG_DATA).get(name, metric_label(name))
         assert expected.lower() in labels, name
@@ -67,11 +66,17 @@ def test_five_metrics_of_seven_quorums_fit_80_columns() -> None:
         run.name, run.measures = f"quorums:n3-w{number}-r1", QUORUM_METRICS
         run.sides["leaderless"].title = "Dynamo"
     runs[0].sides["leader"] = variants(1)[0].sides["leader"]
-    first, *_ = tables(runs)
-    assert (len(first.columns), len(first.rows)) == (1 + 5, 8)
+    [first] = tables(runs)
+    assert len(reports.figures_of(first)) == 8
     lines = reports.terminal(*runs, width=80).splitlines()
     assert max(map(len, lines)) <= 80
-    assert len(re.findall(r"n3-w\d-r1", blocks_to_text([first], 80))) == 7
+    block = [plain_text(line) for line in lay_out(first, 80)[0].lines]
+    rows = [re.split(r"  +", line.strip()) for line in block if "n3-w" in line]
+    assert [row[:6] for row in rows] == [
+        [path.removeprefix("Dynamo / "), *cells[:5]]
+        for path, cells in reports.figures_of(first).items()
+        if path != "Raft"
+    ]
     assert lines[0] == runs[0].question
 
 
@@ -80,9 +85,8 @@ def test_a_lower_bound_does_not_shift_its_row(count: int) -> None:
     runs = variants(count)
     runs[-1].sides["leader"].availability["writes"].lower_bounds = ["longest_outage_ns"]
     table = replace(tables(runs)[0], title="", note="")
-    [block] = [text for text in blocks_to_text([table], 80).split("\n\n") if "at least" in text]
-    rows = block.strip("\n").splitlines()[-len(table.rows) :]
-    assert any("at least 347 ms" in row for row in rows)
+    rows = [line for line in blocks_to_text([table], 80).splitlines() if " ms" in line]
+    assert any("≥347 ms" in row for row in rows)
     ends = {tuple(cell.end() for cell in re.finditer(r"(?<=...  )\S+( \S+)*", row)) for row in rows}
     assert len(ends) == 1
 
@@ -93,7 +97,7 @@ def test_data_loss_is_in_the_table_of_many_variants() -> None:
         side = run.sides["leader"]
         side.findings["durability"].counts = {"acknowledged": 551}
         side.conflicts.lost_count = lost
-    cells = reports.columns_of(*tables(runs))["lost writes"]
+    cells = reports.columns_of(*tables(runs))["lost writes, including the warm-up"][1:]
     assert (cells[2], cells[5]) == ("58", "3")
 
 
@@ -112,13 +116,20 @@ def test_settings_that_differ_name_their_variants() -> None:
     runs = variants(3, ("leader",))
     for run, configuration in zip(runs, ["async", "async", "one leader per key"], strict=True):
         run.sides["leader"].configuration = configuration
-    assert tables(runs)[-1].note == "Raft (v00, v01): async. Raft (v02): one leader per key."
+    setup = reports.setup_of(*runs)
+    assert [setup[f"v0{n}"] for n in range(3)] == ["async", "async", "one leader per key"]
 
 
-def test_many_variants_have_an_outage_in_the_table_whatever_the_scenario_names() -> None:
+def test_many_variants_have_the_failures_in_the_table_whatever_the_scenario_names() -> None:
     runs = [replace(run, measures=["cpu"]) for run in variants(7, ("leader",))]
+    runs[4].sides["leader"].availability["writes"].unserved = 193
+    assert reports.columns_of(*tables(runs))["writes failed, of 1,836"][1:][4] == "193"
+
+
+def test_many_variants_have_their_outage_if_the_scenario_names_no_metric() -> None:
+    runs = [replace(run, measures=[]) for run in variants(7, ("leader",))]
     runs[4].sides["leader"].availability["writes"].longest_outage_ns = 1_930_000_000
-    assert reports.columns_of(*tables(runs))["longest total write outage"][4] == "1.93 s"
+    assert reports.columns_of(*tables(runs))["longest write outage"][1:][4] == "1.93 s"
 
 
 def test_a_run_that_failed_states_the_acknowledged_writes_that_a_node_truncated() -> None:
@@ -203,4 +214,4 @@ def test_every_reason_for_a_failure_is_shown() -> None:
     failures = [line for line in reports.terminal(run).splitlines() if "✘" in line]
     assert len(failures) == 31
     assert side.title in failures[-1]
-    assert check.title.lower() in failures[-1]
+    assert check.check in failures[-1]

@@ -8,18 +8,17 @@ import pytest
 from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.report.documents.html import to_html
 from replication.report.documents.markdown import to_markdown
-from replication.report.documents.model import Chart, Heading, Paragraph, Table, plain_text
+from replication.report.documents.model import Chart, Facts, Heading, Paragraph, Table, plain_text
 from replication.report.labels.failover_steps import successor
-from replication.report.labels.run_setup import describe_setup
 from replication.report.pages.run_report import run_report
+from replication.report.pages.summary import main_table
 from replication.report.pages.sweep_report import sweep_report
 from replication.report.pages.topic_reports import reports_of_run, topic_report_paths
-from replication.report.sections.phase_table import phase_table
 from replication.report.storage.run_directory import read_findings
 from replication.suite.report.compose import without_details
 from tests.support.harness.small_suite import invoke
 from tests.support.paths import TESTS
-from tests.support.reports import rows_of
+from tests.support.reports import figures_of, headings_of, rows_of, setup_of
 
 STOCK = """
 run = { duration = "6s", warmup = "500ms" }
@@ -146,7 +145,8 @@ def test_every_page_has_the_title_the_setup_and_its_own_answer_for_both_sides(st
     for name, page in pages(stock).items():
         text = to_markdown(without_details(page))
         assert page.title.endswith(stock.title)
-        assert describe_setup(stock) in text
+        [setup] = blocks(stock, name, Facts)
+        assert {label.text: text for label, text in setup.entries} == setup_of(stock)
         assert not re.search(r"\bc\d+, c\d+\b", text)
         answer = [b for b in blocks(stock, name, Paragraph) if b.role == "conclusion"]
         assert all(re.search("Raft.*Dynamo", plain_text(part.line)) for part in answer)
@@ -156,10 +156,14 @@ def test_every_page_has_the_title_the_setup_and_its_own_answer_for_both_sides(st
 
 @pytest.mark.long
 def test_each_fault_has_its_own_phases_and_figures(stock):
-    _, paused, first, isolated, second = blocks(stock, "failover", Table)
-    assert [first, second] == [phase_table(stock, [1]), phase_table(stock, [2])]
-    outage = "Longest total write outage"
-    assert rows_of(paused)[outage][0] != rows_of(isolated)[outage][0]
+    _, paused, isolated = blocks(stock, "failover", Table)
+    whole = main_table([stock])
+    assert headings_of(paused) == headings_of(whole)[:3]
+    assert headings_of(isolated) == headings_of(whole)[2:]
+    phases = {path: cells for path, cells in figures_of(whole).items() if " / " in path}
+    assert phases.items() <= (figures_of(paused) | figures_of(isolated)).items()
+    outages = [phases[f"Fault {number} / longest write outage"][0] for number in (1, 2)]
+    assert outages[0] != outages[1]
     assert rows_of(paused)["Lost writes"] == ["0", "0"]
     for side in stock.sides.values():
         assert [group.faults for group in side.fault_groups] == [[1], [2]]
@@ -176,9 +180,11 @@ def test_faults_that_overlap_on_either_side_share_a_block(stock):
     assert len(blocks(run, "failover", Heading)) == 2
     run.sides["leader"].phases[1].faults.append(2)
     assert len(blocks(run, "failover", Heading)) == 1
-    failed = next(iter(rows_of(blocks(run, "failover", Table)[0]).values()))
-    for cell, side in zip(failed, run.sides.values(), strict=True):
-        assert int(cell.split()[0]) == metric_value(side, "unserved-writes")
+    shown = figures_of(blocks(run, "failover", Table)[0])
+    for column, side in enumerate(run.sides.values()):
+        cells = " ".join(own[column] for path, own in shown.items() if "writes failed" in path)
+        failed = sum(map(int, re.findall(r"(\d+) of", cells)))
+        assert failed == metric_value(side, "unserved-writes")
 
 
 @pytest.mark.long
@@ -205,8 +211,10 @@ def test_lost_writes_that_are_undone_deletes_are_called_so(tmp_path):
     [side] = run.sides.values()
     undone = metric_value(side, "deletes-undone")
     assert undone == metric_value(side, "lost-writes") > 0
-    for page in "report", "failover":
-        assert rows_of(blocks(run, page, Table)[0])["undone deletes"] == [f"{undone:.0f}"]
+    shown = figures_of(blocks(run, "report", Table)[0])
+    assert shown["Lost writes"] == shown["Undone deletes"] == [f"{undone:.0f}"]
+    assert "also counts as a lost write" in blocks(run, "report", Table)[0].note
+    assert f"had {undone:.0f} undone delete" in to_markdown(pages(run)["failover"])
 
 
 @pytest.mark.long
@@ -214,8 +222,9 @@ def test_both_sides_lose_updates_also_between_the_faults(stock):
     _, by_phase, *examples, _ = blocks(stock, "conflicts", Table)
     assert len(examples) == 2
     rows = rows_of(by_phase)
+    [between] = (cells for label, cells in rows.items() if label.startswith("After fault 1"))
     for column, side in enumerate(stock.sides.values()):
-        assert int(rows["after 1"][column]) > 0
+        assert int(between[column]) > 0
         total = sum(int(cells[column]) for cells in rows.values())
         assert total == int(outcomes(stock)["Lost updates"][column])
         assert total == side.conflicts.lost_update_count
@@ -252,12 +261,10 @@ def test_repetitions_share_a_block(likes):
 
 @pytest.mark.long
 def test_a_fault_that_failed_no_request_shows_its_latency(likes):
-    _, *cells = next(
-        row for row in blocks(likes, "failover", Table)[0].rows if "median" in str(row[0])
-    )
-    for [cell], side in zip(cells, likes.sides.values(), strict=True):
-        slowest_ms = max(phase.writes.latency.p50_ms for phase in side.phases[1:])
-        assert plain_text(cell).endswith(format_metric("write-p50", slowest_ms))
+    shown = figures_of(blocks(likes, "failover", Table)[0])
+    [cells] = (own for path, own in shown.items() if re.match("Faults .* median write", path))
+    for cell, side in zip(cells, likes.sides.values(), strict=True):
+        assert cell == format_metric("write-p50", side.phases[1].writes.successes.median_ms)
 
 
 @pytest.mark.long

@@ -48,16 +48,16 @@ def draw(*runs, width=WIDTH):
 
 def test_requests_are_drawn_at_their_time_below_the_fault():
     assert draw(crash())[:3] == [
-        "        0 s       1 s: leader killed (n3)    4 s",
+        "        0 s       fault 1                    4 s",
         "Raft    ▁▁▁▁▁▁▁▁▁▁█▆▄▂▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁",
         "Dynamo  ▁▁▁▁▁▁▁▁▁▁x▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁XX▁▁▁▁▁▁▁▁",
     ]
-    assert "(█ 400 ms)" in draw(crash())[3]
+    assert "up to 400 ms." in " ".join(draw(crash())[3:])
 
 
 def test_at_a_low_rate_no_effect_is_drawn_before_its_fault():
     axis, raft, *_ = draw(crash(step_ms=125))
-    assert raft.index("█") == axis.index("1 s")
+    assert raft.index("█") == axis.index("fault 1")
     assert " " not in raft[8:]
 
 
@@ -69,69 +69,28 @@ def test_an_output_without_block_characters_gets_ascii(encoding):
     assert f"Raft    {'_' * 10}#+-.{'_' * 26}" in lines
 
 
-def test_several_faults_are_numbered_and_described():
+def test_several_faults_are_numbered():
     run = crash()
     for side in run.sides.values():
-        times = {"injected_ns": 3_500 * MS, "healed_ns": 4_000 * MS}
+        times = {"injected_ns": 3_000 * MS, "healed_ns": 4_000 * MS}
         side.faults.append(replace(side.faults[0], number=2, **times))
-        side.schedule.append(ScheduledFault(2, "<b> paused", 3_000 * MS, 3_500 * MS, 2))
+        side.schedule.append(ScheduledFault(2, "n3 paused", 2_500 * MS, 3_500 * MS, 2))
+    run.sides["leaderless"].title = "<b>old"
     lines = draw(run)
-    assert lines[0] == "        0 s       1                   2----  4 s"
-    assert "Fault 2, 3 s to 3.5 s: <b> paused (n3)." in lines
+    assert lines[0] == "        0 s       fault 1        fault 2---  4 s"
     blocks = [*timeline_blocks([run], WIDTH)]
     assert "<b>" not in to_html_fragment(blocks)
     assert f"<pre>{lines[0]}\n{lines[1]}\n" in to_html_fragment(blocks)
     assert f"```\n{lines[0]}\n{lines[1]}\n" in blocks_to_markdown(blocks)
 
 
-def test_a_fault_on_other_nodes_is_described_for_each_side():
-    run = crash()
-    run.sides["leaderless"].faults[0].nodes = ["n1"]
-    assert "leader killed (Raft: n3; Dynamo: n1)" in draw(run, width=100)[0]
-    for side in run.sides.values():
-        side.schedule = []
-    assert "kill n3 with Raft; kill n1 with Dynamo" in " ".join(draw(run, width=100))
-
-
-def test_a_partition_of_the_same_nodes_is_described_once():
-    run = crash()
-    for side, client in zip(run.sides.values(), ("c1.1", "c1.2"), strict=True):
-        side.faults[0].sides = [["n3", client], ["n1", "n2"]]
-        side.faults[0].words = f"isolate n3 and {client}"
-        side.schedule = [replace(side.schedule[0], label="n3 isolated")]
-    assert "1 s: n3 isolated  " in draw(run, width=80)[0]
-
-
-def test_repeated_faults_share_a_line_and_so_do_their_failovers():
-    run = crash()
-    for side in run.sides.values():
-        for number in (2, 3):
-            at_ns = (500 + 1_000 * number) * MS
-            side.faults.append(replace(side.faults[0], number=number, injected_ns=at_ns))
-            side.schedule.append(replace(side.schedule[0], number=number))
-            side.failovers.append(replace(side.failovers[0], fault=number))
-    assert draw(run, width=80)[4:] == [
-        "Faults 1 to 3, at 1 s, 2 s and 3 s: leader killed (n3).",
-        "Raft, faults 1 to 3: a new leader after 198 ms",
-    ]
-
-
-def test_a_leader_that_regains_its_role_is_no_failover():
-    run = crash()
-    [failover] = run.sides["leader"].failovers
-    failover.old_leader = "n1"
-    assert draw(run, width=80)[4:] == ["Raft: the leader regained its role after 198 ms"]
-    failover.took_the_majority = True
-    assert draw(run, width=80)[4:] == []
-
-
 def test_variants_with_faults_at_other_times_have_their_own_axis():
     runs = [replace(deepcopy(crash()), name=f"demo:{name}") for name in "ab"]
-    assert sum("leader killed" in line for line in draw(*runs, width=80)) == 1
+    assert sum("fault 1" in line for line in draw(*runs, width=80)) == 1
     for side in runs[1].sides.values():
         side.faults[0].injected_ns = 2_500 * MS
-    axes = [line for line in draw(*runs, width=80) if "leader killed" in line]
-    assert ["1 s: " in axes[0], "2 s: " in axes[1]] == [True, True]
+    first, second = (line for line in draw(*runs, width=91) if "fault 1" in line)
+    assert [axis.index("fault 1") - axis.index("0 s") for axis in (first, second)] == [20, 40]
 
 
 @pytest.mark.parametrize(("end_ms", "axes"), [(3_500, 1), (2_000, 2)])
@@ -141,10 +100,18 @@ def test_a_run_that_ended_a_little_earlier_shares_the_axis(end_ms, axes):
     short.load_end_ns = end_ms * MS
     short.latency_points = [point for point in short.latency_points if point.at_ns < end_ms * MS]
     lines = draw(run, width=88)
-    assert sum("1 s: " in line for line in lines) == axes
+    assert sum("fault 1" in line for line in lines) == axes
     if axes == 1:
         assert lines[0].endswith("4 s")
         assert [len(line.rstrip()) for line in lines[1:3]] == [68, 88]
+
+
+def test_a_run_without_a_failed_or_slow_request_has_no_timeline():
+    run = crash()
+    for side in run.sides.values():
+        for point in side.latency_points:
+            point.latency_ms, point.result = 2, "ok"
+    assert draw(run) == []
 
 
 def test_a_run_without_an_injected_fault_has_no_timeline():
@@ -152,17 +119,6 @@ def test_a_run_without_an_injected_fault_has_no_timeline():
     for side in run.sides.values():
         side.faults[0].injected_ns = None
     assert draw(run) == []
-
-
-def test_only_the_observed_steps_of_a_failover_are_given():
-    run = crash()
-    steps = {step.name: step for step in run.sides["leader"].failovers[0].steps}
-    expected = "Raft's failover: detected after 171 ms, n1 elected 198 ms, first write 347 ms"
-    assert expected in draw(run, width=80)
-    steps[StepName.DETECTED].at_ns = steps[StepName.FIRST_WRITE].at_ns = None
-    assert "Raft's failover: n1 elected after 198 ms" in draw(run, width=80)
-    steps[StepName.ELECTED].at_ns = None
-    assert "failover" not in " ".join(draw(run))
 
 
 @pytest.mark.long
@@ -174,7 +130,7 @@ fault = [{ kind = "kill", target = "leader", at = "1s" }]
 """
     [run] = simulate_text(tmp_path, text)
     assert re.match(
-        r"Failed writes: Raft 0, Dynamo 0\..* outage: Raft \d+ ms, Dynamo n", run.answer
+        r"Failed writes: Raft 0 of \d+, Dynamo 0 of .* outage: Raft \d+ ms, Dynamo n", run.answer
     )
     [elected] = [s for s in run.sides["leader"].failovers[0].steps if s.name == StepName.ELECTED]
-    assert f", {elected.detail.split()[0]} elected " in summary_text(run)
+    assert f". {elected.detail.split()[0]} was elected " in summary_text(run)

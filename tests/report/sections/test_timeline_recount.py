@@ -54,15 +54,17 @@ def test_the_timeline_equals_a_recount_of_all_requests(seed, monkeypatch):
     history = simulate(plan, plan.families[0]).history
     run = analyse_run(RunHeader("drawn", "Drawn", "", seed, 0, {}, ""), {history.family: history})
     run = findings_from_json(findings_to_json(run))
-    if all(fault.injected_ns is None for fault in history.faults):
-        assert "Height" not in reports.terminal(run)
-        return
     requests, name = recount(history), f"{history.title}  "
+    is_eventful = any(r.has_failed or r.latency_ns > history.slow_request_ns for r in requests)
+    if not is_eventful or all(fault.injected_ns is None for fault in history.faults):
+        assert not {*BARS} & {*reports.terminal(run)}
+        return
     peak_ns = max([history.slow_request_ns, *(r.latency_ns for r in requests if not r.has_failed)])
     measured_ns = history.load_end_ns - history.measure_start_ns
     for length in (36, 72):
         printed = reports.terminal(run, width=len(name) + length)
-        [(line, peak)] = re.findall(rf"^{re.escape(name)}(.*)\nHeight.*█ (.*?)\)", printed, re.M)
+        [line] = re.findall(rf"^{re.escape(name)}(.*)\nA bar shows", printed, re.M)
+        [peak] = re.findall(r"of its time, up to (\S+ \w+)\.", " ".join(printed.split()))
         columns = [[] for _ in range(length)]
         for request in requests:
             at_ns = request.phase_ns - history.measure_start_ns

@@ -7,9 +7,8 @@ from replication.analysis.findings import SideFindings
 from replication.analysis.headline.compose import build_headline
 from replication.analysis.metrics.lookup import metric_value, path_segment
 from replication.protocol import Family
-from replication.report.documents.series import Series
-from replication.report.sections.impact_table import impact_rows
 from replication.simulation.execute import simulate
+from tests.support import reports
 from tests.support.harness import short_runs
 
 REGIONS = ["west", "eu.mid 1", "east"]
@@ -40,8 +39,7 @@ def test_a_write_is_fastest_in_the_region_of_the_leader() -> None:
 
 @pytest.mark.long
 def test_tables_have_a_row_for_each_region(sides: dict[str, SideFindings]) -> None:
-    columns = [Series.of([side]) for side in sides.values()]
-    labels = [row.label for row in impact_rows(columns, ["write-p50-by-region"])]
+    labels = [row.label for row in reports.named_rows(sides.values(), "write-p50-by-region")]
     assert [f"Write latency, median, from {region}" in labels for region in REGIONS] == [True] * 3
 
 

@@ -101,7 +101,7 @@ def test_a_side_without_an_outage_says_so_instead_of_giving_zero():
     for due in range(0, 1_000, 10):
         script.write("c1", f"k{due}", due, due + 1, **({} if due % 500 else {"outcome": UNKNOWN}))
     sides = {"leaderless": analyse(script.history)}
-    expected = "Dynamo had no write outage. Failed writes: Dynamo 2."
+    expected = "Dynamo had no write outage. Failed writes: Dynamo 2 of 100."
     assert build_headline(OUTAGE, sides) == expected
     assert (
         build_headline("No write was served [for {write-outage} with {system}].", sides) == expected

@@ -23,7 +23,7 @@ from replication.protocol import Family
 from replication.report.charts.load_curve import LoadCurve, LoadPoint, draw_load_curves
 from replication.report.documents.series import Series
 from replication.report.notes.collect import collect_notes
-from replication.report.sections.impact_table import impact_rows
+from tests.support import reports
 from tests.support.histories import FAIL, OK, UNKNOWN, Script
 
 TIMEOUTS = [
@@ -181,21 +181,20 @@ def test_a_request_that_never_ended_waited_until_the_end_of_the_load():
 
 
 @pytest.mark.parametrize(
-    ("counts", "text"),
+    ("counts", "text", "cells"),
     [
-        ((99, 1, 0), "2.00 ms"),
-        ((98, 2, 0), "at least 900 ms"),
-        ((99, 0, 1), "2.00 ms"),
-        ((92, 0, 8), "2.00 ms (8.0 % refused)"),
-        ((40, 10, 50), "at least 900 ms (50 % refused)"),
+        ((99, 1, 0), "2.00 ms", ["2.00 ms"]),
+        ((98, 2, 0), "at least 900 ms", ["≥900 ms"]),
+        ((99, 0, 1), "2.00 ms", ["2.00 ms"]),
+        ((92, 0, 8), "2.00 ms (8.0 % refused)", ["2.00 ms", "8.00 %"]),
+        ((40, 10, 50), "at least 900 ms (50 % refused)", ["≥900 ms", "50.0 %"]),
     ],
 )
-def test_a_latency_is_shown_with_what_it_does_not_know(counts, text):
+def test_a_latency_is_shown_with_what_it_does_not_know(counts, text, cells):
     side = side_with(*counts)
     assert format_metric("write-p99", metric_value(side, "write-p99")) == text
     assert format_metric("write-p99", metric_value(combine_seeds([side] * 3), "write-p99")) == text
-    row = impact_rows([Series.of([side])], ["write-p99"])[0]
-    assert "".join(span.text for span in row.cells[0]) == text.replace("at least ", "≥")
+    assert [str(row.values[0]) for row in reports.named_rows([side], "write-p99")] == cells
 
 
 @pytest.mark.parametrize("refused", [0, 92])

@@ -7,10 +7,8 @@ from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.plan.quantity import LowerBound
 from replication.report.documents.denominators import describe_denominator
-from replication.report.documents.series import Series
+from replication.report.pages.summary import main_table
 from replication.report.sections import fault_windows
-from replication.report.sections.impact_table import impact_rows
-from replication.report.sections.phase_table import phase_table
 from tests.support import reports
 from tests.support.histories import FAIL, OK, Script
 
@@ -96,7 +94,8 @@ def test_an_isolated_region_reaches_the_tables(tmp_path):
     [run] = api.simulate_each(
         [api.SimulationRequest(api.load_scenario(path))], runs=None, workers=1
     )
-    assert reports.rows_of(phase_table(run))["clients in Frankfurt"][-1] == "none served"
+    shown = reports.figures_of(main_table([run]))
+    assert shown["Fault 1 / clients in Frankfurt / mean write"] == ["none served"]
     [table] = fault_windows.fault_window_tables(run)
     assert table.columns == ["", "Raft before", "Raft during", "Raft after"]
     frankfurt = next(row for row in table.rows if row[0] == "… Frankfurt")
@@ -167,7 +166,7 @@ def test_failed_requests_are_shown_apart_from_slow_ones():
     side = analyse(script.history)
     names = ("fault-failed", "fault-slow", "fault-failed-or-slow")
     assert [metric_value(side, name) for name in names] == [0.1, 0.3, 0.4]
-    leading = [row.name for row in impact_rows([Series.of([side])], ["fault-client-downtime"])]
+    leading = [row.metric for row in reports.named_rows([side], "fault-client-downtime")]
     assert leading[:2] == ["fault-client-downtime", "fault-failed"]
 
 
@@ -180,7 +179,7 @@ def test_successful_updates_per_second_leave_out_reads_and_refused_writes(is_clo
         script.write("c1", "k", due + 1, due + 2, **refusal)
     side = analyse(script.history)
     assert [metric_value(side, name) for name in ("throughput", "update-throughput")] == [25, 5]
-    assert impact_rows([Series.of([side])], ["throughput"])[1].name == "update-throughput"
+    assert reports.named_rows([side], "throughput")[1].metric == "update-throughput"
 
 
 def crash_script():

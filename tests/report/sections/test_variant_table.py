@@ -4,19 +4,23 @@ import csv
 import io
 import sqlite3
 from contextlib import closing
+from dataclasses import replace
 
 import pytest
 
 from replication import api
 from replication.batch import sweeps
 from replication.history.files import read_history
+from replication.plan.model import Route
 from replication.plan.outline import outline_setup
 from replication.protocol import Family
-from replication.report.labels.run_setup import describe_setup
+from replication.report.documents.aligned_table import lay_out
 from replication.report.labels.variants import columns_of
 from replication.report.pages import summary
 from replication.report.pages.spreadsheet import as_csv
+from replication.report.sections.variant_table import variant_tables
 from tests.support import reports
+from tests.support.findings_sample import leader_crash
 
 BASE = """
 measures = ["fault1-write-p50", "writes.p90_ms"]
@@ -67,8 +71,8 @@ def test_a_side_that_a_sweep_shares_is_labelled_with_its_own_settings(tmp_path):
 def test_a_fault_keeps_its_name_in_a_variant_whose_target_is_pinned(runs):
     assert "fault[1].target" in runs[1].again
     for shown in (runs, [runs[0], api.analyse(runs[1].folder)]):
-        assert describe_setup(*shown).endswith(
-            "Follower isolated at 0.2 s for 0.5 s (clients on both sides)."
+        assert reports.setup_of(*shown)["Faults"] == (
+            "follower isolated at 0.2 s for 0.5 s (clients on both sides)"
         )
 
 
@@ -77,30 +81,29 @@ def test_a_fault_keeps_its_name_in_a_variant_whose_target_is_pinned(runs):
 def test_the_setup_says_whether_clients_are_isolated(tmp_path, home, clients):
     overrides = ["fault[1].target=n1", f'workload.placement=["{home}"]', "run.side=leaderless"]
     [run] = api.simulate_each(planned(tmp_path, BASE, None, overrides), runs=None, workers=1)
-    assert describe_setup(run).endswith(f"({clients} clients on the isolated side).")
+    assert reports.setup_of(run)["Faults"].endswith(f"({clients} clients on the isolated side)")
 
 
 @pytest.mark.long
 def test_variants_separate_the_failures_of_the_two_sides(runs, folder):
-    shown = reports.columns_of(summary.impact_tables(runs)[-1])
-    row = shown[""].index("Dynamo")
+    shown = reports.figures_of(summary.main_table(runs))
+    column = [column.series.name for column in columns_of(runs)].index("Dynamo")
     history = read_history(folder / runs[1].folder / "leaderless")
     [isolated] = history.faults[0].nodes
     failed = [op for op in history.operations if not op.kind.is_write and op.outcome != "ok"]
     assert {history.clients[op.client] for op in failed} == {isolated}
-    assert shown["failed reads minority side"][row].startswith(f"{len(failed)} of ")
-    assert shown["failed reads majority side"][row].startswith("0 of ")
+    assert shown["Fault 1 / clients of the minority / reads failed"][column].startswith(
+        f"{len(failed)} of "
+    )
+    assert shown["Fault 1 / clients of the majority / reads failed"][column].startswith("0 of ")
 
 
 @pytest.mark.long
 def test_rows_have_the_figures_of_the_columns(runs):
-    def cells(tables):
-        texts = (text for table in tables for row in table.rows for text in row[1:])
-        return sorted(filter(None, (repr(text) for text in texts if text)))
-
-    as_rows = summary.impact_tables(runs, lambda table: False)
-    assert len(as_rows) > 2
-    assert cells(as_rows) == cells(summary.impact_tables(runs, lambda table: True))
+    as_rows, as_columns = variant_tables(summary.compared_columns(runs), runs[0].measures)
+    by_variant = [tuple(cells) for cells in reports.figures_of(as_rows).values()]
+    assert len(by_variant) == 4
+    assert by_variant == [*zip(*reports.figures_of(as_columns).values(), strict=True)]
 
 
 @pytest.mark.long
@@ -138,14 +141,13 @@ def test_compare_and_set_rules_out_lost_updates(tmp_path, method, is_warned):
     assert ("no guarantee rules them out" in reports.terminal(run, width=100)) is is_warned
 
 
-@pytest.mark.parametrize(
-    ("overrides", "is_named"),
-    [([], True), (["workload.route=plain"], False), (["fault[1].target=all"], False)],
-)
-def test_the_setup_says_that_clients_avoid_a_slow_node(tmp_path, overrides, is_named):
-    delay = ["fault[1].kind=delay", "fault[1].delay=100ms"]
-    [run] = planned(tmp_path, BASE, None, [*delay, *overrides])
-    assert ("avoid a slow node" in outline_setup(run.scenario.plan)) is is_named
+def test_the_setup_tells_apart_clients_that_treat_a_slow_node_differently(tmp_path):
+    routing = {}
+    for route in Route:
+        [run] = planned(tmp_path, BASE, None, [f"workload.route={route.value}"])
+        routing[route] = outline_setup(run.scenario.plan).routing
+    assert routing.pop(Route.TOKEN_AWARE) == routing[Route.FOLLOW]
+    assert len({*routing.values()} - {""}) == len(routing)
 
 
 def test_the_default_threshold_of_a_slow_request_is_below_the_timeout(tmp_path):
@@ -156,11 +158,76 @@ def test_the_default_threshold_of_a_slow_request_is_below_the_timeout(tmp_path):
 
 def test_the_setup_counts_only_the_keys_that_clients_own(tmp_path):
     [run] = planned(tmp_path, BASE, None, ["workload.keys.pick=own", "workload.clients=4"])
-    assert ", 4 keys" in outline_setup(run.scenario.plan)
+    assert "4 keys" in outline_setup(run.scenario.plan).clients
 
 
 @pytest.mark.parametrize("is_assumed", [True, False])
 def test_the_setup_names_a_cpu_cost_that_the_scenario_assumes(tmp_path, is_assumed):
     overrides = ["simulation.processor.request=3ms"] if is_assumed else []
     [run] = planned(tmp_path, BASE, None, overrides)
-    assert ("assumed 3 ms of CPU" in outline_setup(run.scenario.plan)) is is_assumed
+    assert (
+        "assumed 3 ms of CPU" in " ".join(outline_setup(run.scenario.plan).cluster)
+    ) is is_assumed
+
+
+def sample_runs(names, sides=("leader",), seeds=(1,), measures=("write-outage",)):
+    """Return a run for each variant and seed, in which no request failed."""
+    runs = []
+    for name in names:
+        for seed in seeds:
+            run = replace(leader_crash(), name=f"demo:{name}", seed=seed, measures=[*measures])
+            run.sides = {side: run.sides[side] for side in sides}
+            for side in run.sides.values():
+                for group in side.availability.values():
+                    group.unserved = 0
+            runs.append(run)
+    return runs
+
+
+@pytest.mark.parametrize(("count", "has_rows"), [(4, False), (5, True)])
+def test_more_than_four_columns_become_rows(count, has_rows):
+    assert summary.has_many_columns(sample_runs("abcde"[:count])) is has_rows
+
+
+def test_the_variants_of_a_system_stand_together_below_its_name():
+    table = summary.variant_table(sample_runs("abc", ("leader", "leaderless")))
+    systems = ["Raft", "Dynamo-style"]
+    assert reports.headings_of(table) == systems
+    assert [*reports.figures_of(table)] == [f"{s} / {name}" for s in systems for name in "abc"]
+
+
+def test_a_sweep_names_its_setting_once_and_is_one_table():
+    values = ["151ms", "155ms", "200ms", "300ms", "1s"]
+    names = [f"election_timeout_max={value}" for value in values]
+    table = summary.variant_table(sample_runs(names))
+    assert table.columns[0] == "election_timeout_max"
+    assert [*reports.figures_of(table)] == [f"Raft / {value}" for value in values]
+    assert len(lay_out(table, 80)) == 1
+
+
+def test_only_the_kinds_of_request_that_failed_have_a_column():
+    runs = sample_runs("abcde")
+    runs[3].sides["leader"].availability["reads"].unserved = 12
+    table = summary.variant_table(runs)
+    assert table.columns[1:] == ["longest write outage", "reads failed, of 1,904"]
+    assert reports.figures_of(table)["Raft / d"] == ["347 ms", "12"]
+    assert table.note.startswith("No write failed.")
+
+
+def test_one_bad_seed_of_a_variant_has_a_row():
+    runs = sample_runs("abcde", seeds=(1, 2, 3))
+    bad = runs[4].sides["leader"]
+    bad.availability["writes"].unserved = 40
+    bad.availability["writes"].longest_outage_ns = 2_000_000_000
+    shown = reports.figures_of(summary.variant_table(runs))
+    assert shown["Raft / a (median and worst seed)"] == ["347 ms", "0"]
+    assert shown["Raft / b (median of seeds)"] == ["347 ms", "0"]
+    assert shown["Raft / b (median of seeds) / worst seed"] == ["2.00 s", "40"]
+    assert len(shown) == 6
+
+
+def test_a_variant_whose_run_failed_is_marked():
+    runs = sample_runs("abcde")
+    runs[1].sides["leader"].problems = ["n2 stopped responding"]
+    cells = reports.columns_of(summary.variant_table(runs))["runs that failed"]
+    assert cells[1:] == ["0 of 1", "1 of 1", "0 of 1", "0 of 1", "0 of 1"]

@@ -1,4 +1,4 @@
-"""Every result opens with the same rows, which say how many requests a fault hit and how long."""
+"""The table of a run says how many requests each fault affected, and what became of the data."""
 
 import json
 import re
@@ -11,26 +11,23 @@ import pytest
 from replication import api
 from replication.analysis.analyse import analyse
 from replication.analysis.headline.compose import build_answer
-from replication.analysis.metrics.lookup import format_metric, metric_value
+from replication.analysis.metrics.lookup import metric_value
 from replication.checker.findings import Verdict
 from replication.history import Outcome
 from replication.history.files import read_history
 from replication.plan.outline import outline_setup
 from replication.plan.quantity import BelowRange, LowerBound
 from replication.report import outputs
-from replication.report.documents.model import Table, plain_text
-from replication.report.documents.series import Series
+from replication.report.documents.model import Table
 from replication.report.pages import summary
 from replication.report.pages.topic_reports import topic_report_paths
-from replication.report.sections.impact_table import impact_rows, impact_table
-from tests.support import reports
+from tests.support import findings_sample, reports
 from tests.support.histories import MS, Script
 from tests.support.levels import sample_sizes
 from tests.support.oracles import recount
 from tests.support.own_scenarios import simulate_text, summary_text
 
 TWO_FAULTS = (500, 1_000), (1_500, 2_000)
-MEDIANS = "median: no fault, worst phase"
 
 
 def scripted(title="A", faults=TWO_FAULTS, failing=(), slow=(), latency_ms=8):
@@ -46,37 +43,53 @@ def scripted(title="A", faults=TWO_FAULTS, failing=(), slow=(), latency_ms=8):
     return replace(analyse(script.history), title=title)
 
 
+def run_of(*sides, named=(), seed=1):
+    families = dict(zip(("leader", "leaderless"), sides, strict=False))
+    run = replace(findings_sample.leader_crash(), sides=families, expectations=[], seed=seed)
+    return replace(run, measures=[*named], answer_form="")
+
+
 def rows(*sides, named=()):
-    return reports.rows_of(impact_table([Series.of([side]) for side in sides], named))
+    return figures(run_of(*sides, named=named))
 
 
-def labels(*runs):
-    """Return the labels of the rows, without the numbers of requests."""
-    table = summary.main_table(runs)
-    return [re.sub(r" \([\d, to]+\)", "", plain_text(row[0])) for row in table.rows]
+def rows_of_seeds(*sides, named=()):
+    return figures(*(run_of(side, named=named, seed=seed) for seed, side in enumerate(sides, 1)))
+
+
+def figures(*runs):
+    return reports.figures_of(summary.main_table(runs))
 
 
 def test_a_partial_failure_stands_next_to_the_other_sides_outage():
     total = scripted(failing=range(500, 1_000))
     partial = scripted("B", failing=range(500, 2_000, 20))
     shown = rows(total, partial)
-    assert shown["Writes (250): failed"] == ["50 (100 % for 500 ms)", "75 (50 % for 1.49 s)"]
-    assert shown["Longest total write outage"] == ["501 ms", "no outage"]
+    assert shown["Fault 1 / writes failed"] == ["50 of 50", "25 of 50"]
+    assert shown["After fault 1 / writes failed"] == ["0 of 50", "25 of 50"]
+    assert shown["Fault 2 / writes failed"] == ["0 of 50", "25 of 50"]
+    assert shown["Fault 1 / longest write outage"] == ["501 ms", "none"]
+    assert shown["Fault 2 / longest write outage"] == ["none", "none"]
     assert build_answer("", {"leader": total, "leaderless": partial}).startswith(
-        "Failed writes: A 50 (100 % for 500 ms), B 75 (50 % for 1.49 s). Slow writes: A 0, B 0. "
+        "Failed writes: A 50 of 250, B 75 of 250. Slow writes: A 0 of 250, B 0 of 250. "
         "Longest write outage: A 501 ms, B none. Acknowledged writes lost: A "
     )
 
 
-def test_the_results_do_not_decide_which_rows_exist():
-    harmed = scripted(failing=range(600, 900), slow=range(1_500, 2_000), latency_ms=80)
-    assert [*rows(scripted())] == [*rows(harmed)]
+def test_a_fault_without_an_effect_still_has_its_outage_and_its_failures():
+    assert {path: cells for path, cells in rows(scripted()).items() if "Fault 2" in path} == {
+        "Fault 2 / longest write outage": ["none"],
+        "Fault 2 / writes failed": ["0 of 50"],
+        "Fault 2 / median write": ["1.00 ms"],
+    }
 
 
-@pytest.mark.parametrize("slow", [range(500, 1_000), range(2_000, 2_500)], ids=["during", "after"])
-def test_a_slowdown_below_the_threshold_shows_in_the_median_of_its_phase(slow):
-    shown = rows(scripted(slow=slow))
-    assert (shown["slower than 50 ms"], shown[MEDIANS]) == (["0"], ["1.00 ms, 8.00 ms"])
+@pytest.mark.parametrize(("phase", "start_ms"), [("Fault 1", 500), ("Afterwards", 2_000)])
+def test_a_slowdown_below_the_threshold_shows_in_the_median_of_its_phase(phase, start_ms):
+    shown = rows(scripted(slow=range(start_ms, start_ms + 500)))
+    assert shown["Before the faults / median write"] == ["1.00 ms"]
+    assert shown[f"{phase} / median write"] == ["8.00 ms"]
+    assert not any("slow" in path for path in shown)
 
 
 def test_a_phase_with_few_requests_does_not_give_the_median():
@@ -89,32 +102,44 @@ def test_a_gap_of_failed_writes_without_a_proof_is_not_called_no_outage():
     side = scripted(faults=[(500, 2_000)], failing=failing)
     outage = metric_value(side, "write-outage")
     assert (type(outage), outage, outage.limit) == (BelowRange, 0, 100 * MS)
-    assert rows(side)["Longest total write outage"] == ["up to 100 ms"]
+    assert rows(side)["Fault 1 / longest write outage"] == ["≤100 ms"]
     assert metric_value(side, "availability.writes.longest_outage_ms").limit == 100
     template = "[{system} was unavailable for {write-outage}]."
     assert build_answer(template, {"leader": side}) == (
-        "A was unavailable for up to 100 ms. Failed writes: A 135 (91 % for 1.49 s)."
+        "A was unavailable for up to 100 ms. Failed writes: A 135 of 250."
     )
 
 
 def test_a_named_metric_comes_first_and_says_that_it_pools_faults():
     name, side = "fault-writes-acknowledged", scripted(failing=range(1_600, 1_800, 20))
-    first = impact_rows([Series.of([side])], [name])[:3]
-    assert [plain_text(row.cells[0]) for row in first] == ["90.0 %", "100 %", "80.0 %"]
-    assert "all faults" in first[0].label
+    shown = rows(side, named=[name])
+    label, cells = next(iter(shown.items()))
+    assert ("all faults" in label, cells) == (True, ["90.0 %"])
+    assert [shown[f"Fault {n} / writes failed"] for n in (1, 2)] == [["0 of 50"], ["10 of 50"]]
 
 
-def test_a_harm_with_one_seed_is_not_hidden_by_the_median():
-    runs = [scripted(), scripted(failing=range(500, 1_000)), scripted()]
-    shown = reports.rows_of(impact_table([Series.of(runs)], []))
-    assert shown["Writes (250): failed"] == ["0 (50 in 1 of 3 runs)"]
-    assert shown["Longest total write outage"] == ["no outage (501 ms in 1 of 3 runs)"]
+def test_the_failures_of_one_seed_are_not_hidden_by_the_median():
+    sides = scripted(), scripted(failing=range(500, 1_000)), scripted()
+    shown = rows_of_seeds(*sides, named=["write-outage"])
+    assert shown["Fault 1 / writes failed (sum of seeds)"] == ["50 of 150"]
+    assert shown["Fault 1 / writes failed (sum of seeds) / worst seed"] == ["50 of 50"]
+    assert shown["Fault 1 / longest write outage (median of seeds)"] == ["none"]
+    assert shown["Fault 1 / longest write outage (median of seeds) / worst seed"] == ["501 ms"]
+    assert shown["Longest write outage (median of seeds) / highest seed"] == ["501 ms"]
+
+
+@pytest.mark.parametrize("start_ms", [500, 2_000], ids=["during", "after"])
+def test_the_slowdown_of_one_seed_is_not_hidden_by_the_median(start_ms):
+    shown = rows_of_seeds(scripted(), scripted(slow=range(start_ms, start_ms + 500)), scripted())
+    assert [cells for path, cells in shown.items() if "/ worst seed" in path] == [["8.00 ms"]]
 
 
 def test_the_findings_of_an_earlier_release_give_their_count_of_failures():
-    shown = rows(replace(scripted(failing=range(500, 1_000)), impact=None))
-    assert shown["Writes (250): failed"] == ["50"]
-    assert shown["slower than 50 ms"] == ["not measured"]
+    side = replace(scripted(failing=range(500, 1_000)), impact=None, requests=None, phases=[])
+    shown = rows(side)
+    assert shown["All requests after the warm-up / writes failed"] == ["50 of 250"]
+    assert shown["Longest write outage"] == ["501 ms"]
+    assert not any("slower" in path for path in shown)
 
 
 def every_replica(seconds=2, rate=40):
@@ -183,10 +208,10 @@ fault = [{{ kind = "kill", at = "500ms", for = "{length}", target = "leader" }}]
     [side] = run.sides.values()
     assert side.operations["fail"] == side.operations["unknown"] == 0
     assert (side.impact.writes.failed.count, side.impact.writes.slow.share) == (0, 1)
-    shown = summary_text(run)
-    assert set(re.findall(r"(\d+) of \d+", shown)) == {"0"}
-    assert ("none served" in shown) == (length in ("50ms", "150ms"))
-    assert "some requests failed" not in shown
+    shown = figures(run)
+    assert {cell.split()[0] for path, [cell] in shown.items() if "failed" in path} == {"0"}
+    assert (shown["Fault 1 / median write"] == ["none served"]) == (length in ("50ms", "150ms"))
+    assert "requests failed" not in summary_text(run)
 
 
 def draw_scenario(rng: Random) -> str:
@@ -218,16 +243,16 @@ def test_the_printed_failures_are_the_errors_and_timeouts_of_the_history(tmp_pat
     for seed in range(size):
         text = draw_scenario(Random(seed))
         [run] = simulate_text(tmp_path, text, [seed + 1], keep=True)
-        columns = [Series.of([side]) for side in run.sides.values()]
-        shown = {row.name: row.cells for row in impact_rows(columns, [])}
+        shown = figures(run)
         for column, (family, side) in enumerate(run.sides.items()):
             history = recount.read_records(Path(run.folder) / family / "history.jsonl")
             load = [op for op in history.operations if op["phase"] == "load"]
             errors = [op for op in load if op["outcome"] != "ok" and op.get("error") != "Conflict"]
             for kind in "Writes", "Reads":
                 count = sum((op["kind"] == "get") == (kind == "Reads") for op in errors)
-                cell = shown[f"unserved-{kind.lower()}"][column]
-                assert plain_text(cell).partition(" ")[0] == f"{count:,}", text
+                label = f"/ {kind.lower()} failed"
+                cells = " ".join(own[column] for path, own in shown.items() if path.endswith(label))
+                assert sum(map(int, re.findall(r"(\d+) of", cells))) == count, text
                 assert sum(getattr(p, kind.lower()).errors for p in side.phases) == count, text
                 total += count
     assert total, "the scenarios must have failures"
@@ -253,7 +278,7 @@ def test_writes_that_are_rolled_back_end_no_outage(tmp_path, rate, workload):
     assert elected > 1_900 * MS
     assert elected - 200 * MS < outage < elected + 500 * MS
     assert side.impact.writes.rolled_back == metric_value(side, "lost-writes")
-    assert "end no outage" in summary.main_table([run]).note
+    assert "does not end an outage" in summary.main_table([run]).note
     # A database's nodes report no versions, so its reads prove only some of the losses.
     history = replace(read_history(Path(run.folder) / "leader"), version_graph=None)
     assert metric_value(analyse(history), "write-outage") == outage
@@ -306,20 +331,23 @@ OPEN = 'arrival = { kind = "open", rate = "30/s" }\n'
 @pytest.mark.parametrize(
     ("workload", "present", "absent"),
     [
-        (OPEN, ["Lost writes", "Stale reads"], ["Lost updates", "refused in a conflict"]),
-        (OPEN + "read_before_write = true", ["Lost updates"], ["Missing items", "Throughput"]),
-        (OPEN + "mix = { get = 1 }", ["Longest total read outage"], ["Writes: failed"]),
+        (OPEN, ["lost writes", "stale reads"], ["lost updates", "refused in a conflict"]),
+        (OPEN + "read_before_write = true", ["lost updates"], ["missing items", "throughput"]),
+        (OPEN + "mix = { get = 1 }", ["reads failed"], ["writes failed"]),
         (OPEN + "mix = { put = 0.5, delete = 0.5 }", ["undone deletes"], []),
-        (OPEN + 'kind = "set"', ["Missing items"], ["Missing increments"]),
-        (OPEN + 'kind = "counter"', ["Missing increments", "refused in a conflict"], []),
-        (OPEN + 'kind = "transfers"', ["Reads with a wrong total"], ["Missing items"]),
-        ('arrival = { kind = "closed", think = "100ms" }', ["Throughput"], []),
+        (OPEN + 'kind = "set"', ["missing items"], ["missing increments"]),
+        (OPEN + 'kind = "counter"', ["missing increments"], ["missing items"]),
+        (OPEN + 'kind = "transfers"', ["reads with a wrong total"], ["missing items"]),
+        ('arrival = { kind = "closed", think = "100ms" }', ["throughput"], []),
     ],
     ids=["registers", "updates", "reads", "deletes", "sets", "counters", "transfers", "closed"],
 )
-def test_the_workload_decides_which_rows_exist(tmp_path, workload, present, absent):
-    shown = set(labels(*simulate_text(tmp_path, SHORT + workload)))
-    assert (shown & {*present}, shown & {*absent}) == ({*present}, set())
+def test_the_workload_decides_what_the_rows_or_their_note_report(
+    tmp_path, workload, present, absent
+):
+    table = summary.main_table(simulate_text(tmp_path, SHORT + workload))
+    text = " ".join([*reports.figures_of(table), table.note]).lower()
+    assert [label for label in present + absent if label in text] == present
 
 
 @pytest.mark.long
@@ -336,7 +364,7 @@ def test_a_row_stays_if_the_final_values_are_unknown(tmp_path, kind, check, coun
         side.findings[check].counts.pop(count, None)
     shown = reports.rows_of(summary.main_table([run]))
     [cells] = (cells for name, cells in shown.items() if name.startswith(label))
-    assert set(cells) == {"not measured"}
+    assert set(cells) == {"unknown"}
 
 
 @pytest.mark.long
@@ -344,10 +372,11 @@ def test_a_refused_compare_and_set_has_its_own_row_and_has_not_failed(tmp_path):
     text = SHORT + 'kind = "counter"\nkeys.count = 1\narrival = { kind = "open", rate = "300/s" }'
     [run] = simulate_text(tmp_path, text.replace('"1s"', '"400ms", side = "leader"'))
     refused = metric_value(run.sides["leader"], "refused-conflicts")
-    shown = reports.rows_of(summary.main_table([run]))
+    count = run.sides["leader"].requests.writes.count
+    shown = figures(run)
     assert refused > 0
-    assert shown["refused in a conflict"] == [format_metric("refused-conflicts", refused)]
-    assert [cells for label, cells in shown.items() if label.startswith("Writes")] == [["0"]]
+    assert shown["Without a fault / writes refused in a conflict"] == [f"{refused:.0f} of {count}"]
+    assert shown["Without a fault / writes failed"] == [f"0 of {count}"]
 
 
 UPDATES_IN_A_PARTITION = """
@@ -360,19 +389,18 @@ fault = [{ kind = "partition", at = "300ms", for = "1.4s", target = "leader" }]
 
 
 @pytest.mark.long
-def test_seeds_and_variants_have_the_rows_of_one_run_with_each_cell_on_one_line(tmp_path):
+def test_seeds_and_variants_have_each_cell_on_one_line(tmp_path):
     seeds = simulate_text(tmp_path, UPDATES_IN_A_PARTITION, [1, 2, 3], keep=True)
     quorums = "".join(f'[[variant]]\nname = "w{w}"\nset = ["w={w}"]\n' for w in (1, 2, 3))
     variants = simulate_text(tmp_path, UPDATES_IN_A_PARTITION + quorums)
-    assert labels(*seeds) == labels(*variants) == labels(seeds[0])
     for runs in seeds, variants:
         lines = reports.terminal(*runs, width=80).splitlines()
         for cells in reports.rows_of(summary.main_table(runs)).values():
             for cell in cells:
                 assert any(cell in line and len(line) <= 80 for line in lines), cell
-    _, phases = (block for block in outputs.summary_blocks(seeds) if isinstance(block, Table))
-    [shown] = (run for run in seeds if phases.title == f"Seed {run.seed}")
-    assert f"Seed {shown.seed}. Height" in summary_text(*seeds)
+    assert sum(isinstance(block, Table) for block in outputs.summary_blocks(seeds)) == 1
+    [shown] = (run for run in seeds if f"This is seed {run.seed}." in summary_text(*seeds))
+    assert f"With seed {shown.seed}, the leader" in summary_text(*seeds)
     assert [str(Path(link.text).parent) for link in topic_report_paths(seeds)] == [shown.folder] * 2
 
 
@@ -381,18 +409,23 @@ def test_the_setup_names_the_settings_that_can_cause_a_harm(tmp_path):
     path = tmp_path / "counters.toml"
     path.write_text('[workload]\nkind = "counter"\narrival = { kind = "closed" }\n')
     setup = outline_setup(api.load_scenario(path, overrides).plan)
-    assert re.search(r"\d counters?, no fsync, timeout 200 ms$", setup)
-    assert "(5 % deletes)" in outline_setup(api.load_scenario("majority-lost:safe").plan)
+    assert re.search(r"\d counters?, timeout 200 ms$", ", ".join(setup.clients))
+    assert "no fsync" in setup.cluster
+    setup = outline_setup(api.load_scenario("majority-lost:safe").plan)
+    assert "(5 % deletes)" in ", ".join(setup.clients)
 
 
 def test_slow_requests_have_their_count_and_the_slowest_latency():
     bursts = [due for start in (500, 1_000, 1_500, 2_000) for due in range(start, start + 50, 10)]
-    assert rows(scripted(slow=bursts, latency_ms=80))["slower than 50 ms"] == ["20 (max 80.0 ms)"]
+    shown = rows(scripted(slow=bursts, latency_ms=80))
+    for phase in "Fault 1", "After fault 1", "Fault 2", "Afterwards":
+        assert shown[f"{phase} / writes slower than 50 ms"] == ["5 of 50"]
+        assert shown[f"{phase} / slowest write"] == ["80.0 ms"]
 
 
 def test_a_phase_that_refused_every_request_is_the_worst():
     side = scripted(failing=range(500, 1_000), slow=range(1_500, 2_000))
-    assert rows(side)[MEDIANS] == ["1.00 ms, none served"]
+    assert rows(side)["Fault 1 / median write"] == ["none served"]
     assert isinstance(metric_value(side, "slowest-phase-write-p50"), LowerBound)
 
 
@@ -404,13 +437,18 @@ def test_a_phase_in_which_every_request_timed_out_is_the_worst(every_ms):
         script.write("c1", f"k{due}", due, due + 1)
     for due in range(510, 1_100, every_ms):
         script.write("c2", f"k{due}", due, due + 300, outcome=Outcome.UNKNOWN)
-    assert rows(analyse(script.history))[MEDIANS] == ["1.00 ms, ≥300 ms"]
+    shown = rows(analyse(script.history), named=["slowest-phase-write-p50"])
+    count = len(range(510, 1_100, every_ms))
+    assert next(iter(shown.values())) == ["≥300 ms"]
+    assert shown["Fault 1 / writes failed"] == [f"{count} of {count}"]
+    assert shown["Fault 1 / median write"] == ["none served"]
 
 
-def test_a_closed_loop_leads_with_the_served_requests_and_has_no_percentage():
+def test_a_closed_loop_has_its_throughput_in_each_phase():
     side = replace(scripted(failing=range(500, 2_000, 20)), closed_loop=True)
     shown = rows(side)
-    assert (shown["Writes (250): served"], shown["failed"]) == (["175"], ["75 (in 1.49 s)"])
+    rates = [cell for path, [cell] in shown.items() if path.endswith("/ write throughput")]
+    assert rates == ["100/s", "50.0/s", "50.0/s", "50.0/s", "100/s"]
     assert build_answer("", {"leader": side}).startswith("Writes served: A 175. Failed writes")
 
 
@@ -421,17 +459,88 @@ def test_stale_reads_have_the_greatest_age():
     for due in (601, 1_701):
         script.read("c2", "k", due, due + 1, old)
     side = analyse(script.history)
-    assert rows(side)["Stale reads"] == ["2 (max age 1.20 s)"]
-    assert rows(side, named=["stale-age-max"])["Stale reads"] == ["2"]
+    shown = rows(side)
+    assert (shown["Stale reads"], shown["Age of the oldest stale read"]) == (["2"], ["1.20 s"])
+    assert [*rows(side, named=["stale-age-max"]).values()].count(["1.20 s"]) == 1
 
 
-@pytest.mark.parametrize("name", ["write-p50", "unserved-writes", "slow-writes"])
+def with_stale_reads(*due_ms):
+    """Return a system with a fault from 1 to 1.5 s, whose reads at these times are stale."""
+    script = Script(load_ms=2_500)
+    script.fault("kill", ["n1"], 1_000, 1_500)
+    old = script.write("c1", "k", 10, 11)
+    new = script.write("c1", "k", 20, 21)
+    for due in range(100, 2_500, 100):
+        script.read("c2", "k", due, due + 1, old if due in due_ms else new)
+    return analyse(script.history)
+
+
+def test_stale_reads_are_counted_in_the_phase_in_which_they_happened():
+    shown = rows(with_stale_reads(100, 200, 300, 1_200, 2_000, 2_100))
+    assert shown["Stale reads"] == ["6"]
+    assert {path: cells for path, cells in shown.items() if path.endswith("/ stale reads")} == {
+        "Before the fault / stale reads": ["3 of 9"],
+        "Fault 1 / stale reads": ["1 of 5"],
+        "Afterwards / stale reads": ["2 of 10"],
+    }
+
+
+def test_the_oldest_stale_read_of_any_seed_is_shown():
+    shown = rows_of_seeds(*map(with_stale_reads, (100, 2_000, 200)))
+    assert shown["Age of the oldest stale read (median of seeds) / highest seed"] == ["1.98 s"]
+
+
+@pytest.mark.parametrize("late_ms", [2_200, 2_490])
+def test_one_late_failure_does_not_make_a_brief_outage_look_permanent(late_ms):
+    shown = rows(scripted(faults=[(500, 1_000)], failing=[*range(500, 700), late_ms]))
+    assert shown["Fault 1 / longest write outage"] == ["201 ms"]
+    assert shown["Fault 1 / writes failed"] == ["20 of 50"]
+    assert shown["Afterwards / writes failed"] == ["1 of 150"]
+    assert not any("≥" in cell for [cell] in shown.values())
+
+
+def test_the_latency_is_that_of_the_served_requests_even_if_most_were_refused():
+    failing = [due for due in range(500, 1_000, 10) if due % 50]
+    shown = rows(scripted(failing=failing, slow=range(500, 1_000, 50), latency_ms=2))
+    assert shown["Fault 1 / writes failed"] == ["40 of 50"]
+    assert shown["Fault 1 / median write"] == ["2.00 ms"]
+
+
+def test_the_counts_of_several_seeds_come_from_the_same_runs():
+    sides = [
+        scripted(faults=[(500, end)], failing=range(500, 500 + 10 * failed))
+        for end, failed in ((1_000, 0), (1_200, 7))
+    ]
+    shown = rows_of_seeds(*(replace(side, closed_loop=True) for side in sides))
+    assert shown["Fault 1 / writes failed (sum of seeds)"] == ["7 of 120"]
+    assert shown["Fault 1 / writes failed (sum of seeds) / worst seed"] == ["7 of 70"]
+    assert shown["Fault 1 / write throughput (mean of seeds)"] == [f"{113 / 1.2:.1f}/s"]
+
+
+@pytest.mark.parametrize(("warmup", "remark"), [("0s", ""), ("400ms", ", including the warm-up")])
+def test_a_count_that_includes_the_warm_up_says_so(tmp_path, warmup, remark):
+    text = f"""
+run = {{ duration = "600ms", warmup = "{warmup}", side = "leaderless" }}
+cluster.nodes = 3
+leaderless.dynamo = {{ r = 1, w = 1, versions = "lww" }}
+[workload]
+arrival = {{ kind = "open", rate = "150/s", think = "30ms" }}
+keys.count = 1
+read_before_write = true
+"""
+    [run] = simulate_text(tmp_path, text)
+    lost = metric_value(run.sides["leaderless"], "lost-updates")
+    assert lost > 0
+    assert figures(run)[f"Lost updates{remark}"] == [f"{lost:.0f}"]
+
+
+@pytest.mark.parametrize("name", ["lost-writes", "stale-reads", "stale-age-max"])
 def test_a_named_metric_is_not_repeated_among_the_standard_rows(name):
-    series = [Series.of([scripted(faults=(), failing=range(500, 1_000))])]
-    standard, named = impact_rows(series, []), impact_rows(series, [name])
-    assert named[0].name == name
-    assert sorted(row.name for row in named) == sorted(row.name for row in standard)
-    assert named[1].label.startswith("Writes (250): ")
+    side = with_stale_reads(100)
+    side.conflicts.lost_count = 3
+    standard, named = rows(side), rows(side, named=[name])
+    assert sorted(named.values()) == sorted(standard.values())
+    assert next(iter(named)) == reports.named_rows([side], name)[0].label
 
 
 def test_failed_writes_that_took_effect_are_counted_next_to_the_cause(tmp_path):

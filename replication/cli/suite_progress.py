@@ -1,14 +1,18 @@
 """Shows the tables of a suite while their results arrive.
 
-A terminal has the unfinished table in its status area. A pipe gets each row as soon as it is final.
+A terminal has the unfinished table in its status area. A summary is printed as soon as it is
+complete, but the main table only at the end, after the warnings that limit its results.
 """
 
-from collections.abc import Callable, Set
+from collections.abc import Callable, Sequence, Set
 
 from rich.console import Console
 
 from replication.cli.progress import StatusArea, cluster_lines
-from replication.report.documents.model import Line, Span
+from replication.report.charts.grid import PENDING_CELL
+from replication.report.documents.aligned_table import lay_out
+from replication.report.documents.model import Line, Span, Table, plain_text
+from replication.report.documents.terminal import WIDTH_MAX
 from replication.suite.execute import SuiteProgress
 from replication.suite.report.terminal import AnswerPrinter
 from replication.suite.results import Results, control_id
@@ -32,7 +36,6 @@ class SuiteDisplay:
         # The shown cases that wait for a run, and those of them that already have one.
         self._state: tuple[Set[str], Set[str]] | None = None
         self._table: list[Line] = []
-        self._is_within_table = False
         self._logged = 0
 
     def __enter__(self) -> Callable[[SuiteProgress], None]:
@@ -62,22 +65,39 @@ class SuiteDisplay:
             self._area.show([*self._table, [Span(status, "note")], *cluster_lines(clusters)])
 
     def _update_tables(self, pending: Set[str]) -> None:
-        """Print what is final, and keep the first unfinished table, or the last, for redrawing."""
-        grids = self.printer.grids(pending)
-        is_redrawn = self._area.is_visible and self.printer.console.is_terminal
-        for position, grid in enumerate(grids):
-            is_current = not grid.is_complete or grid is grids[-1]
-            if self._prints_rows and not (is_redrawn and is_current):
+        """Print a summary that is complete, and keep the next table for redrawing."""
+        charts = self._results.suite.main_charts
+        for chart in charts:
+            is_last = chart is charts[-1]
+            if is_last and not self._area.is_visible:
+                return
+            tables = self.printer.tables(chart, pending)
+            if is_last or any(PENDING_CELL.value in row for each in tables for row in each.rows):
+                console = self._area.console
+                width, height = min(console.width, WIDTH_MAX), console.height - _STATUS_LINES
+                self._table = excerpt(tables, width, height)
+                return
+            if self._prints_rows:
                 self._area.erase()
-                self.printer.print_final_lines(position, grid)
-                self._is_within_table = 0 < grid.final_count < len(grid.lines)
-            if is_current:
-                self._table = grid.excerpt(self._area.console.height - _STATUS_LINES)
-                break
+                self.printer.print_tables(tables)
 
     def _log(self, status: str, progress: SuiteProgress) -> None:
-        """Print the status at every third of the runs, but never between the rows of a table."""
+        """Print the status at every third of the runs."""
         third = _LOG_LINES * progress.done // max(progress.total, 1)
-        if self._logged <= third < _LOG_LINES and not self._is_within_table:
+        if self._logged <= third < _LOG_LINES:
             self._area.console.print(status, markup=False, highlight=False, soft_wrap=True)
             self._logged = third + 1
+
+
+def excerpt(tables: Sequence[Table], width: int, height: int) -> list[Line]:
+    """Return at most ``height`` lines: the headings, and the rows around the first pending one."""
+    if not tables:
+        return []
+    table = next((t for t in tables if any(PENDING_CELL.value in row for row in t.rows)), tables[0])
+    block = lay_out(table, width)[0]
+    headings = [[Span(table.title, "strong")], *block.headings]
+    rows = [line for row in block.rows for line in row]
+    room = max(height - len(headings), 1)
+    waiting = (at for at, line in enumerate(rows) if PENDING_CELL.value.text in plain_text(line))
+    start = max(min(next(waiting, 0) - room // 2, len(rows) - room), 0)
+    return [*headings, *rows[start : start + room]]

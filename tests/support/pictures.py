@@ -14,7 +14,9 @@ from threading import Thread
 
 from replication.history.record import LOCAL_SLOW_REQUEST_NS
 from replication.report.charts import svg
+from replication.report.charts.grid import label_grid
 from replication.report.charts.requests import legend_entries
+from replication.report.documents.figure_cells import INTERVAL
 from tests.support.paths import ROOT
 
 IMAGES = ROOT / "docs/images"
@@ -30,6 +32,7 @@ svg.file .small { font-size: 11px; } .paper { fill: var(--paper); }
 
 def figure_svg(grid):
     """Return a grid as a file that has its own background, in the reader's colour scheme."""
+    grid = label_grid(grid)
     lefts = [MARGIN + LABEL_WIDTH]
     for column in grid.columns:
         lefts.append(lefts[-1] + WIDTHS[column.draw])
@@ -51,7 +54,8 @@ def figure_svg(grid):
         for column, cell, left in zip(grid.columns, cells, lefts, strict=False):
             css = "large" if cell.is_zero else "ink large"
             parts.append(svg.text(cell.value.text, left, top + 28, css))
-            parts.append(svg.text(cell.interval, left, top + 44, "small"))
+            if interval := cell.details.get(INTERVAL):
+                parts.append(svg.text(interval.text, left, top + 44, "small"))
             if cell.drawing:
                 box = {"x": left + VALUE_WIDTH, "width": WIDTHS[column.draw] - VALUE_WIDTH - 14}
                 parts.append(svg.element("svg", str(cell.drawing), y=top + 4, **box))
@@ -62,7 +66,7 @@ def figure_svg(grid):
         parts.append(svg.text(meaning, left + 28, top + 21, ""))
         left += 52 + svg.text_width(meaning, 12)
     top += 24
-    for line in wrap(grid.caption, 160):
+    for line in wrap(f"{grid.caption} Ranges are confidence intervals.", 160):
         parts.append(svg.text(line, MARGIN, top := top + 18, ""))
     return svg_file(parts, width, top + MARGIN, grid.title)
 

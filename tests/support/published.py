@@ -18,23 +18,18 @@ import re
 import shlex
 import textwrap
 from dataclasses import replace
-from io import StringIO
-from itertools import islice
 from pathlib import Path
 from statistics import median
-
-from rich.console import Console
 
 from replication.analysis.metrics.lookup import find_worst_run
 from replication.report.documents.model import Paragraph, plain_text
 from replication.report.documents.series import base_metric, estimate_metric, estimate_worst
-from replication.report.documents.terminal import print_blocks
+from replication.report.documents.terminal import blocks_to_text
 from replication.suite.claims import Outcome, judge_claim
 from replication.suite.definition.references import Reference, parse_reference, references_in
 from replication.suite.execute import BUSY_WARNING
-from replication.suite.report.charts import metrics_shown, plan_grid
+from replication.suite.report.charts import draw_charts, metrics_shown, plan_grid
 from replication.suite.report.statements import conclusion_lines
-from replication.suite.report.text_grid import text_grid
 from replication.suite.results import read_results
 from tests.support.harness.suites import shipped_suite
 from tests.support.page_outputs import execute
@@ -48,9 +43,10 @@ README, GUIDE = ROOT / "README.md", ROOT / "docs/guide"
 STORED = ROOT / "docs/comparison.json"
 WIDTH = 80  # of the terminal
 PUBLISH = "uv run replication compare {} && uv run python -m tests.support.published runs/latest"
-# For each suite whose output a page shows: the page, and the paragraphs of each of its parts.
+# For each suite whose output a page shows: the page, and the paragraphs of each of its parts. A
+# negative number leaves that many for the later parts, since the tables depend on what happened.
 REPORT_PARTS = {
-    "failover": ("failover-and-recovery.md", {"failover": 4, "recovery": 1}),
+    "failover": ("failover-and-recovery.md", {"failover": -1, "recovery": 1}),
     "conflicts": ("conflicts-and-lost-data.md", {"conflicts": 2}),
     "capacity": ("throughput.md", {"capacity": 2}),
 }
@@ -137,11 +133,9 @@ def measurements(results):
 
 def quick_lines(results):
     """Return the table and the sentences of an execution of the quick suite."""
-    sentences = StringIO()
-    conclusions = [Paragraph(line, "conclusion") for line in conclusion_lines(results)]
-    print_blocks(conclusions, Console(file=sentences, width=WIDTH, color_system=None))
-    grid = text_grid(results.suite.figure, results, WIDTH)
-    return [*map(plain_text, grid.lines), "", *sentences.getvalue().splitlines()]
+    blocks = draw_charts(results.suite.figure, results, brief=True)
+    blocks += (Paragraph(line, "conclusion") for line in conclusion_lines(results))
+    return blocks_to_text(blocks, WIDTH).splitlines()
 
 
 def report_lines(folder):
@@ -225,11 +219,11 @@ def render_pages(stored):
         ROOT / "docs/reference/method.md": {"commands": ["```", *stored["commands"], "```"]},
     }
     for name, (page, counts) in REPORT_PARTS.items():
-        paragraphs = iter("\n".join(stored["reports"][name]).split("\n\n"))
+        paragraphs = "\n".join(stored["reports"][name]).split("\n\n")
         for part, count in counts.items():
-            text = "\n\n".join(islice(paragraphs, count))
+            text, paragraphs = "\n\n".join(paragraphs[:count]), paragraphs[count:]
             pages.setdefault(GUIDE / page, {})[part] = ["```text", text, "```"]
-        assert next(paragraphs, None) is None, f"{page} has no part for the end of the output"
+        assert not paragraphs, f"{page} has no part for the end of the output"
     return {page: with_parts(page, parts) for page, parts in pages.items()}
 
 

@@ -67,17 +67,19 @@ def partition_side_impacts(view: View, phases: Sequence[RunPhase]) -> list[Parti
         selected = view.columns.measured & view.columns.client_mask(clients)
         if not selected.any():
             continue
-        parts = []
+        parts, during = [], None
         for phase in phases:
             if phase.faults:
                 requests = count_phase_requests(view, selected & _requests_of(view, phase))
                 parts.append(PhaseGroup(name, *requests))
+            if phase.has_fault:
+                during = parts[-1]
         impact = _impact(view, [fault.number], selected, selected, parts)
         # The run's totals include the warm-up, and the two sides must add up to them.
         _count_anomalies(view, view.columns.client_mask(clients), impact)
         losses = view.cached(classify_losses)
         lost = sum(write.client in clients for write in losses.lost)
-        own = PartitionSideImpact(name, fault.nodes[0] in members, impact, lost)
+        own = PartitionSideImpact(name, fault.nodes[0] in members, impact, lost, during=during)
         if losses.updates is not None:
             own.unexplained_losses = sum(op.client in clients for op in losses.updates.unexplained)
         impacts.append(own)

@@ -3,6 +3,9 @@
 from dataclasses import dataclass, field
 from enum import StrEnum
 
+from replication.analysis.records.phases import PhaseGroup
+from replication.analysis.records.service import unproven_outages
+
 
 @dataclass(slots=True)
 class AffectedRequests:
@@ -57,14 +60,7 @@ class PartitionSideImpact:
     impact: Impact
     lost_writes: int  # those of the run's lost writes that these clients sent
     unexplained_losses: int | None = None  # likewise; None in the findings of earlier releases
-
-
-def unproven_outages(record: object, **gaps_ns: int | None) -> dict[str, int]:
-    """Return the limit of each of a record's outages that is 0, but has a gap of failed requests.
-
-    ``gaps_ns`` has the length of the longest such gap, by the name of the outage's field.
-    """
-    return {name: ns for name, ns in gaps_ns.items() if ns and getattr(record, name) == 0}
+    during: PhaseGroup | None = None  # their requests during the fault; None in earlier releases
 
 
 @dataclass(slots=True)

@@ -4,8 +4,15 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 
 from replication.analysis.records.diagrams import FailoverDiagram
-from replication.analysis.records.impacts import unproven_outages
 from replication.analysis.records.requests import CONFLICT
+
+
+def unproven_outages(record: object, **gaps_ns: int | None) -> dict[str, int]:
+    """Return the limit of each of a record's outages that is 0, but has a gap of failed requests.
+
+    ``gaps_ns`` has the length of the longest such gap, by the name of the outage's field.
+    """
+    return {name: ns for name, ns in gaps_ns.items() if ns and getattr(record, name) == 0}
 
 
 @dataclass(slots=True)
@@ -186,6 +193,7 @@ class Updates:
     completed_per_s: float | None = None  # acknowledged updates per second, after the warm-up
     refused_share: float | None = None  # fraction of the updates that failed without a timeout
     lower_bounds: list[str] = field(default_factory=list)  # latencies that a timeout cut off
+    completed: Percentiles | None = None  # of the acknowledged updates; None in earlier releases
 
 
 class StepName(StrEnum):

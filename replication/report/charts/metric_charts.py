@@ -11,15 +11,15 @@ from replication.plan.metrics import Unit, find_metric, metric_path
 from replication.report.charts import plot, svg
 from replication.report.charts.request_data import request_data
 from replication.report.charts.svg import LinearScale
-from replication.report.documents.model import Cell, Chart, Span, Table
+from replication.report.documents.figure_cells import figure_link, notable_control
+from replication.report.documents.model import Chart, Table
 from replication.report.documents.series import Figure, Series, comparable
 from replication.report.documents.tables import (
     Result,
     is_zero,
-    notable_control,
     series_by_row,
     source_note,
-    worst_run_note,
+    table_of_values,
 )
 from replication.report.documents.thresholds import threshold_warning
 from replication.wording.amounts import format_exact_ms
@@ -51,22 +51,23 @@ def bar_chart(title: str, rows: Sequence[Result]) -> Chart | None:
         return None
     warning = threshold_warning((series, metric) for _, series, metric, _ in present)
     caption = f"{source_note(all_series)} {warning}".strip()
-    data: list[list[Cell]] = [
-        [label, [[*figure.with_interval(), Span(_control_note(series, metric), "note")]]]
-        for label, series, metric, figure in present
-    ]
     if all(is_zero(series, metric) for _, series, metric, _ in present):
         return Chart(title, Markup(), Table([], []), f"Zero in every run. {caption}")
     if all(figure.is_none_seen or is_zero(series, m) for _, series, m, figure in present):
         return Chart(title, Markup(), Table([], []), f"None seen in any run. {caption}")
-    caption = f"{caption} {worst_run_note(figure for *_, figure in present)}".strip()
+    data = table_of_values(["Value"], [(row[0], [row[1:3]]) for row in present], all_series)
+    if data.columns[0]:
+        is_worst = all(figure.worst for *_, figure in present)
+        caption += f" A bar is the {'worst' if is_worst else 'median'} of its runs."
+    for label, series, metric, _ in present:
+        if control := notable_control(series, metric):
+            caption += f" Without the fault, {label} had {control.text}."
     bars = [
         plot.Bar(
             label,
             _bar_class(series, metric),
             figure.shown.value,
-            str(figure.estimate if figure.is_estimate else figure.text_with_frequency)
-            + _control_note(series, metric),
+            figure_link(figure).text,
             [sample.value for sample in figure.samples] if _varies(figure) else (),
             href=figure.shown.run.href,
         )
@@ -78,7 +79,7 @@ def bar_chart(title: str, rows: Sequence[Result]) -> Chart | None:
         html += plot.draw_legend(
             [(svg.element("circle", cx=11, cy=6, r=4, class_="sample"), "one run")]
         )
-    return Chart(title, html, Table(["", "Value"], data, content="numbers"), caption)
+    return Chart(title, html, data, caption)
 
 
 def _bar_class(series: Series, metric: str) -> str:
@@ -90,11 +91,6 @@ def _bar_class(series: Series, metric: str) -> str:
 
 def _varies(figure: Figure) -> bool:
     return figure.samples[-1].value > _SPREAD_MIN * figure.samples[0].value
-
-
-def _control_note(series: Series, metric: str) -> str:
-    control = notable_control(series, metric)
-    return "" if control is None else f" (no fault: {control.text})"
 
 
 def availability_results(all_series: Sequence[Series]) -> list[Result]:

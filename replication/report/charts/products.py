@@ -5,9 +5,9 @@ from collections.abc import Iterator, Sequence
 from replication.backends.measured import OUTAGE, find_measurement
 from replication.backends.models import load_models
 from replication.report.charts import plot
+from replication.report.documents.figure_cells import figure_cell
 from replication.report.documents.model import Cell, Chart, Span, Table
 from replication.report.documents.series import Series
-from replication.report.documents.tables import value_cell
 from replication.wording.amounts import format_duration_ns
 from replication.wording.phrases import pluralize
 
@@ -37,7 +37,7 @@ def products_table(title: str, all_series: Sequence[Series]) -> Table:
         faults = "; ".join(fault.words for run in series.runs[:1] for fault in run.side.faults)
         source = f"{series.runs[0].provenance} in this suite" if series.runs else "this suite"
         own_fault = Span(f"{source}, with its own fault: {faults or 'none'}", "note")
-        rows.append([series.name, value_cell(series, OUTAGE), own_fault])
+        rows.append([series.name, figure_cell(series, OUTAGE).value, own_fault])
     return Table(["System", title or _TITLE, "Source"], rows)
 
 

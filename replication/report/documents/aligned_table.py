@@ -54,19 +54,16 @@ class _Column:
     width: int  # without the gap before it
 
 
-def lay_out(table: Table, width: int, value_widths: Sequence[int] = ()) -> list[TextBlock]:
-    """Return the blocks of a table for ``width`` columns; usually there is one.
-
-    ``value_widths`` reserves room in each column for values that are not known yet.
-    """
+def lay_out(table: Table, width: int) -> list[TextBlock]:
+    """Return the blocks of a table for ``width`` columns; usually there is one."""
     widest_label = max(
         (_label_width(row[0]) for row in table.rows if not is_heading(row)), default=0
     )
     widest_label = max(widest_label, _label_width(table.columns[0]))
     room = width - min(widest_label, _LABEL_WIDTH_MIN)
-    columns = _narrowest_columns(table, value_widths, wraps_phrases=False)
+    columns = _narrowest_columns(table, wraps_phrases=False)
     if _total_width(columns) > width - min(widest_label, _WRAPPED_LABEL_WIDTH_MIN):
-        columns = _narrowest_columns(table, value_widths, wraps_phrases=True)
+        columns = _narrowest_columns(table, wraps_phrases=True)
     blocks = []
     for own in _split(columns, room):
         _widen_for_words(own, width - min(widest_label, _WRAPPED_LABEL_WIDTH_MIN))
@@ -94,9 +91,7 @@ def _total_width(columns: Sequence[_Column]) -> int:
     return sum(GAP + column.width for column in columns)
 
 
-def _narrowest_columns(
-    table: Table, value_widths: Sequence[int], *, wraps_phrases: bool
-) -> list[_Column]:
+def _narrowest_columns(table: Table, *, wraps_phrases: bool) -> list[_Column]:
     columns = []
     for position, head in enumerate(table.columns[1:], 1):
         values = [text for row in table.rows for text in _texts(row[position])]
@@ -105,7 +100,7 @@ def _narrowest_columns(
             width = min(width, max(FIGURE_WIDTH_MAX, _longest_word(values)))
         heading = _texts(head)
         pieces = [_AFTER_PUNCTUATION.sub(" ", text) for text in heading]
-        width = max(width, _longest_word(pieces), *value_widths[position - 1 : position], 1)
+        width = max(width, _longest_word(pieces), 1)
         group = _texts(table.groups[position - 1]) if table.groups else []
         columns.append(_Column(position, "".join(group), heading, width))
     return columns

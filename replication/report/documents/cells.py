@@ -13,10 +13,6 @@ def align_right(text: str, width: int) -> str:
     return " " * (width - cell_len(text)) + text
 
 
-def align_center(text: str, width: int) -> str:
-    return text.center(width + len(text) - cell_len(text))
-
-
 def wrap_cells(text: str, width: int) -> list[str]:
     """Break ``text`` at spaces into lines of at most ``width`` cells; a longer word is split."""
     lines: list[str] = []

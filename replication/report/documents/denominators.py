@@ -5,8 +5,13 @@ from replication.analysis.metrics.lookup import metric_value
 from replication.plan.metrics import WRITE, find_metric
 
 
-def describe_denominator(metric: str, side: SideFindings, *, with_noun: bool = True) -> str:
-    """Return " of 443 reads" or " of 443"; "" if the metric or the run has no denominator."""
+def describe_denominator(
+    metric: str, side: SideFindings, *, with_noun: bool = True, lead: str | None = None
+) -> str:
+    """Return " of 443 reads" or " of 443"; "" if the metric or the run has no denominator.
+
+    ``lead`` takes the place of " of ".
+    """
     known = find_metric(metric)
     if known is None or known.denominator is None:
         return ""
@@ -15,7 +20,8 @@ def describe_denominator(metric: str, side: SideFindings, *, with_noun: bool = T
     if not total:
         return ""
     preposition, _, noun = known.denominator.wording.partition("{}")
-    return f" {preposition}{total:,.0f}{noun if with_noun else ''}"
+    lead = f" {preposition}" if lead is None else lead
+    return f"{lead}{total:,.0f}{noun if with_noun else ''}"
 
 
 def describe_unserved(outage_metric: str, side: SideFindings) -> str:

@@ -1,6 +1,5 @@
 """Formats a median and its confidence interval with the digits that the interval supports."""
 
-import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from math import inf
@@ -10,15 +9,13 @@ from replication.plan.quantity import LowerBound, bounded_median, upper_limit
 from replication.report.documents.formats import TIMES_SIGN
 from replication.wording.amounts import format_significant
 
-_AMOUNT = re.compile(r"(?P<number>-?[\d,.]+)(?P<unit>\D*)")
-
 
 @dataclass(frozen=True, slots=True)
 class Estimate:
     """A value and its spread over the runs, as text."""
 
     value: str
-    # The interval of a median, "1.5 to 1.7", or the frequency of an anomaly, "1 of 3 runs". It is
+    # The interval of a median, "1.5 s to 1.7 s", or the frequency of an anomaly, "1 of 3 runs". It is
     # empty if there are too few values, or if they agree.
     spread: str = ""
 
@@ -51,12 +48,4 @@ def estimate(
     middle, *ends = (format_value(value, digits) for value in (median, low, high))
     if ends[0] == ends[1]:
         return Estimate(middle)
-    return Estimate(middle, " to ".join(_without_common_unit(middle, ends)))
-
-
-def _without_common_unit(middle: str, ends: Sequence[str]) -> Sequence[str]:
-    """Leave out the unit of the ends if both have that of ``middle``: "420 ms (310 to 550)"."""
-    amounts = [*filter(None, map(_AMOUNT.fullmatch, (middle, *ends)))]
-    if len(amounts) < 3 or len({amount["unit"] for amount in amounts}) > 1:
-        return ends
-    return [amount["number"] for amount in amounts[1:]]
+    return Estimate(middle, " to ".join(ends))

@@ -11,6 +11,7 @@ from replication.wording.amounts import DIGITS
 
 AT_LEAST_SIGN, AT_MOST_SIGN = "≥", "≤"
 NO_OUTAGE_CELL = "none"
+UNKNOWN_OUTAGES = "An outage is unknown if too few requests were sent to prove it or rule it out."
 
 
 @dataclass(frozen=True, slots=True)

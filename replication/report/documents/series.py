@@ -170,11 +170,9 @@ class Figure:
     @property
     def text(self) -> str:
         """The formatted value."""
-        return self.estimate.value if self.is_estimate else self._format(self.shown.value)
-
-    @property
-    def text_with_frequency(self) -> str:
-        return str(Estimate(self.text, self.frequency))
+        if self.is_estimate:
+            return self.estimate.value
+        return _format_value(self.metric, self.shown.value)
 
     @property
     def is_no_outage(self) -> bool:
@@ -197,38 +195,28 @@ class Figure:
 
     def number(self) -> Span:
         """Return the value as a link to its run."""
-        return self._link(self.shown, bold=True)
+        run, text = self.shown.run, self.text
+        tooltip = f"{run.provenance}: {run.command}"
+        if self.is_no_outage or self.is_unproven_outage:
+            text += describe_unserved(base_metric(self.metric), run.side)
+            return Span(text, "", run.href, tooltip)
+        return Span(text, "strong", run.href, tooltip)
 
     def with_interval(self) -> list[Span]:
-        """Return ``number``, followed by its confidence interval or its frequency, if any."""
-        spread = self.estimate.spread
+        """Return ``number`` for a sentence, with its confidence interval or its frequency."""
+        spread, worst = self.estimate.spread, self.worst
+        if worst and self.frequency:
+            spread = f"in the worst of {worst.runs} runs; {worst.affected} had any"
         return [self.number(), Span(f" ({spread})", "note")] if spread else [self.number()]
 
-    def denominator(self, *, with_noun: bool = True) -> str:
+    def denominator(self, *, with_noun: bool = True, lead: str | None = None) -> str:
         """Return what the value is a part of, such as " of 443 reads"; "" if it is no part."""
         if base_metric(self.metric) != self.metric:
             return ""
         samples = [self.shown] if self.frequency else self._middle
         sides = combine_seeds([sample.run.side for sample in samples])
-        text = describe_denominator(self.metric, sides, with_noun=with_noun)
-        return text.replace(" of ", " in ", 1) if self.is_none_seen else text
-
-    def ends(self) -> tuple[Span, Span]:
-        """Return the lowest and the highest value, as links to their runs."""
-        return self._link(self.samples[0]), self._link(self.samples[-1])
-
-    def _link(self, sample: Sample, bold: bool = False) -> Span:
-        run = sample.run
-        tooltip = f"{run.provenance}: {run.command}"
-        text = self.text if bold else self._format(sample.value)
-        if bold and (self.is_no_outage or self.is_unproven_outage):
-            return Span(
-                text + describe_unserved(base_metric(self.metric), run.side), "", run.href, tooltip
-            )
-        return Span(text, "strong" if bold else "", run.href, tooltip)
-
-    def _format(self, value: float) -> str:
-        return _format_value(self.metric, value)
+        lead = " in " if lead is None and self.is_none_seen else lead
+        return describe_denominator(self.metric, sides, with_noun=with_noun, lead=lead)
 
 
 def _format_value(metric: str, value: float, digits: int | None = None) -> str:

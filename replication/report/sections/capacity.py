@@ -9,7 +9,13 @@ from replication.history.load_steps import LoadStep
 from replication.plan.quantity import LowerBound
 from replication.plan.units import duration_text
 from replication.report.charts.load_curve import LoadCurve, LoadPoint, draw_load_curves
-from replication.report.documents.model import Cell, Chart, Table
+from replication.report.documents.figure_cells import (
+    FigureCell,
+    describe_runs,
+    figure_cell,
+    table_lines,
+)
+from replication.report.documents.model import Cell, Chart, Span, Table
 from replication.report.documents.series import Series, comparable
 from replication.report.documents.tables import source_note
 from replication.wording.amounts import (
@@ -103,7 +109,7 @@ def capacity_chart(title: str, all_series: Sequence[Series]) -> Chart | None:
     measured = [series for series in comparable(all_series) if series.figure(CAPACITY)]
     if not measured:
         return None
-    curves, objectives = [], set()
+    curves, objectives, limits = [], set(), []
     rows: list[list[Cell]] = []
     for series in measured:
         figure = series.figure(CAPACITY)
@@ -114,15 +120,17 @@ def capacity_chart(title: str, all_series: Sequence[Series]) -> Chart | None:
         curves.append(LoadCurve(series.name, series.family, _points(capacity), label))
         objectives.add(capacity.objective)
         sides = [sample.run.side for sample in figure.samples]
-        rows.append([series.name, figure.with_interval(), _describe_limits(sides)])
+        limit, cell = _describe_limits(sides), figure_cell(series, CAPACITY)
+        rows += table_lines(Span(series.name), [cell, FigureCell(Span(limit))])
+        limits.append(f"{series.name}: limited by {limit}.")
     names = {objective.percentile_name for objective in objectives}
     bounds_ms = {objective.bound_ns / 1e6 for objective in objectives}
     html = draw_load_curves(
         curves, " or ".join(sorted(names)), bounds_ms.pop() if len(bounds_ms) == 1 else None
     )
-    data = Table(["", "Capacity", "Limited by"], rows)
-    limits = " ".join(f"{row[0]}: limited by {row[2]}." for row in rows)
-    caption = f"{source_note(measured)} {limits}"
+    corner = describe_runs(measured, (figure_cell(series, CAPACITY) for series in measured))
+    data = Table([corner, "Capacity", "Limited by"], rows)
+    caption = " ".join([source_note(measured), *limits])
     if any(len(series.runs) > 1 for series in measured):
         caption += " Each curve is the run with the median capacity."
     return Chart(title or "Latency against the offered rate", html, data, caption)

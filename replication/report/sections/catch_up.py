@@ -6,7 +6,14 @@ from replication.analysis.metrics.lookup import format_metric
 from replication.analysis.metrics.nodes.catch_up import BANDWIDTH
 from replication.node.arrivals import MERKLE
 from replication.plan.units import bandwidth_text
-from replication.report.charts.grid import describe_repetitions
+from replication.report.documents.figure_cells import (
+    FigureCell,
+    absent,
+    describe_runs,
+    figure_cell,
+    table_lines,
+)
+from replication.report.documents.figures import Absence
 from replication.report.documents.model import Cell, Span, Table
 from replication.report.documents.series import Series, comparable
 from replication.report.documents.tables import source_note
@@ -29,7 +36,6 @@ _LIMITS = {
     "hint_delay_max": "hint delay",
     "anti_entropy": "Merkle timer",
 }
-_UNKNOWN = Span("n/a", "note")
 LATE_FRACTION_MIN = 0.25  # of the bytes sent; fewer duplicates after the catch-up get no note
 
 
@@ -38,7 +44,7 @@ def catch_up_table(all_series: Sequence[Series]) -> Table:
     shown = comparable(all_series)
     rows: list[list[Cell]] = []
     rates: dict[str, set[int]] = {}  # by the name of the limit
-    late = []
+    late, all_cells = [], []
     for series in shown:
         time = series.figure(TIME)
         if time is None or (report := time.shown.run.side.catch_up) is None:
@@ -49,16 +55,13 @@ def catch_up_table(all_series: Sequence[Series]) -> Table:
             rates.setdefault(limit, set()).add(known[report.limited_by])
         if (report.late_bytes or 0) > LATE_FRACTION_MIN * (report.sent_bytes or 0):
             late.append(f"{format_metric('catch-up-sent', report.late_bytes)} ({series.name})")
-        figures = (series.figure(metric) for metric in CATCH_UP_COLUMNS.values())
-        rows.append(
-            [
-                series.name,
-                _MECHANISMS.get(report.mechanism, report.mechanism) or _UNKNOWN,
-                *(figure.number() if figure else _UNKNOWN for figure in figures),
-                limit or _UNKNOWN,
-            ]
-        )
-    notes = [source_note(shown), describe_repetitions(shown)]
+        cells = [figure_cell(series, metric) for metric in CATCH_UP_COLUMNS.values()]
+        mechanism = _MECHANISMS.get(report.mechanism, report.mechanism)
+        # The terminal prints this table too, and has no room for intervals.
+        cells = [_word(mechanism), *(cell.without_interval() for cell in cells), _word(limit)]
+        rows += table_lines(Span(series.name), cells)
+        all_cells += cells
+    notes = [source_note(shown)]
     for limit, values in rates.items():
         notes.append(f"The {limit} is {' or '.join(map(bandwidth_text, sorted(values)))}.")
     if late:
@@ -67,9 +70,13 @@ def catch_up_table(all_series: Sequence[Series]) -> Table:
         notes.append(
             f"No catch-up could be observed for {join_names([*dict.fromkeys(unobserved)])}."
         )
-    columns = ["", "Mechanism", *CATCH_UP_COLUMNS, "Limited by"]
+    columns = [describe_runs(shown, all_cells), "Mechanism", *CATCH_UP_COLUMNS, "Limited by"]
     title = "Recovery: the time from a node's start until all copies exist"
     return Table(columns, rows, title, " ".join(filter(None, notes)), "numbers")
+
+
+def _word(text: str) -> FigureCell:
+    return FigureCell(Span(text)) if text else absent(Absence.NOT_APPLICABLE)
 
 
 def _is_unobserved(series: Series) -> bool:

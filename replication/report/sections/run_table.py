@@ -15,7 +15,13 @@ from replication.checker.findings import Verdict
 from replication.checker.linearizability import keys as linearizability
 from replication.plan.metrics import unit_ns
 from replication.plan.quantity import BelowRange, LowerBound
-from replication.report.documents.figures import AT_LEAST_SIGN, AT_MOST_SIGN, Absence, Amount
+from replication.report.documents.figures import (
+    AT_LEAST_SIGN,
+    AT_MOST_SIGN,
+    UNKNOWN_OUTAGES,
+    Absence,
+    Amount,
+)
 from replication.report.documents.model import Cell, Span, Style, Table
 from replication.report.labels.figure_rows import Columns, FigureRow, sides_of
 from replication.report.labels.phase_names import common_phases, phase_heading
@@ -32,7 +38,6 @@ _UNPROVEN_OUTAGES = (
     f"An outage with {AT_MOST_SIGN} means that every request failed for that long, but too few "
     "were sent to prove an outage."
 )
-_UNKNOWN_OUTAGES = "An outage is unknown if too few requests were sent to prove it or rule it out."
 
 
 def run_rows(
@@ -158,4 +163,4 @@ def explain_signs(rows: Sequence[FigureRow]) -> Iterator[str]:
     if any(isinstance(value, BelowRange) for value in durations):
         yield _UNPROVEN_OUTAGES
     if any(row.is_outage and Absence.UNKNOWN in row.values for row in rows):
-        yield _UNKNOWN_OUTAGES
+        yield UNKNOWN_OUTAGES

@@ -32,7 +32,7 @@ from sqlite_utils import Database
 
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.metrics.lookup import further_metrics, metric_value
-from replication.analysis.records.service import SnapshotInstall, SplitBrain
+from replication.analysis.records.service import SnapshotInstall, SplitBrain, Updates
 from replication.errors import ConfigError
 from replication.plan.metrics import METRICS, Metric, MetricGroup, Unit, unit_ns
 from replication.plan.quantity import LowerBound
@@ -72,6 +72,7 @@ _CHART_FIELDS = {
 _OMITTED_FIELDS = {
     (SideFindings, "requests"),
     (SideFindings, "unmeasured"),
+    (Updates, "completed"),
     (SnapshotInstall, "lower_bounds"),
     (SplitBrain, "lower_bounds"),
 }

@@ -18,7 +18,9 @@ SEEDS_MAX = 20
 OWN_SETUP = re.compile(r"\{setup\.([^{}]*)\}")
 # One leader for all keys; replicas that agree on one order of a key's writes; N, R and W.
 Design = Literal["single-leader", "consensus", "quorum"]
-Adaptation = Literal["failover", "recovery", "election-timeout"]  # see ``adapted_constants``
+# See ``adapted_constants``.
+Adaptation = Literal["failover", "recovery", "election-timeout", "most-keys", "client-region"]
+MOST_KEYS = "most-keys"
 EACH_NODE = "{node}"  # a choice that contains it stands for one choice for each node
 EACH_REGION = "{region}"  # likewise, a variant with it in ``set``
 

@@ -32,7 +32,7 @@ SETUP_NAMES = (
     "region-1", "region-2", "region-3", "placement", "round-trips", "strategy", "n", "load",
     "update", "slow-request", "cluster", "workload", "settings", "system-and-quorums",
     "leader-region", "client", "routing", "options", "method", "fault", "node-fault", "role",
-    "location", "name", "client-nodes",
+    "location", "name", "client-nodes", "one-region", "all-regions",
 )  # fmt: skip
 _ROLES_OF_ONE_NODE = ("leader", "follower", "random node")
 
@@ -84,6 +84,7 @@ def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
         "retries": plan.conflict_retries,
     }
     facts["location"] = "One region" if counts["regions"] == 1 else "All regions"
+    facts["one-region" if counts["regions"] == 1 else "all-regions"] = facts["location"]
     durations_ns = {"think": plan.clients[0].think_ns, "timeout": plan.timing.operation_timeout_ns}
     durations_ns["slow-request"] = plan.timing.slow_request_ns
     if isinstance(workload, GeneratedWorkload):

@@ -14,19 +14,20 @@ from replication.plan.load import overrides_any
 from replication.plan.plan import Plan
 from replication.plan.regions import ROUND_TRIPS_PER_OPERATION_MAX, longest_round_trip_ns
 from replication.plan.resolution.model_settings import subtable
-from replication.plan.units import duration_text, parse_bandwidth, parse_duration_ns
+from replication.plan.units import duration_text, parse_bandwidth, parse_duration_ns, toml_value
 from replication.plan.workloads.operations import GeneratedWorkload, OpenArrival, Spacing
 from replication.plan.workloads.preload import preloaded_keys_max
 from replication.promises import Election
 from replication.protocol import MILLISECOND_NS, Family
-from replication.suite.definition.schema import Adaptation
+from replication.suite.definition.schema import MOST_KEYS, Adaptation
 from replication.suite.definition.setup_facts import write_fraction
+from replication.suite.planner.topology import node_with_most_keys, place_with_clients
 
 _SECOND_NS = 1000 * MILLISECOND_NS
 _TIME_STEP_NS = 500 * MILLISECOND_NS
 _WAIT_NS_MAX = 120 * _SECOND_NS  # for enough writes, or for a timer
 _TIMES = ("run.duration", "fault.at", "fault.for", "fault.until")
-FAULT_DURATION = "fault[1].for"
+FAULT_DURATION, _FAULT_TARGET = "fault[1].for", "fault[1].target"
 _FAULT_NS_MAX = 600 * _SECOND_NS
 _SPARE_NS_MAX = 5 * _SECOND_NS  # after a failover: for a second election, and to see the recovery
 # For a database that states only its detection timeout, which may begin with the next heartbeat.
@@ -85,6 +86,10 @@ def adapt_experiment(
     if "election-timeout" in rules and (election := _raft_election(base)):
         last["leader.raft.election_timeout_min"] = duration_text(2 * election.timeout_min_ns)
         last["leader.raft.election_timeout_max"] = duration_text(2 * election.timeout_max_ns)
+    if "client-region" in rules and base.faults and (place := place_with_clients(base)):
+        settings[_FAULT_TARGET] = toml_value(place)
+    if MOST_KEYS in rules and (node := node_with_most_keys(plan)):
+        last[_FAULT_TARGET] = node
     return _as_overrides(settings), _as_overrides(last)
 
 

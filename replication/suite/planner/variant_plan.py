@@ -10,7 +10,7 @@ from replication.plan.plan import Plan
 from replication.plan.redundancy import redundancy
 from replication.plan.resolution.model_settings import setting_tables
 from replication.protocol import Backend
-from replication.suite.definition.schema import ExperimentTable, NeedsTable, VariantTable
+from replication.suite.definition.schema import MOST_KEYS, ExperimentTable, NeedsTable, VariantTable
 from replication.suite.definition.setup_facts import describe_setup, fill_label
 from replication.suite.planner.adapted_constants import FAULT_DURATION, adapt_experiment
 from replication.suite.planner.base_plan import (
@@ -30,7 +30,7 @@ from replication.suite.planner.cases import (
 )
 from replication.suite.planner.provenance import choose_provenance
 from replication.suite.planner.seeds import count_repetitions
-from replication.suite.planner.topology import are_nodes_alike
+from replication.suite.planner.topology import are_nodes_alike, node_with_most_keys
 from replication.suite.planner.variant_needs import (
     designs_of,
     overrides_for,
@@ -118,9 +118,11 @@ def _needless_reason(experiment: ExperimentTable, variant: VariantTable, request
     if variant.is_for_each_region:
         return NO_REGION
     needs = variant.needs
-    if not (variant.same_node_as or needs.updates):
+    if not (variant.same_node_as or needs.updates or MOST_KEYS in variant.adapt):
         return ""
     plan = base_plan(experiment, variant, request, variant.side)
+    if MOST_KEYS in variant.adapt and not (plan and node_with_most_keys(plan)):
+        return ALIKE_NODES
     if plan is None:
         return ""
     if variant.same_node_as and are_nodes_alike(plan):
@@ -156,7 +158,7 @@ def _adapted_settings(
 ) -> tuple[list[str], list[str]]:
     """Return the result of ``adapt_experiment`` for a variant with this plan."""
     rules = [*experiment.adapt, *variant.adapt]
-    if rules and (request.changes_settings or request.systems):
+    if MOST_KEYS in rules or (rules and (request.changes_settings or request.systems)):
         # Both sides get their times from the same plan.
         for side in dict.fromkeys(["leader", variant.side]):
             if base := base_plan(experiment, variant, request, side):

@@ -1,7 +1,7 @@
 """Draws the charts that a suite file describes, and lists the metrics that they show."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Set
 from dataclasses import replace
 
 from replication.backends.registry import LIKE
@@ -24,17 +24,22 @@ _OWN_SETTINGS_GROUP = "With the system's own settings"
 _NOT_RUN_GROUP = "Not run"
 
 
-def draw_charts(chart: ChartTable, results: Results) -> list[Chart]:
-    """Return what a chart of any kind draws: two tables for "impact", and else at most one."""
+def draw_charts(
+    chart: ChartTable, results: Results, pending: Set[str] = frozenset(), *, brief: bool = False
+) -> list[Chart]:
+    """Return what a chart of any kind draws: several impact tables, and else at most one chart.
+
+    ``pending`` has the cases that still wait for a run. A terminal gets the ``brief`` tables.
+    """
     if chart.is_impact:
-        return impact_charts(chart, results, grid_caption(chart, results))
-    return [*filter(None, [draw_chart(chart, results)])]
-
-
-def draw_chart(chart: ChartTable, results: Results) -> Chart | None:
-    """Return a chart, or None if no run has its data."""
+        return impact_charts(chart, results, grid_caption(chart, results), pending, brief=brief)
     if chart.kind == "grid":
-        return grid_chart(plan_grid(chart, results))
+        return [grid_chart(plan_grid(chart, results, pending), brief=brief)]
+    return [*filter(None, [_draw_chart(chart, results)])]
+
+
+def _draw_chart(chart: ChartTable, results: Results) -> Chart | None:
+    """Return a chart, or None if no run has its data."""
     all_series = results.select(chart.of)
     title = chart.title or (metric_label(chart.metric, all_series) if chart.metric else "")
     drawn = _draw(chart, title, all_series)
@@ -68,11 +73,16 @@ def _draw(chart: ChartTable, title: str, all_series: list[Series]) -> Chart | No
     return metric_charts.bar_chart(title, [(s.name, s, chart.metric) for s in all_series])
 
 
-def plan_grid(chart: ChartTable, results: Results) -> Grid:
+def plan_grid(chart: ChartTable, results: Results, pending: Set[str] = frozenset()) -> Grid:
     """Return the cells of a chart of the kind "grid"."""
-    rows = [row for _, row in grid_rows(chart, results)]
+    rows, waits = [], []
+    is_waiting = not pending.isdisjoint(results.suite.case_ids(chart.selectors))
+    for written, row in grid_rows(chart, results):
+        case_ids = written.case_ids(len(chart.column))
+        rows.append(row)
+        waits.append([is_waiting if row.covers_column else each in pending for each in case_ids])
     title, caption = grid_title(chart, results), grid_caption(chart, results)
-    return build_grid(title, grid_columns(chart, results), rows, caption)
+    return build_grid(title, grid_columns(chart, results), rows, caption, waits)
 
 
 def grid_title(chart: ChartTable, results: Results) -> str:

@@ -75,7 +75,7 @@ _REPORT_METRICS = {
 _SOURCES = (
     '"Measured" means real processes on {machines}, and "simulated" the deterministic simulator. '
     "A number is the median of its runs, and links to the command of the median run. "
-    "A range after it is the confidence interval of that median, which needs five runs. "
+    "A confidence interval of that median needs five runs. In a sentence, it is in parentheses. "
     "Lost, stale, resurrected and duplicated data show the worst run instead, and how many runs "
     "had any."
 )

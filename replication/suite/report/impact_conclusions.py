@@ -88,7 +88,8 @@ def _describe_lasting_outages(chart: ChartTable, results: Results) -> str:
     """Return the faults in which no client could write, other than those that were isolated."""
     faults: dict[str, list[ImpactRow]] = {}
     for row in table_rows(chart, results):
-        if not row.is_isolated and has_lasting_outage(row) and not killed_region(row, results):
+        is_of_others = row.is_isolated is False or not row.is_part
+        if is_of_others and has_lasting_outage(row) and not killed_region(row, results):
             faults.setdefault(results.cases[row.case_id].setup["name"], []).append(row)
     sentences = []
     for system, rows in faults.items():

@@ -1,24 +1,32 @@
 """The rows of a suite's impact tables: a system in one fault, named after the plan that ran."""
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from itertools import takewhile
+from functools import partial
 
 from replication.analysis.findings import SideFindings
+from replication.analysis.headline.impact import KINDS
 from replication.analysis.metrics.lookup import metric_value
+from replication.analysis.records.phases import PhaseGroup, RunPhase
+from replication.analysis.records.service import Percentiles
 from replication.plan.quantity import LowerBound
 from replication.report.documents.model import plain_text
-from replication.report.documents.series import Run, Series, comparable
-from replication.suite.definition.schema import ChartTable, RowTable
+from replication.report.documents.series import Series, comparable
+from replication.report.labels.phase_names import common_phases, find_phase
+from replication.report.labels.request_counts import counts_in_run
+from replication.suite.definition.schema import MOST_KEYS, ChartTable, RowTable
 from replication.suite.planner.cases import NEEDLESS
 from replication.suite.report.statements import fill_text
 from replication.suite.results import Results, StoredCase, control_id
-from replication.wording.phrases import lower_first
+from replication.wording.phrases import join_names, lower_first
 
 NO_FAULT = "No fault"
 _LASTING_SHARE_MIN = 0.75
-_CLIENTS = {False: "clients elsewhere", True: "its own clients"}
+_CLIENTS = {
+    False: "In a partition, the other clients",
+    True: "In a partition, the isolated clients",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,19 +34,19 @@ class ImpactRow:
     """The runs of one variant, or its control runs, as all clients or some of them saw them."""
 
     case_id: str
-    fault: str  # "Node killed"
+    fault: str  # "Leader killed"
     cause: str  # the same for a sentence: "the leader killed"
-    group: str  # the suite's words after it in the heading
-    label: str  # "Raft, follower"
+    group: str  # the suite's own heading
+    design: str  # "Dynamo, W=R=1"
     series: Series
     is_control: bool = False
     is_isolated: bool | None = None  # the clients' side of the partition; None: all clients
-    region: int | None = None  # the position of its clients' region; it then has only medians
+    is_part: bool = False  # it has only some clients of its runs, or only a further phase
 
     @property
     def heading(self) -> str:
         clients = "" if self.is_isolated is None else _CLIENTS[self.is_isolated]
-        return ", ".join(filter(None, [self.fault, self.group, clients]))
+        return ": ".join(filter(None, [self.group, clients]))
 
     @property
     def pending_id(self) -> str:
@@ -52,27 +60,33 @@ def whole_rows(chart: ChartTable, results: Results) -> list[ImpactRow]:
         [case_id] = written.of
         if _is_planned(case_id, results):
             rows.append(_row(written.with_setup_of(case_id), chart, results))
-    rows = [row for row in rows if not _repeats_partition(row, rows, results)]
-    name_counts = Counter((row.heading, row.label) for row in rows)
+    name_counts = Counter((row.group, row.fault, row.design) for row in rows)
     shown = comparable([row.series for row in rows])
     for position, (row, series) in enumerate(zip(rows, shown, strict=True)):
-        label = series.name if name_counts[row.heading, row.label] > 1 else row.label
-        rows[position] = replace(row, label=label, series=series)
-    return _grouped(rows)
+        design = series.name if name_counts[row.group, row.fault, row.design] > 1 else row.design
+        rows[position] = replace(row, design=design, series=series)
+    faults = [(row.group, row.fault) for row in rows]
+    return sorted(rows, key=lambda row: faults.index((row.group, row.fault)))
 
 
 def table_rows(chart: ChartTable, results: Results) -> list[ImpactRow]:
-    """Return the rows of the tables. The two sides of a partition have separate ones."""
-    whole = whole_rows(chart, results)
+    """Return the rows of the requests in each fault. The sides of a partition have separate ones.
+
+    In the findings of these rows, ``requests`` has only those of the row.
+    """
+    if chart.kind != "impact":
+        return whole_rows(chart, results)
     rows: list[ImpactRow] = []
-    for row in whole:
-        if results.cases[row.case_id].isolates and not row.is_control and chart.kind == "impact":
-            rows += split_by_side(row)
-        else:
-            rows.append(row)
-        if row.is_control and chart.kind == "impact":
-            rows += _split_by_region(row)
-    return _grouped([_with_node(row, whole, results) for row in rows])
+    for row in whole_rows(chart, results):
+        runs = row.series.runs
+        isolates = results.cases[row.case_id].isolates and not row.is_control
+        is_split = isolates and all(run.side.partition_impacts for run in runs)
+        rows += _split_by_side(row) if is_split else ()
+        rows += _split_by_phase(row, only_without_fault=is_split)
+    groups = [row.group for row in rows]
+    return sorted(
+        rows, key=lambda row: (groups.index(row.group), [None, *_CLIENTS].index(row.is_isolated))
+    )
 
 
 def skipped_series(chart: ChartTable, results: Results) -> Iterator[Series]:
@@ -83,22 +97,6 @@ def skipped_series(chart: ChartTable, results: Results) -> Iterator[Series]:
         is_needless = case.unavailable in NEEDLESS or case.family not in results.request.sides
         if case.unavailable and not (results.series[case_id].runs or lacks_design or is_needless):
             yield results.series[case_id]
-
-
-def _repeats_partition(row: ImpactRow, rows: Sequence[ImpactRow], results: Results) -> bool:
-    """Return whether a region's isolation turned out to be that of a node in an earlier row."""
-    if not results.suite.variant(row.case_id).region or not (own := _partitions(row)):
-        return False
-    for other in takewhile(lambda each: each is not row, rows):
-        is_of_node = not results.suite.variant(other.case_id).region
-        if is_of_node and other.series.system == row.series.system and _partitions(other) == own:
-            return True
-    return False
-
-
-def _partitions(row: ImpactRow) -> set[frozenset[frozenset[str]]]:
-    faults = [fault for run in row.series.runs for fault in run.side.faults]
-    return {frozenset(map(frozenset, fault.sides)) for fault in faults if fault.sides}
 
 
 def _is_planned(case_id: str, results: Results) -> bool:
@@ -112,18 +110,16 @@ def _row(written: RowTable, chart: ChartTable, results: Results) -> ImpactRow:
 
     [case_id] = written.of
     case, series = results.cases[case_id], results.series[case_id]
-    has_own_heading = _has_node_of_each_role(case_id, results)
-    fault = case.setup.get("fault" if has_own_heading else "node-fault", NO_FAULT)
-    label = case.setup["name"]
+    names_role = chart.kind == "impact" and _has_single_leader(case_id, results)
+    fault = case.setup.get("fault" if names_role else "node-fault", NO_FAULT)
+    design = case.setup["name"]
     if chart.kind == "remedies":
-        label = ", ".join(filter(None, [label, case.label]))
+        design = ", ".join(filter(None, [design, case.label]))
     if written.control:
         fault, series = NO_FAULT, _control_series(series)
-    elif chart.kind == "impact" and not has_own_heading:
-        label = ", ".join(filter(None, [label, _role(case)]))
-    label = ", ".join(filter(None, [fill(written.label) or label, fill(written.note)]))
+    design = ", ".join(filter(None, [fill(written.label) or design, fill(written.note)]))
     cause = lower_first(NO_FAULT) if written.control else _cause(case)
-    return ImpactRow(case_id, fault, cause, fill(written.group), label, series, written.control)
+    return ImpactRow(case_id, fault, cause, fill(written.group), design, series, written.control)
 
 
 def _cause(case: StoredCase) -> str:
@@ -148,82 +144,89 @@ def _role(case: StoredCase) -> str:
     return case.setup.get("role", "") if "single-leader" in case.designs else ""
 
 
-def _has_node_of_each_role(case_id: str, results: Results) -> bool:
-    """Return whether the leaderless side of an experiment loses several nodes in turn."""
-    for other in results.suite.case_ids([case_id.partition(".")[0]]):
-        if results.suite.variant(other).same_node_as and _is_planned(other, results):
-            return True
-    return False
+def _has_single_leader(case_id: str, results: Results) -> bool:
+    """Return whether a system of this variant's experiment has a leader and followers."""
+    case_ids = results.suite.case_ids([case_id.partition(".")[0]])
+    return any(_role(results.cases[each]) and _is_planned(each, results) for each in case_ids)
 
 
-def _with_node(row: ImpactRow, whole: Sequence[ImpactRow], results: Results) -> ImpactRow:
-    """Add the node and its region to the name of a fault, if that matters and all runs agree."""
-    if row.is_control or not _has_node_of_each_role(row.case_id, results):
-        return row
-    nodes: set[str] = set()
-    for other in whole:
-        if (other.fault, other.group) == (row.fault, row.group):
-            for run in other.series.runs:
-                nodes.update(node for fault in run.side.faults for node in fault.nodes)
-    if len(nodes) != 1:
-        return row
-    [node] = nodes
-    place = " in ".join(filter(None, [node, results.cases[row.case_id].placement.get(node)]))
-    return replace(row, fault=f"{row.fault} ({place})")
+def describe_targets(rows: Sequence[ImpactRow], results: Results) -> Iterator[str]:
+    """Yield which nodes the faults hit in a system that has no leader."""
+    leaders = [row for row in rows if _role(results.cases[row.case_id])]
+    others = [row for row in rows if row.series.family == "leaderless" and not row.is_control]
+    if leaders and (sharing := [row for row in others if row.fault in {r.fault for r in leaders}]):
+        system, leader = sharing[0].series.system, leaders[0].series.system
+        yield f"{system} has no leader, so a fault hits the node that has that role in {leader}."
+    for row in others:
+        if MOST_KEYS in results.suite.variant(row.case_id).adapt and row.series.runs:
+            for fault in row.series.runs[0].side.faults:
+                yield f"In {row.series.system}, {join_names(fault.nodes)} has the most keys."
+            return
 
 
-def _grouped(rows: Sequence[ImpactRow]) -> list[ImpactRow]:
-    headings = [row.heading for row in rows]
-    return sorted(rows, key=lambda row: headings.index(row.heading))
+def _narrowed(row: ImpactRow, narrow: Callable[[SideFindings], SideFindings | None]) -> ImpactRow:
+    """Return the row with a part of each run's findings, and without the runs that lack it."""
+    runs = [replace(run, side=side) for run in row.series.runs if (side := narrow(run.side))]
+    measured, simulated = (runs, []) if row.series.measured else ([], runs)
+    return replace(row, series=replace(row.series, measured=measured, simulated=simulated))
 
 
-def _split_by_region(row: ImpactRow) -> Iterator[ImpactRow]:
-    """Yield a row for each region with clients, if there are several."""
-    regions = row.series.runs[0].side.regions if row.series.runs else []
-    for position, region in enumerate(regions if len(regions) > 1 else ()):
-        yield replace(row, label=f"{row.label}, from {region.name}", region=position)
+def _split_by_phase(row: ImpactRow, *, only_without_fault: bool) -> Iterator[ImpactRow]:
+    """Yield a row for each phase with a fault, and for any other in which requests failed.
 
-
-def split_by_side(row: ImpactRow) -> Iterator[ImpactRow]:
-    """Yield a row for each side that has clients; the whole row if the fault was not injected."""
-    runs = row.series.runs
-    if not all(run.side.partition_impacts for run in runs):
+    A row without a fault is followed by one for each region with clients.
+    """
+    phases = common_phases([run.side for run in row.series.runs])
+    main = [phase for phase in phases if phase.has_fault] or phases[:1]
+    if not (phases or only_without_fault):
         yield row
-        return
+    for phase in phases:
+        part = _narrowed(row, partial(_narrow_to_phase, like=phase))
+        counts = (counts_in_run(run.side, kind) for run in part.series.runs for kind in KINDS)
+        if phase not in main:
+            if any(each.failed for each in counts):
+                when = "afterwards" if phase.is_after else "beforehand"
+                when = when if len(main) == 1 else phase.name
+                yield replace(part, fault=f"{row.fault}, {when}", is_part=True)
+        elif not only_without_fault:
+            yield part if len(main) == 1 else replace(part, fault=f"{row.fault}, {phase.name}")
+            for group in phase.regions or phase.groups if row.fault == NO_FAULT else ():
+                region = _narrowed(
+                    row, partial(_narrow_to_phase, like=phase, clients=group.clients)
+                )
+                yield replace(region, fault=f"{row.fault}, {group.clients}", is_part=True)
+
+
+def _narrow_to_phase(side: SideFindings, like: RunPhase, clients: str = "") -> SideFindings | None:
+    """Return the findings with the requests of one phase. Some ``clients`` alone have no outage."""
+    phase = find_phase(side.phases, like)
+    if phase is None:
+        return None
+    if not clients:
+        return replace(side, requests=PhaseGroup("", phase.writes, phase.reads))
+    own = next((each for each in phase.regions or phase.groups if each.clients == clients), None)
+    return own and replace(side, requests=own, availability={})
+
+
+def _split_by_side(row: ImpactRow) -> Iterator[ImpactRow]:
+    """Yield a row for each side of the partition that has clients."""
     for is_isolated in _CLIENTS:
-        narrowed: list[Run] = []
-        for run in runs:
-            if side := narrow_to_side(run.side, is_isolated=is_isolated):
-                narrowed.append(replace(run, side=side))
-        if narrowed or not runs:
-            measured, simulated = (narrowed, []) if row.series.measured else ([], narrowed)
-            series = replace(row.series, measured=measured, simulated=simulated)
-            yield replace(row, series=series, is_isolated=is_isolated)
+        part = _narrowed(row, partial(narrow_to_side, is_isolated=is_isolated))
+        if part.series.runs or not row.series.runs:
+            yield replace(part, is_isolated=is_isolated, is_part=True)
 
 
 def narrow_to_side(side: SideFindings, *, is_isolated: bool) -> SideFindings | None:
-    """Return the findings with the impact on one side's clients; None if it has none."""
+    """Return the findings with one side's requests during the partition; None if it has none."""
     own = next((each for each in side.partition_impacts if each.is_isolated == is_isolated), None)
     if own is None:
         return None
-    impact, availability = own.impact, {}
-    for kind in ("reads", "writes"):
-        name = f"{kind} of {own.name} during fault {impact.faults[0]}"
-        availability[kind] = side.availability[name]
-    conflicts = replace(side.conflicts, lost_count=own.lost_writes)
-    if impact.lost_updates is not None:
-        conflicts = replace(conflicts, lost_update_count=impact.lost_updates)
-    # Earlier releases stored only the run's total, which the other clients' row has then.
-    if conflicts.unexplained_count is not None and (
-        is_isolated or own.unexplained_losses is not None
-    ):
-        conflicts = replace(conflicts, unexplained_count=own.unexplained_losses)
-    staleness = side.staleness
-    if staleness.stale is not None:
-        staleness = replace(staleness, stale=impact.stale_reads or 0)
-    return replace(
-        side, impact=impact, availability=availability, conflicts=conflicts, staleness=staleness
-    )
+    suffix = f"of {own.name} during fault {own.impact.faults[0]}"
+    availability = {str(kind): side.availability[f"{kind} {suffix}"] for kind in KINDS}
+    # Earlier releases stored the counts of a side only in its availability, and no latency.
+    unknown = Percentiles()
+    side = replace(side, impact=None, writes=unknown, reads=unknown)
+    return replace(side, requests=own.during, availability=availability)
 
 
 def has_lasting_outage(row: ImpactRow) -> bool:

@@ -1,118 +1,175 @@
-"""The impact tables of a suite: the figures of a single run's, with a row for each variant."""
+"""The impact tables of a suite: a row for each fault or remedy, and one figure in each cell."""
 
-from collections.abc import Iterator, Sequence, Set
-from dataclasses import replace
-from itertools import groupby
+from collections.abc import Callable, Iterator, Sequence, Set
+from dataclasses import dataclass, replace
 
 from markupsafe import Markup
 
 from replication.analysis.findings import SideFindings
-from replication.analysis.headline.impact import (
-    KINDS,
-    Kind,
-    count_requests,
-    describe_affected,
-    describe_served,
-    has_refusing_phase,
-    request_kinds,
-)
-from replication.analysis.metrics.lookup import (
-    AT_LEAST,
-    NO_OUTAGE,
-    UP_TO,
-    combine_seeds,
-    describe_refused,
-    metric_value,
-)
+from replication.analysis.headline.impact import KINDS, Kind, request_kinds
+from replication.analysis.metrics.lookup import metric_value
+from replication.protocol import MILLISECOND_NS
 from replication.report.charts import plot
-from replication.report.charts.grid import (
-    Column,
-    Grid,
-    GridCell,
-    Row,
-    describe_repetitions,
-    grid_chart,
-    whole_percent,
-)
+from replication.report.charts.grid import PENDING_CELL, Column, Grid, Row, grid_chart
 from replication.report.charts.requests import load_axis, request_marks
-from replication.report.documents.figures import AT_LEAST_SIGN
-from replication.report.documents.model import Cell, Chart, Span, Table
-from replication.report.documents.series import Run, Series
-from replication.report.documents.tables import UNKNOWN_OUTAGE, source_note, worst_run_note
-from replication.report.sections.metric_rows import WRONG_DATA
-from replication.report.sections.run_table import explain_latency
+from replication.report.documents.figure_cells import FigureCell, absent
+from replication.report.documents.figures import Absence
+from replication.report.documents.model import Chart
+from replication.report.documents.series import Series
+from replication.report.documents.tables import source_note
+from replication.report.labels.figure_rows import FigureRow
+from replication.report.labels.request_counts import counts_in_run
+from replication.report.sections.phase_rows import latency_statistic
+from replication.report.sections.run_table import explain_latency, explain_signs
 from replication.suite.definition.schema import ChartTable
-from replication.suite.report.impact_columns import (
-    COMPLETED_UPDATES,
-    ISOLATED_WRITES,
-    ImpactColumn,
-    data_columns,
-    has_updates,
-    impact_columns,
-    remedy_columns,
-)
+from replication.suite.report import impact_columns
+from replication.suite.report.impact_columns import ImpactColumn
 from replication.suite.report.impact_rows import (
     ImpactRow,
+    describe_targets,
     skipped_series,
-    split_by_side,
     table_rows,
     whole_rows,
 )
 from replication.suite.results import Results
-from replication.wording.amounts import DASH
 from replication.wording.phrases import join_names
 
-PENDING = "..."
-NONE_SERVED = "none served"
-_PICTURE = Column("all requests over time", "", "requests")
 _PICTURE_HEIGHT = 30
-# The other kinds of wrong data concern the whole run.
-_OF_CLIENTS = ("lost-writes", "unexplained-losses", "lost-updates", "stale-reads")
-_UP_TO_SIGN = "≤"
-_LEGENDS = {
-    "impact": "Medians are those during the fault.",
-    "remedies": "An isolated node or region keeps its clients. A sibling set is a conflict that "
-    "clients must merge.",
-}
+# With more designs, or more columns for each, a table would not fit a terminal.
+_DESIGNS_MAX, _COLUMNS_MAX = 2, 3
+# Two fractions of the requests tell the same story if they differ by less.
+_SIMILAR_FRACTION = 0.25
+
+
+@dataclass(frozen=True, slots=True)
+class _Tables:
+    """Draws the tables of one chart. A terminal gets the ``brief`` ones."""
+
+    pending: Set[str]
+    brief: bool
+
+    def cell(self, row: ImpactRow | None, column: ImpactColumn) -> FigureCell:
+        if row is None:
+            return absent(Absence.EMPTY)
+        return PENDING_CELL if row.pending_id in self.pending else column.cell(row.series)
+
+    def by_fault(
+        self,
+        title: str,
+        rows: Sequence[ImpactRow],
+        columns: Sequence[ImpactColumn],
+        is_notable: Callable[[ImpactRow], bool] | None = None,
+    ) -> Iterator[Grid]:
+        """Yield a table with the designs side by side, for the faults that have a notable row."""
+        faults: dict[tuple[str, str], dict[str, ImpactRow]] = {}
+        for row in rows:
+            faults.setdefault((row.heading, row.fault), {})[row.design] = row
+        designs = [*dict.fromkeys(row.design for row in rows)]
+        for start in range(0, len(designs), _DESIGNS_MAX):
+            own = designs[start : start + _DESIGNS_MAX]
+            heads = [Column(c.title, c.metric, "number", name) for name in own for c in columns]
+            lines = []
+            for (heading, fault), by_design in faults.items():
+                members = [by_design.get(name) for name in own]
+                if any(row and (is_notable is None or is_notable(row)) for row in members):
+                    cells = [self.cell(row, column) for row in members for column in columns]
+                    if is_notable is None:
+                        cells[:: len(columns)] = map(_with_picture, cells[:: len(columns)], members)
+                    series = [row and row.series for row in members for _ in columns]
+                    lines.append((Row(fault, series, group=heading), cells))
+            if lines and columns:
+                yield Grid(title, heads, lines, "")
+
+    def by_remedy(
+        self, title: str, rows: Sequence[ImpactRow], columns: Sequence[ImpactColumn]
+    ) -> Iterator[Grid]:
+        """Yield a table with a row for each system and method, below the name of its fault."""
+        lines = []
+        for row in rows:
+            heading = ", ".join(filter(None, [row.fault, row.group]))
+            cells = [self.cell(row, column) for column in columns]
+            lines.append((Row(row.design, [row.series] * len(cells), group=heading), cells))
+        if columns:
+            yield Grid(title, [Column(c.title, c.metric, "number") for c in columns], lines, "")
+
+    def failover(self, rows: Sequence[ImpactRow], whole: Sequence[ImpactRow]) -> Iterator[Grid]:
+        """Yield the tables of the requests, and then that of the lost or stale data."""
+        sides = _sides(whole)
+        first, *others = request_kinds(sides) or KINDS[:1]
+        for kind in (first, *others):
+            title = f"{kind.capitalize()} during each fault"
+            columns = impact_columns.service_columns(kind, latency_statistic(sides))
+            is_notable = None
+            if kind != first:
+                is_notable = _reads_differ if self.brief else bool
+                title = "Reads, where they fared otherwise" if self.brief else title
+            yield from self.by_fault(title, rows, columns, is_notable)
+            columns = impact_columns.other_outcome_columns(kind, sides)
+            notable = [row for row in rows if not self.brief or _has_hidden_outcome(row, kind)]
+            yield from self._occurrences(f"Other outcomes of the {kind}", rows, columns, notable)
+        columns = [*impact_columns.data_columns(sides)]
+        yield from self._occurrences("Lost or stale data in the whole run", whole, columns, whole)
+
+    def _occurrences(
+        self,
+        title: str,
+        rows: Sequence[ImpactRow],
+        columns: Sequence[ImpactColumn],
+        notable: Sequence[ImpactRow],
+    ) -> Iterator[Grid]:
+        """Yield the columns and the faults in which a ``notable`` row has more than zeros."""
+        columns = _occurred(columns, notable)
+        ids = {id(row) for row in notable if _occurred(columns, [row])}
+        for start in range(0, len(columns), _COLUMNS_MAX):
+            yield from self.by_fault(
+                title, rows, columns[start : start + _COLUMNS_MAX], lambda row: id(row) in ids
+            )
 
 
 def impact_charts(
-    chart: ChartTable, results: Results, caption: str, pending: Set[str] = frozenset()
+    chart: ChartTable,
+    results: Results,
+    caption: str,
+    pending: Set[str] = frozenset(),
+    *,
+    brief: bool = False,
 ) -> list[Chart]:
     """Return the tables of a chart of the kind "impact" or "remedies"; the last has the caption.
 
-    ``pending`` has the cases that still wait for a run.
+    ``pending`` has the cases that still wait for a run. If the tables are ``brief``, they have the
+    reads and the slow requests only where the first table would give a wrong idea of them.
     """
     rows, whole = table_rows(chart, results), whole_rows(chart, results)
-    sides = _sides(whole)
+    sides, tables = _sides(whole), _Tables(pending, brief)
     if chart.kind == "remedies":
-        count = "" if has_updates(whole) else _describe_count(whole, "writes", " writes")
-        tables = {chart.title + count: remedy_columns(whole)}
+        counted = impact_columns.conflict_columns(sides)
+        costs = impact_columns.cost_columns(sides, latency_statistic(sides))
+        grids = [*tables.by_remedy(chart.title, whole, _occurred(counted, whole))]
+        grids += tables.by_remedy("Failures and latency in the whole run", whole, costs)
     else:
-        tables = {}
-        for kind in request_kinds(sides) or KINDS[:1]:
-            title = kind.capitalize() + _describe_count(whole, kind)
-            tables[title] = impact_columns(kind, sides)
-    charts: list[Chart] = []
-    for title, columns in tables.items():
-        cells = []
-        for row in rows:
-            is_first = row is next(each for each in rows if each.pending_id == row.pending_id)
-            cells.append((row, [_cell(row, column, pending, is_first) for column in columns]))
-        charts.append(_draw(title, columns, cells, with_pictures=not charts))
-    notes = [*_describe_plan(chart, whole, results), _LEGENDS[chart.kind], caption]
-    notes += _notes(chart, rows, whole, results)
-    charts[-1] = replace(charts[-1], caption=" ".join(filter(None, notes)))
-    return charts
+        counted = [*impact_columns.data_columns(sides)]
+        grids = [*tables.failover(rows, whole)]
+    notes = [*_describe_plan(chart, whole, results), caption]
+    if zeros := [column.title for column in counted if not _occurred([column], whole)]:
+        notes.append(f"There were no {join_names(zeros, None, 'or')}.")
+    notes += _explain(chart, rows, grids)
+    notes.append(source_note([*(row.series for row in whole), *skipped_series(chart, results)]))
+    grids = grids or [Grid(chart.title, [], [], "")]
+    grids[-1] = replace(grids[-1], caption=" ".join(filter(None, notes)))
+    return [grid_chart(grid, brief=brief) for grid in grids]
 
 
 def impact_metrics(chart: ChartTable, results: Results) -> Iterator[tuple[Series, str]]:
-    """Yield the series and the metric of each number in the tables, for all clients together."""
+    """Yield the series and the metrics of the whole run that correspond to the tables' columns."""
     rows = whole_rows(chart, results)
     sides = _sides(rows)
-    columns = remedy_columns(rows)
+    statistic = latency_statistic(sides)
+    columns = impact_columns.conflict_columns(sides) + impact_columns.cost_columns(sides, statistic)
     if chart.kind == "impact":
-        columns = [column for kind in KINDS for column in impact_columns(kind, sides)]
+        columns = [*impact_columns.data_columns(sides)]
+        for kind in KINDS:
+            columns += impact_columns.service_columns(kind, statistic)
+            columns += impact_columns.other_outcome_columns(kind, sides)
     for case_id in dict.fromkeys(row.case_id for row in rows):
         yield from ((results.series[case_id], column.metric) for column in columns)
 
@@ -121,112 +178,50 @@ def _sides(rows: Sequence[ImpactRow]) -> list[SideFindings]:
     return [run.side for row in rows for run in row.series.runs]
 
 
-def _describe_count(rows: Sequence[ImpactRow], kind: Kind, noun: str = "") -> str:
-    """Return " (97 in each run)", with a range if the runs differ."""
-    counts = [count for side in _sides(rows) if (count := count_requests(side, kind))]
-    if not counts:
-        return ""
-    ends = dict.fromkeys(f"{count:,.0f}" for count in (min(counts), max(counts)))
-    return f" ({' to '.join(ends)}{noun} in each run)"
+def _occurred(columns: Sequence[ImpactColumn], rows: Sequence[ImpactRow]) -> list[ImpactColumn]:
+    return [column for column in columns if any(column.has_occurred(row.series) for row in rows)]
 
 
-def _cell(row: ImpactRow, column: ImpactColumn, pending: Set[str], is_first: bool) -> GridCell:
-    """Return a cell. Only the first of a variant's rows has the figures of the whole run."""
-    series, metric = row.series, column.metric
-    if row.pending_id in pending:
-        return GridCell(Span(PENDING, "note"))
-    if not series.runs:
-        return GridCell(Span("not run", "note"))
-    if row.region is not None:
-        if not column.is_median:
-            return GridCell(Span(""))
-        metric = f"regions.{row.region}.{column.kind}.p50_ms"
-    if metric == ISOLATED_WRITES:
-        return _isolated_writes_cell(row)
-    side = combine_seeds([run.side for run in series.runs])
-    if not count_requests(side, column.kind) or (_is_of_whole_run(metric) and not is_first):
-        return GridCell(Span(DASH, "note"))
-    if column.harm:
-        text = describe_affected(side, column.kind, column.harm)
-        run = series.typical_run(f"impact.{column.kind}.{column.harm}.count")
-        return GridCell(_link(text, run), is_zero=text == "0")
-    if column.counts_served:
-        return GridCell(_link(describe_served(side, column.kind), series.typical_run(metric)))
-    if metric.startswith("slowest-phase-") and has_refusing_phase(side, column.kind):
-        return GridCell(_link(NONE_SERVED, series.runs[0]))
-    figure = series.figure(metric)
-    if figure is None:
-        is_outage = metric.endswith("-outage")
-        return GridCell(Span(UNKNOWN_OUTAGE if is_outage else DASH, "note"))
-    shown = figure.shown
-    # The refused requests have their own column.
-    text = figure.text.removesuffix(describe_refused(shown.value))
-    text = text.replace(f"{AT_LEAST} ", AT_LEAST_SIGN).replace(NO_OUTAGE, "none")
-    text = text.replace(f"{UP_TO} ", _UP_TO_SIGN)
-    if metric == COMPLETED_UPDATES:
-        requested = metric_value(shown.run.side, "requested-updates") or 0
-        text = f"{shown.value * requested:,.0f} of {requested:,.0f}"
-    anomaly = figure.worst if figure.frequency else None
-    return GridCell(
-        _link(text, shown.run), is_zero=not shown.value, interval=figure.frequency, anomaly=anomaly
-    )
+def _reads_differ(row: ImpactRow) -> bool:
+    """Return whether only reads failed, or whether far more or fewer failed or were slow."""
+    for side in _sides([row]):
+        writes, reads = (counts_in_run(side, kind) for kind in KINDS)
+        if not (writes.count and reads.count):
+            continue
+        if reads.failed and not writes.failed:
+            return True
+        failed = [(each.failed + each.late) / each.count for each in (writes, reads)]
+        slow = [(each.slow or 0) / each.count for each in (writes, reads)]
+        if any(abs(first - second) > _SIMILAR_FRACTION for first, second in (failed, slow)):
+            return True
+    return False
 
 
-def _is_of_whole_run(metric: str) -> bool:
-    return metric in WRONG_DATA and metric not in _OF_CLIENTS
+def _has_hidden_outcome(row: ImpactRow, kind: Kind) -> bool:
+    """Return whether requests were late or refused, or many slow without another sign of it."""
+    for side in _sides([row]):
+        counts = counts_in_run(side, kind)
+        median_ms = (counts.latency and counts.latency.median_ms) or 0
+        has_many_slow = (counts.slow or 0) > _SIMILAR_FRACTION * counts.count
+        has_outage = metric_value(side, f"{kind.removesuffix('s')}-outage")
+        is_visible = has_outage or median_ms * MILLISECOND_NS > side.slow_request_ns
+        if counts.late or counts.conflicts or (has_many_slow and not is_visible):
+            return True
+    return False
 
 
-def _isolated_writes_cell(row: ImpactRow) -> GridCell:
-    for side in split_by_side(row):
-        if side.is_isolated and (figure := side.series.figure("availability.writes.ok_share")):
-            shown = figure.shown
-            return GridCell(_link(whole_percent(shown.value), shown.run), is_zero=not shown.value)
-    return GridCell(Span(DASH, "note"))
-
-
-def _link(text: str, run: Run) -> Span:
-    return Span(text, "strong", run.href, f"{run.provenance}: {run.command}")
-
-
-_Cells = Sequence[tuple[ImpactRow, Sequence[GridCell]]]
-
-
-def _draw(
-    title: str, columns: Sequence[ImpactColumn], cells: _Cells, *, with_pictures: bool
-) -> Chart:
-    drawn = [Column(column.title, column.metric, "number") for column in columns]
-    drawn += [_PICTURE] if with_pictures else []
-    rows = []
-    for row, own in cells:
-        pictures = [_picture(row)] if with_pictures else []
-        all_series = [row.series] * len(drawn)
-        rows.append((Row(row.label, all_series, group=row.heading), [*own, *pictures]))
-    chart = grid_chart(Grid(title, drawn, rows, ""))
-    table = _as_table(columns, cells)
-    return replace(chart, data=table)
-
-
-def _picture(row: ImpactRow) -> GridCell:
+def _with_picture(cell: FigureCell, row: ImpactRow | None) -> FigureCell:
     """Draw the run with the median of failed writes, if the row covers all its clients."""
-    if row.is_isolated is not None or row.region is not None or not row.series.runs:
-        return GridCell(Span(""))
+    if row is None or row.is_part or not row.series.runs:
+        return cell
     side = row.series.typical_run("impact.writes.failed.count").side
     x = load_axis(side)
     drawing = plot.frame(x, None, request_marks(side, x), _PICTURE_HEIGHT)
-    return GridCell(Span(""), drawing=Markup(drawing))
-
-
-def _as_table(columns: Sequence[ImpactColumn], cells: _Cells) -> Table:
-    rows: list[list[Cell]] = []
-    for heading, members in groupby(cells, key=lambda each: each[0].heading):
-        rows.append([Span(heading, "strong"), *[""] * len(columns)])
-        for row, own in members:
-            rows.append([Span(row.label, indent=1), *(cell.value.text for cell in own)])
-    return Table(["", *(column.title for column in columns)], rows, content="numbers")
+    return replace(cell, drawing=Markup(drawing))
 
 
 def _describe_plan(chart: ChartTable, rows: Sequence[ImpactRow], results: Results) -> Iterator[str]:
-    """Yield the length of the faults, and how the clients treat a faulty node."""
+    """Yield the length and the targets of the faults, and how the clients treat a faulty node."""
     setups = [results.cases[row.case_id].setup for row in rows]
 
     def values(name: str) -> list[str]:
@@ -234,6 +229,8 @@ def _describe_plan(chart: ChartTable, rows: Sequence[ImpactRow], results: Result
 
     if durations := values("fault-duration"):
         yield f"Each fault lasts {join_names(durations, None, 'or')}."
+    if chart.kind == "impact":
+        yield from describe_targets(rows, results)
     if chart.kind == "impact" and len(routings := values("routing")) == 1:
         yield f"The clients {routings[0]}."
     systems = {setup["name"]: setup["client-nodes"] for setup in setups if "client-nodes" in setup}
@@ -241,24 +238,19 @@ def _describe_plan(chart: ChartTable, rows: Sequence[ImpactRow], results: Result
         yield f"With {name}, they use {nodes}."
 
 
-def _notes(
-    chart: ChartTable, rows: Sequence[ImpactRow], whole: Sequence[ImpactRow], results: Results
-) -> Iterator[str]:
-    """Yield the source of the figures, and the meaning of those that need it."""
-    ran = [row.series for row in whole if row.series.runs]
-    yield source_note([*ran, *skipped_series(chart, results)])
-    yield describe_repetitions(ran)
-    yield worst_run_note(series.figure(name) for series in ran for name in WRONG_DATA)
+def _explain(chart: ChartTable, rows: Sequence[ImpactRow], grids: Sequence[Grid]) -> Iterator[str]:
+    """Yield the sentences without which a figure of these tables would be misunderstood."""
     sides = _sides(rows)
-    if chart.kind == "remedies" and has_updates(whole):
-        yield "An update's latency includes its read, the think time and all retries."
+    if any(column.metric == "sibling-sets" for grid in grids for column in grid.columns):
+        yield "A sibling set is a conflict that clients must merge."
+    if chart.kind == "remedies" and any(side.updates for side in sides):
+        yield "Latencies are those of completed updates, with the read, think time and retries."
         return
+    yield "Latencies are those of the successful requests."
     yield from explain_latency(sides)
-    if any(row.is_isolated is not None for row in rows):
-        counted = [
-            column for column in data_columns("writes", sides) if _is_of_whole_run(column.metric)
-        ]
-        if titles := join_names([f'"{column.title}"' for column in counted], None):
-            yield f"In a partition, the first row has the {titles} of all clients."
+    if chart.kind == "impact":
+        outage = impact_columns.service_columns((request_kinds(sides) or KINDS)[0], "median")[-1]
+        assert outage.of_run is not None, "an outage may be that of a part of a run"
+        yield from explain_signs([FigureRow("", [*map(outage.of_run, sides)], is_outage=True)])
     if any(side.closed_loop for side in sides):
-        yield "A client that waits sends nothing, so compare the requests served."
+        yield "A client that waits sends nothing, so compare the numbers of requests too."

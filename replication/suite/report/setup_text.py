@@ -21,11 +21,11 @@ def setup_paragraphs(results: Results) -> list[Paragraph]:
         return []
     texts = {f"Setup from {setup.source}" if setup else "Setup": _describe_setup(shown, results)}
     if added := _describe_added(shown):
-        texts["The report's defaults, unlike a scenario's"] = f"{added}."
+        texts["Your file doesn't set these, so the report uses"] = f"{added}."
     if setup and setup.unused:
-        texts["Not used"] = f"its {join_names(setup.unused, None)}."
+        texts["The report does not use"] = f"your file's {join_names(setup.unused, None)}."
     if replacements := _describe_replacements(shown, results):
-        texts["Replaced by the suite"] = f"{'; '.join(replacements)}."
+        texts["The suite replaces"] = f"{'; '.join(replacements)}."
     return [Paragraph([Span(lead, "strong"), Span(f": {text}")]) for lead, text in texts.items()]
 
 
@@ -91,7 +91,7 @@ def _describe_setup(shown: Mapping[str, StoredCase], results: Results) -> str:
             settings = _usual_fact(own, "settings", side)
             sentences.append(f"{system}: {settings}" if settings else system)
     if len(results.request.sides) == 1:
-        sentences.append("Only this side runs")
+        sentences.append("The other side does not run")
     return f"{'. '.join(sentences)}."
 
 

@@ -15,13 +15,12 @@ from replication.report.documents.model import (
     Command,
     Details,
     Heading,
-    Line,
     Paragraph,
     Span,
     Table,
 )
 from replication.report.documents.series import THROUGHPUT
-from replication.report.documents.terminal import WIDTH_MAX, print_blocks, print_lines
+from replication.report.documents.terminal import print_blocks, print_lines
 from replication.report.notes.hosts import describe_hosts
 from replication.report.sections.capacity import CAPACITY, CAPACITY_LIMIT
 from replication.report.sections.catch_up import catch_up_table
@@ -45,7 +44,6 @@ from replication.suite.report.compose import (
 )
 from replication.suite.report.notes import suite_notes
 from replication.suite.report.setup_text import setup_paragraphs
-from replication.suite.report.text_grid import TextGrid, control_notes, text_grid
 from replication.suite.report.verdicts import (
     count_verdicts,
     describe_undecided,
@@ -59,55 +57,51 @@ _WARNINGS_MAX = 2
 
 
 class AnswerPrinter:
-    """Prints the answer of a suite, and before that the final rows of its main tables."""
+    """Prints the answer of a suite, and before that its setup and its summary."""
 
     def __init__(self, results: Results, console: Console) -> None:
         self.console = console
         self.announced: set[str] = set()  # the kinds of notes that were printed before the runs
         self._results = results
-        self._width = min(console.width, WIDTH_MAX)
-        self._charts = [chart for chart in results.suite.main_charts if chart.is_table]
-        self._printed: list[Sequence[Line]] = [[] for _ in self._charts]
+        self._printed: list[Block] = []  # the warnings and the tables so far
         self._unprinted_setup = setup_paragraphs(results)
 
     def print_setup(self) -> None:
         """Print the setup of the user's file, unless it has been printed."""
         if self._unprinted_setup:
-            for paragraph in self._unprinted_setup:
-                print_blocks([paragraph], self.console)
+            print_blocks(self._unprinted_setup, self.console)
             print_lines([[]], self.console)
             self._unprinted_setup = []
 
-    def grids(self, pending: Set[str] = frozenset()) -> list[TextGrid]:
-        """Return the main tables. ``pending`` has the cases that still wait for a run."""
-        return [self._grid(chart, pending) for chart in self._charts]
+    def tables(self, chart: ChartTable | None, pending: Set[str] = frozenset()) -> list[Table]:
+        """Return the tables of a main chart. ``pending`` has the cases that still wait for a run.
 
-    def _grid(self, chart: ChartTable, pending: Set[str]) -> TextGrid:
-        """Return a table. A summary above a figure shows the first measurement of each case."""
+        A summary above a figure shows the first measurement of each case.
+        """
         results = self._results
-        if chart is not self._charts[-1]:
+        if chart is None or not chart.is_table:
+            return []
+        if chart is not results.suite.main_charts[-1]:
             results = copy(results)
             results.series = {
                 case_id: replace(series, measured=series.measured[:1])
                 for case_id, series in results.series.items()
             }
             pending = {case_id for case_id in pending if _lacks_measurement(case_id, results)}
-        return text_grid(chart, results, self._width, pending)
+        charts = draw_charts(chart, results, pending, brief=True)
+        return [table for each in charts if (table := each.as_table())]
 
-    def print_final_lines(self, position: int, grid: TextGrid) -> None:
-        """Print the new final lines of the table at ``position`` of ``grids``.
+    def print_tables(self, tables: Sequence[Table]) -> None:
+        """Print the warnings so far and then ``tables``, but nothing a second time.
 
-        A printed row changes if simulations replace measurements. The table is then printed again
-        when it is complete.
+        A printed summary changes if simulations replace measurements, and is then printed again.
         """
-        printed, final = self._printed[position], grid.lines[: grid.final_count]
-        if final[: len(printed)] == printed:
-            new = final[len(printed) :]
-        else:
-            new = [[], *final] if grid.is_complete else []
+        notes = [note for note in suite_notes(self._results) if note.kind not in self.announced]
+        blocks = [*_warnings(self._results, notes), *tables]
+        new = [block for block in blocks if block not in self._printed]
+        self._printed += new
         if new:
-            print_lines([*new, []] if grid.is_complete else new, self.console)
-            self._printed[position] = final
+            print_blocks(new, self.console)
 
     def print_answer(self, page: Path, *, full: bool = False) -> None:
         """Print all that has not been printed yet; with ``full``, every table of the report."""
@@ -117,29 +111,21 @@ class AnswerPrinter:
             print_blocks([*blocks, *_footer(results, page)], console)
             return
         self.print_setup()
-        grids = self.grids()
+        main = results.suite.figure
+        summary, figure = self.tables(results.suite.summary), self.tables(main)
         others = [chart for chart in results.suite.main_charts if not chart.is_table]
         is_brief = _is_whole_comparison(results)
         findings = _tables_and_conclusions(results) if is_brief else [*_findings(results, others)]
-        notes = [note for note in suite_notes(results) if note.kind not in self.announced]
-        for chart in self._charts[-1:]:
-            notes += (Note("control", text) for text in control_notes(chart, results))
-        findings += _capacity_limits(results, notes)
+        findings += _capacity_limits(results, suite_notes(results))
         ending = [] if is_brief else [*repeat_blocks(results)]
-        ending += [*_caveats(results, notes), *_footer(results, page)]
-        # On a small screen the main figure follows the text, which would push it out of view.
-        ends_with_grid = False
-        # An impact table is higher than such a screen, and the text sums it up.
-        may_move = grids and not (is_brief or self._printed[-1] or self._charts[-1].is_impact)
-        if console.is_terminal and may_move:
-            height = len(grids[-1].lines) + 1 + self._count_lines([*findings, *ending])
-            ends_with_grid = height >= console.height
-        for position, grid in enumerate(grids[:-1] if ends_with_grid else grids):
-            self.print_final_lines(position, grid)
-        print_blocks(findings, console)
-        if ends_with_grid:
-            print_lines([[], *grids[-1].lines], console)
-        print_blocks(ending, console)
+        ending += [*_caveats(results), *_footer(results, page)]
+        # On a small screen the main figure follows the text, which would push it out of view. But
+        # impact tables are higher than such a screen, and the text sums them up.
+        may_move = console.is_terminal and main and not (is_brief or main.is_impact)
+        if may_move and self._count_lines([*figure, *findings, *ending]) >= console.height:
+            findings, figure = [*findings, *figure], []
+        self.print_tables([*summary, *figure])
+        print_blocks([*findings, *ending], console)
 
     def _count_lines(self, blocks: Sequence[Block]) -> int:
         printed = StringIO()
@@ -151,7 +137,8 @@ def answer_blocks(results: Results) -> list[Block]:
     """Return the warnings, the conclusions, the main tables and the claims that did not hold."""
     notes = suite_notes(results)
     return [
-        *_caveats(results, notes),
+        *_warnings(results, notes),
+        *_caveats(results),
         *_findings(results, results.suite.main_charts),
         *_capacity_limits(results, notes),
     ]
@@ -166,20 +153,30 @@ def _is_left_out_of_full(block: Block) -> bool:
     return is_footer or (isinstance(block, Details) and block.anchor == RUNS_ANCHOR)
 
 
-def _caveats(results: Results, notes: Sequence[Note]) -> Iterator[Block]:
-    """Yield the warnings, the machines, and the sections that could not run."""
+def _warnings(results: Results, notes: Sequence[Note]) -> list[Block]:
     warnings = [*warning_blocks(results, notes)]
     if len(warnings) > _WARNINGS_MAX + 1:
         more = f"The report has {len(warnings) - _WARNINGS_MAX} more warnings."
         warnings[_WARNINGS_MAX:] = [Paragraph(more, "warning")]
-    yield from warnings
+    return warnings
+
+
+def _caveats(results: Results) -> Iterator[Block]:
+    """Yield the machines, and the sections that could not run."""
     if place := describe_hosts(results.measured_sides()):
         yield Paragraph([Span(place, "note")])
     if skipped := skipped_sections(results):
-        yield Paragraph(f"Not run (see the report): {'; '.join(s.title for s in skipped)}")
+        yield Paragraph(f"These sections did not run: {'; '.join(s.title for s in skipped)}")
     titles = [s.title for s in sections_with_own_setup(results) if s not in skipped]
     if titles and results.suite.figure:
-        yield Paragraph([Span(f"With their own setup, in the report: {'; '.join(titles)}", "note")])
+        yield Paragraph(
+            [
+                Span(
+                    f"The report also has sections with their own setup: {'; '.join(titles)}",
+                    "note",
+                )
+            ]
+        )
 
 
 def _capacity_limits(results: Results, notes: Sequence[Note]) -> list[Block]:
@@ -201,7 +198,7 @@ def _tables_and_conclusions(results: Results) -> list[Block]:
     blocks = []
     for section in results.suite.section:
         if section.terminal and section not in left_out:
-            blocks += _summary(draw_charts(section.chart[0], results))
+            blocks += _summary(draw_charts(section.chart[0], results, brief=True))
     return [*blocks, *conclusion_paragraphs(results)]
 
 
@@ -242,9 +239,8 @@ def _findings(results: Results, charts: Sequence[ChartTable]) -> Iterator[Block]
         elif section.report == "recovery":
             yield catch_up_table(results.select(section.of))
         elif section.terminal:
-            yield from _summary(
-                each for chart in section.chart for each in draw_charts(chart, results)
-            )
+            for chart in section.chart:
+                yield from _summary(draw_charts(chart, results, brief=True))
 
 
 def _summary(blocks: Iterable[Block]) -> list[Block]:

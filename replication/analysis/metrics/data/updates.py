@@ -30,6 +30,7 @@ def measure_updates(view: View, findings: dict[str, Finding]) -> Updates | None:
         return None
     measured = [update for update in _group_updates(view) if update.first.phase is Phase.LOAD]
     latency = _update_latency(view, measured)
+    completed = [update for update in measured if update.writes[-1].outcome is Outcome.OK]
     sent = sum(write.attempts > 0 for update in measured for write in update.writes)
     acknowledged = sum(write.outcome is Outcome.OK for write in view.writes.values())
 
@@ -49,6 +50,7 @@ def measure_updates(view: View, findings: dict[str, Finding]) -> Updates | None:
         completed_per_s=throughput_per_s(view, only_writes=True),
         refused_share=latency.refused_share,
         lower_bounds=[name for name in latency.lower_bounds if name in ("p50_ms", "p99_ms")],
+        completed=_update_latency(view, completed),
     )
 
 

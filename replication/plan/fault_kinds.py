@@ -54,7 +54,7 @@ class FaultSpec:
     action_template: str = "{kind} {target}"  # with ACTION_PLACEHOLDERS and its keys
     lifecycle_template: str = "{action}"  # injection and healing, with LIFECYCLE_PLACEHOLDERS
     status_template: str = ""  # on the live page, with {} for the nodes; default: the action
-    # In the table of phases, with the placeholders of the action; default: the action.
+    # In a phase's heading, with the placeholders of the action; default: the action.
     label_template: str = field(default="", kw_only=True)
 
     # What it does.

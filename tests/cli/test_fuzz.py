@@ -228,6 +228,6 @@ def test_seeds_give_medians_for_a_scenario_without_swarm_limits(scenario: str) -
     assert code == ExitCode.MET
     assert err.startswith("--seeds repeats the scenario unchanged"), err
     assert err.count("\n") == 1
-    assert re.search(r"Throughput +\d+/s \(\d+/s to \d+/s\)", out), out
-    assert re.search(r"median +[\d.]+ ms +[\d.]+ ms\n", out), out
+    assert re.search(r"write throughput \(mean of seeds\) +[\d.]+/s +[\d.]+/s\n", out), out
+    assert re.search(r"median write \(median of seeds\) +[\d.]+ ms +[\d.]+ ms\n", out), out
     assert len(list(Path("runs").glob("*-small-[123]"))) == 3

@@ -14,8 +14,8 @@ from replication.history import Outcome, Phase
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
+from replication.report.pages.summary import main_table
 from replication.simulation import simulate
-from tests.support import reports
 from tests.support.harness import shipped_runs
 
 pytestmark = pytest.mark.long
@@ -46,7 +46,7 @@ def test_half_seen_counts_the_reads_whose_keys_differ_in_their_transactions():
 def test_the_lost_updates_of_leader_crash_need_no_crash_and_the_summary_says_so():
     run, control = shipped_runs.simulate("leader-crash", ["run.side=leader"], control=True)
     assert all(metric_value(each.sides["leader"], "lost-updates") for each in (run, control))
-    assert "races between clients" in " ".join(reports.terminal(run).splitlines()[:30])
+    assert "races between clients" in main_table([run]).note
 
 
 def test_reads_wait_at_the_paused_leader_until_it_resumes():

@@ -1,1 +1,1 @@
-"""Words a run's result: its one-line answer, and the headline above its impact table."""
+"""Words a run's result: its one-line answer, and the headline above its table."""

@@ -1,4 +1,4 @@
-"""Builds the sentences that go with a run's impact table: its headline, and its one-line answer.
+"""Builds the sentences that go with a run's table: its headline, and its one-line answer.
 
 Both have the scenario's answer template, broken guarantees, and why the run was inconclusive.
 """
@@ -35,7 +35,7 @@ def build_answer(template: str, sides: Mapping[str, SideFindings]) -> str:
 
 
 def build_headline(template: str, sides: Mapping[str, SideFindings]) -> str:
-    """Return the sentences above the impact table, or "" if the table says it all."""
+    """Return the sentences above the table, or "" if the table says it all."""
     if not template:
         return _compose([], [_LOST_WRITES], sides)
     finished = [side for side in sides.values() if not side.problems]

@@ -78,5 +78,5 @@ def test_other_variants_are_bars_whose_median_is_that_of_the_table(tmp_path: Pat
     assert "<code>quorum=sloppy</code>" in page
     assert "run.seed" not in page
     assert 'href="../sloppy-2/report.html"' in page
-    assert "Measured on real processes. 4 runs." in page
+    assert "measured on real processes with seeds 1 and 2" in page
     assert page.count('class="panel"') == 2, "one panel of writes over time for each variant"

@@ -148,7 +148,8 @@ def test_every_page_has_the_title_the_setup_and_its_own_answer_for_both_sides(st
         [setup] = blocks(stock, name, Facts)
         assert {label.text: text for label, text in setup.entries} == setup_of(stock)
         assert not re.search(r"\bc\d+, c\d+\b", text)
-        answer = [b for b in blocks(stock, name, Paragraph) if b.role == "conclusion"]
+        above = page.blocks[: page.blocks.index(setup)]
+        answer = [b for b in above if isinstance(b, Paragraph) and b.role == "conclusion"]
         assert all(re.search("Raft.*Dynamo", plain_text(part.line)) for part in answer)
         answers.add(tuple(answer))
     assert len(answers) == 3

@@ -101,10 +101,20 @@ def _faults(view: View) -> list[_Fault]:
             actual_ns = window.start_ns, window.end_ns
         if scheduled.is_triggered:
             start_ns, end_ns = actual_ns[0] - zero_ns, actual_ns[1] - zero_ns
+        elif window is not None and _was_overtaken(window.fault, view):
+            start_ns = window.start_ns - zero_ns
         planned_ns = start_ns, max(end_ns, start_ns + 1)
         record = window.fault if window else None
         faults.append(_Fault(scheduled.first, planned_ns, actual_ns, record))
     return faults
+
+
+def _was_overtaken(fault: FaultRecord, view: View) -> bool:
+    """Return whether a fault waited for its target until after a later fault had been injected."""
+    for other in view.faults:
+        if other.fault.planned_ns > fault.planned_ns and other.start_ns < (fault.injected_ns or 0):
+            return True
+    return False
 
 
 def _intervals(view: View) -> list[_Interval]:

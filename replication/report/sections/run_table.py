@@ -68,8 +68,8 @@ def run_rows(
 
 def _metrics_without_phases(sides: Sequence[SideFindings], *, has_phases: bool) -> Iterator[str]:
     """Yield the metrics of the whole run that take the place of missing figures of the phases."""
-    if any(side.closed_loop and side.slices is None for side in sides):
-        for name in ("update-throughput",) if has_phases else ("throughput", "update-throughput"):
+    if not has_phases and any(side.closed_loop and side.slices is None for side in sides):
+        for name in ("throughput", "update-throughput"):
             if any(metric_value(side, name) is not None for side in sides):
                 yield name
     has_outages = has_phases and all(side.requests is not None for side in sides)

@@ -161,8 +161,8 @@ def _differs(run: Run, key: str) -> bool:
     return len({run.nodes[node].keys[key].at(inf).versions for node in run.replicas(key)}) > 1
 
 
-def _staleness_truths(run: Run) -> Truths:
-    """Count the reads that missed a write which was acknowledged before they began.
+def stale_read_ages(run: Run) -> tuple[dict[int, float], dict[int, float]]:
+    """Return the age of each certainly stale read, and of each possibly stale one, by its index.
 
     A read is certainly stale if that write began after the returned ones had been acknowledged. It
     may count as stale if the write was concurrent with them, and the store ranks it higher.
@@ -173,7 +173,7 @@ def _staleness_truths(run: Run) -> Truths:
     purged = {key for key in by_key if was_purged(run, key)}
     # A tombstone may also be purged while the key has a sibling.
     purged.update(purge.key for record in run.nodes.values() for purge in record.purges)
-    certain, possible = {}, {}  # ages, by the index of the read
+    certain, possible = {}, {}
     reads = [op for op in run.measured if not op.kind.is_write and is_ok(op)]
     is_native = has_native_updates(run)
     is_merged = is_native or run.history.promises.keeps_siblings
@@ -194,6 +194,13 @@ def _staleness_truths(run: Run) -> Truths:
                 certain[read.index] = max(age_ns, certain.get(read.index, 0))
             if all(_stored_first_ns(run, old) <= write.invoke_ns for old in returned):
                 possible[read.index] = max(age_ns, possible.get(read.index, 0))
+    return certain, possible
+
+
+def _staleness_truths(run: Run) -> Truths:
+    """Count the reads that missed a write which was acknowledged before they began."""
+    certain, possible = stale_read_ages(run)
+    reads = [op for op in run.measured if not op.kind.is_write and is_ok(op)]
     # The count is a lower bound if no read succeeded, or if unknown increments are lost.
     bound_max = len(possible) if run.history.workload == "counter" or not reads else None
     count = Truth(len(certain), len(possible), bound_max=bound_max)

@@ -14,8 +14,8 @@ def missed_update_ages(run: Run, read, *, is_merged: bool) -> tuple[int | None, 
     earlier = sorted((write for write in writes if end_ns(write) < read.invoke_ns), key=end_ns)
     last = next(op for op in reversed(run.operations) if op.key == read.key and not op.write_id)
     if run.history.workload == "counter":
-        lacked = earlier[_number(read) :]
-        kept = lacked if _number(last) >= len(writes) and not _has_unknown_writes(run) else []
+        lacked = earlier[counter_value(read) :]
+        kept = lacked if counter_value(last) >= len(writes) and not _has_unknown_writes(run) else []
     else:
         items, final_items = _items(read), _items(last)
         lacked = [write for write in earlier if (_item(write) in items) == write.is_removal]
@@ -30,7 +30,7 @@ def _has_unknown_writes(run: Run) -> bool:
     return any(write.outcome == "unknown" for write in run.writes.values())
 
 
-def _number(read) -> int:
+def counter_value(read) -> int:
     return max((int(version.value) for version in read.live), default=0)
 
 

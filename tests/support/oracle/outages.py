@@ -1,5 +1,6 @@
 """The true outages: how long requests went unserved, and whether the cluster could serve them."""
 
+from collections.abc import Callable
 from copy import copy
 from dataclasses import dataclass, replace
 from itertools import pairwise
@@ -57,6 +58,11 @@ def outage_truths(run: Run) -> Truths:
         elif any(map(has_failover_report, run.faults)):
             truths[f"failover-{kind}-outage"] = _longest_outage(run, is_write, of_failovers=True)
     return truths
+
+
+def outage_truth_of_gaps(run: Run, is_write: bool, selects: Callable[[Gap], bool]) -> Truth:
+    """Return the longest outage among some of the gaps, such as those of one phase."""
+    return _longest_outage(_with_rollbacks_as_failures(run), is_write, selects=selects)
 
 
 def _with_rollbacks_as_failures(run: Run) -> Run:
@@ -122,7 +128,13 @@ def _find_gaps(run: Run, is_write: bool) -> list[Gap]:
     ]
 
 
-def _longest_outage(run: Run, is_write: bool, *, of_failovers: bool = False) -> Truth:
+def _longest_outage(
+    run: Run,
+    is_write: bool,
+    *,
+    of_failovers: bool = False,
+    selects: Callable[[Gap], bool] = lambda gap: True,
+) -> Truth:
     """Return the longest interval without a served request.
 
     It *may* be reported if a request in it failed or was slow, unless a healthy quorum was ready
@@ -151,7 +163,7 @@ def _longest_outage(run: Run, is_write: bool, *, of_failovers: bool = False) -> 
     low_ns = high_ns = 0.0
     is_required = is_unobserved = False
     bound_max = None
-    for gap in _find_gaps(run, is_write):
+    for gap in filter(selects, _find_gaps(run, is_write)):
         faults = [f for f in run.faults if f.start_ns < gap.end_ns and f.end_ns > gap.start_ns]
         is_unobserved |= bool(faults) and gap.end_ns - gap.start_ns > NOTICEABLE_NS
         # A request that is due just after an election may still have to find the new leader.

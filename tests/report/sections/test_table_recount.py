@@ -1,0 +1,331 @@
+"""Each cell of the table of a run equals a recount of its history, and no outcome lacks a row.
+
+The counts, latencies and throughputs are recounted exactly. Outages and lost or stale data must be
+within the range that the oracle derives from the requests and from the stores of the nodes.
+``TABLE_SEED`` is the first seed of the drawn scenarios.
+"""
+
+import os
+import re
+from dataclasses import dataclass, field
+from math import inf
+from statistics import fmean, median
+
+import pytest
+
+from replication.analysis.analyse import analyse_run
+from replication.history import Outcome
+from replication.plan.scenario import make_plan, read_scenario
+from replication.protocol import Family
+from replication.report.pages.summary import main_table
+from replication.report.storage.run_file import make_header
+from tests.support.oracle.compare import SOURCES
+from tests.support.oracle.data import stale_read_ages
+from tests.support.oracle.losses import loss_truths
+from tests.support.oracle.missed_updates import counter_value
+from tests.support.oracle.outages import outage_truth_of_gaps
+from tests.support.oracle.run import end_ns, is_ok, observe
+from tests.support.oracle.scenarios import draw_scenario
+from tests.support.oracle.truth import MS, NOTICEABLE_NS, Truth, percentile
+from tests.support.recount_phases import phase_intervals_ns, requests_by_phase
+
+FIRST_SEED = int(os.environ.get("TABLE_SEED", "1"))
+UNITS = {"": 1, "µs": 1e3, "ms": 1e6, "s": 1e9, "/s": 1}
+FIGURE = re.compile(r"([≥≤]?)([\d,.]+) ?(µs|ms|s|/s|)")
+FRACTION = re.compile(r"≥?([\d,]+) of ([\d,]+)")
+LABEL = re.compile(r"(.*?)(?:, including the warm-up)?(?: \((.*)\))?")
+COMBINE = {"median of seeds": median, "worst seed": max, "lowest seed": min, "highest seed": max}
+METRICS = {
+    "Lost writes": "lost-writes",
+    "Lost updates": "lost-updates",
+    "Undone deletes": "deletes-undone",
+    "Updates missing for an unknown cause": "unexplained-losses",
+    "Missing items": "lost-elements",
+    "Missing increments": "lost-increments",
+    "Counter reads too low or high": "miscounts",
+    "Stale reads": "stale-reads",
+    "Age of the oldest stale read": "stale-age-max",
+}
+
+
+def is_acknowledged(request):
+    return request.is_served and request.operation.outcome is Outcome.OK
+
+
+# Each is a function of a request and the threshold of a slow one.
+OUTCOMES = {
+    "failed": lambda request, _: request.has_failed,
+    "refused in a conflict": lambda request, _: request.is_served and not is_acknowledged(request),
+    "answered only after the fault": lambda request, _: not request.is_served | request.has_failed,
+    "slower": lambda request, slow_ns: is_acknowledged(request) and request.latency_ns > slow_ns,
+}
+LATENCIES = {"median": lambda ns: percentile(ns, 0.5), "mean": fmean, "slowest": max}
+
+
+@dataclass
+class Row:
+    label: str
+    statistic: str  # how it combines the seeds
+    cell: str
+
+
+@dataclass
+class Section:
+    """The rows below the heading of a phase, and those below each of its groups of clients."""
+
+    heading: str
+    rows: list[Row] = field(default_factory=list)
+    groups: list[list[Row]] = field(default_factory=list)
+
+
+def read_sections(table):
+    sections = [Section("")]
+    for span, cell in table.rows:
+        section = sections[-1]
+        rows = section.groups[-1] if section.groups else section.rows
+        if not cell and not span.indent:
+            sections.append(Section(span.text))
+        elif not cell and span.text not in COMBINE:
+            section.groups.append([])
+        elif span.text in (*COMBINE, "seeds affected"):
+            rows.append(Row(rows[-1].label, span.text, cell))
+        else:
+            rows.append(Row(*LABEL.fullmatch(span.text).groups(""), cell))
+    return sections
+
+
+def read_figure(cell):
+    """Return the sign and the range of values that are printed like ``cell``."""
+    sign, digits, unit = FIGURE.fullmatch(cell).groups()
+    step = 10.0 ** -len(digits.partition(".")[2]) * UNITS[unit]
+    value = float(digits.replace(",", "")) * UNITS[unit]
+    return sign, value - step * 0.501, value + step * 0.501
+
+
+def read_fraction(cell):
+    return tuple(int(number.replace(",", "")) for number in FRACTION.fullmatch(cell).groups())
+
+
+def shows(cell, value):
+    _, low, high = read_figure(cell)
+    return low <= value <= high
+
+
+def is_within(row, truths):
+    """Return whether a cell can be the median or an extreme of the true values of its seeds."""
+    if row.cell in ("unknown", "n/a"):
+        return all(truth.may_be_absent for truth in truths)
+    if row.statistic == "seeds affected":
+        count, _ = read_fraction(row.cell)
+        return sum(0 < t.low < inf for t in truths) <= count <= sum(t.high > 0 for t in truths)
+    sign, low, high = read_figure("0" if row.cell in ("none", "none seen") else row.cell)
+    highs = [max(truth.high, truth.bound_max or 0) + truth.tolerance for truth in truths]
+    lows = [truth.low - truth.tolerance for truth in truths]
+    # A seed that has no value is left out of a median, so any other can be the median.
+    is_median = row.statistic == "median of seeds"
+    if is_median and any(truth.may_be_absent for truth in truths):
+        least, most = min(lows), max(highs)
+    else:
+        combine = COMBINE.get(row.statistic, max)
+        required = [ns for ns, t in zip(lows, truths, strict=True) if not t.may_be_absent]
+        least, most = combine(required or [min(lows)]), combine(highs)
+    if sign == "≤":
+        return least <= high
+    return low <= most and (least <= high or sign == "≥" or row.cell == "none seen")
+
+
+def undone_deletes(run):
+    """Where the oracle doesn't follow a store's tombstones, each undone delete is a lost write."""
+    deletes = sum(write.kind == "delete" for write in run.acknowledged)
+    return Truth(0, min(deletes, loss_truths(run)["lost-writes"].high), may_be_absent=True)
+
+
+def miscounts(run):
+    """Count the reads of a counter that lack an earlier increment, or have one that no one sent."""
+    count = 0
+    for read in run.operations if run.history.workload == "counter" else ():
+        if not read.kind.is_write and read.outcome is Outcome.OK:
+            writes = [write for write in run.writes.values() if write.key == read.key]
+            least = sum(is_ok(write) and end_ns(write) < read.invoke_ns for write in writes)
+            sent = [write for write in writes if write.invoke_ns < end_ns(read)]
+            most = sum(write.outcome is not Outcome.FAIL for write in sent)
+            count += not least <= counter_value(read) <= most
+    return Truth(count, count)
+
+
+class Recount:
+    """The seeds of one scenario."""
+
+    def __init__(self, runs):
+        self.runs = runs
+        self.slow_ns = runs[0].history.slow_request_ns
+        self.phases = [requests_by_phase(run.history) for run in runs]
+        self.intervals = [phase_intervals_ns(run.history) for run in runs]
+        self.stale = [stale_read_ages(run) for run in runs]
+
+    def check_totals(self, rows):
+        truths = [{k: v for source in SOURCES for k, v in source(run).items()} for run in self.runs]
+        for own, run in zip(truths, self.runs, strict=True):
+            own.setdefault("deletes-undone", undone_deletes(run))
+            own["miscounts"] = miscounts(run)
+        for row in rows:
+            assert is_within(row, [own[METRICS[row.label]] for own in truths]), row
+        for label, metric in METRICS.items():
+            if any(0 < own[metric].low < inf for own in truths if metric in own):
+                assert label in {row.label for row in rows}
+
+    def check_phase(self, key, section):
+        names = {name for phases in self.phases for name in phases.get(key, ())}
+        groups = [[phases.get(key, {}).get(name, []) for phases in self.phases] for name in names]
+        if "no request failed" in section.heading:
+            assert not any(each.has_failed for group in groups for own in group for each in own)
+        outages = [row for row in section.rows if row.label.endswith("outage")]
+        for row in outages:
+            assert is_within(row, [*self.outages(key, "write" in row.label)]), row
+        if not any("write" in row.label for row in outages):
+            assert not any(t.low and not t.may_be_absent for t in self.outages(key, True))
+        printed = section.groups or [[row for row in section.rows if row not in outages]]
+        if "as before" in section.heading:
+            printed = [[] for _ in groups]
+        for group in groups:
+            errors = [[*self.find_errors(key, rows, group, section.heading)] for rows in printed]
+            assert [] in errors, (section, errors)
+            del printed[errors.index([])]
+        assert not any(printed)
+
+    def outages(self, key, is_write):
+        """Yield the true outage of each seed. One that spans two faults may belong to either."""
+        for run, phases in zip(self.runs, self.intervals, strict=True):
+
+            def overlapped(gap, least_ns, phases=phases):
+                return {
+                    other
+                    for other, parts in phases.items()
+                    for from_ns, until_ns in parts
+                    if min(until_ns, gap.end_ns) - max(from_ns, gap.start_ns) > least_ns
+                }
+
+            def is_own(gap):
+                others = {other for other in overlapped(gap, 0) if not other[0]} - {key}
+                return not key[0] and not others and key in overlapped(gap, 2 * NOTICEABLE_NS)
+
+            certain = outage_truth_of_gaps(run, is_write, is_own)
+            possible = outage_truth_of_gaps(run, is_write, lambda gap: key in overlapped(gap, 0))
+            may_be_absent = possible.may_be_absent or not certain.low
+            yield Truth(certain.low, possible.high, 5 * MS, may_be_absent, possible.bound_max)
+
+    def find_errors(self, key, rows, seeds, heading):
+        """Yield the rows that differ from the requests of one group, and those that are missing."""
+        by_kind = {
+            kind: [[each for each in own if each.is_write == (kind == "write")] for own in seeds]
+            for kind in ("write", "read")
+        }
+        for row in rows:
+            if not self.is_right(key, row, by_kind["write" if "write" in row.label else "read"]):
+                yield row
+        labels = " | ".join(row.label for row in rows)
+        for kind, of_kind in by_kind.items():
+            requests = [each for own in of_kind for each in own]
+            for name, has_outcome in OUTCOMES.items():
+                has_occurred = any(has_outcome(each, self.slow_ns) for each in requests)
+                if has_occurred and f"{kind}s {name}" not in labels:
+                    yield f"{kind}s {name}"
+            has_latency = re.search(f"(median|mean) {kind}", labels) or "as before" in heading
+            if requests and not has_latency:
+                yield f"the latency of {kind}s"
+        is_stale = any(self.count_stale(by_kind["read"], certain=True))
+        if is_stale and "stale reads" not in labels and len(self.phases[0]) > 1:
+            yield "stale reads"
+
+    def count_stale(self, seeds, *, certain):
+        for reads, ages in zip(seeds, self.stale, strict=True):
+            yield sum(read.operation.index in ages[not certain] for read in reads)
+
+    def is_right(self, key, row, seeds):
+        first_word = row.label.split()[0]
+        if first_word in LATENCIES:
+            served = [[each.latency_ns for each in own if is_acknowledged(each)] for own in seeds]
+            values = [LATENCIES[first_word](own) for own in served if own]
+            if not values or not FIGURE.fullmatch(row.cell):
+                return not values and row.cell == "none served"
+            return shows(row.cell, COMBINE.get(row.statistic, max)(values))
+        if row.label.endswith("throughput"):
+            count = sum(is_acknowledged(each) for own in seeds for each in own)
+            time_ns = sum(end - start for own in self.intervals for start, end in own.get(key, ()))
+            return shows(row.cell, count * 1e9 / time_ns)
+        if row.label == "stale reads":
+            lows, highs = ([*self.count_stale(seeds, certain=each)] for each in (True, False))
+        else:
+            [has_outcome] = (rule for name, rule in OUTCOMES.items() if name in row.label)
+            lows = highs = [sum(has_outcome(each, self.slow_ns) for each in own) for own in seeds]
+        count, total = read_fraction(row.cell)
+        if row.statistic == "worst seed":
+            totals = [len(own) for own, high in zip(seeds, highs, strict=True) if high >= count]
+            return max(lows) <= count and total in totals
+        return sum(lows) <= count <= sum(highs) and total == sum(map(len, seeds))
+
+
+def check_table(tables, seeds):
+    scenario, side = read_scenario(tables, "drawn", "drawn.toml"), tables["run"]["side"]
+    plans = [make_plan(scenario, seed) for seed in seeds]
+    recount = Recount([observe(plan, Family(side)) for plan in plans])
+    findings = [
+        analyse_run(make_header(plan, {}, None, "simulate"), {side: run.history})
+        for plan, run in zip(plans, recount.runs, strict=True)
+    ]
+    totals, *sections = read_sections(main_table(findings))
+    recount.check_totals(totals.rows)
+    unseen = {key for phases in recount.phases for key in phases}
+    first_of = {fault.number: fault.first for fault in recount.runs[0].history.schedule}
+    for section in sections:
+        name = re.split("[,:]", section.heading)[0]
+        numbers = {first_of[int(number)] for number in re.findall(r"\d+", name)}
+        key = not name.startswith("Fault"), tuple(sorted(numbers))
+        if name == "Afterwards":
+            [key] = unseen
+        recount.check_phase(key, section)
+        unseen.discard(key)
+    assert not unseen
+
+
+@pytest.mark.quick_cases("0", "1")
+@pytest.mark.core_cases(*map(str, range(12)))
+@pytest.mark.parametrize("number", range(90))
+def test_the_table_of_a_drawn_scenario_equals_a_recount(number):
+    check_table(draw_scenario(FIRST_SEED + number), [FIRST_SEED + number])
+
+
+PARTITION = {"kind": "partition", "shape": "isolate", "target": "n1", "at": "1s", "for": "1500ms"}
+KILL = {"kind": "kill", "target": "n2", "at": "2s", "for": "1200ms"}
+SETUPS = {
+    "partition": {"fault": [PARTITION]},
+    "overlap": {"fault": [PARTITION, KILL]},
+    "regions": {"fault": [KILL], "cluster": {"regions": ["us-east", "us-west", "eu-west"]}},
+    "closed": {
+        "fault": [PARTITION, KILL | {"at": "3s", "for": "500ms"}],
+        "workload": {"clients": 6, "arrival": {"kind": "closed", "think": "40ms"}},
+    },
+    "stale": {
+        "fault": [PARTITION],
+        "leader": {"raft": {"default_read": "local"}},
+        "leaderless": {"dynamo": {"w": 1, "r": 1, "versions": "lww"}},
+    },
+}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("side", ["leader", "leaderless"])
+@pytest.mark.parametrize("setup", SETUPS)
+def test_the_table_of_three_seeds_equals_a_recount(setup, side):
+    tables = {
+        "run": {"side": side, "duration": "4s", "warmup": "300ms", "settle": "1s"},
+        "workload": {"arrival": {"kind": "open", "rate": "50/s"}, "keys": {"count": 10}},
+    } | SETUPS[setup]
+    tables["cluster"] = {"nodes": 3} | tables.get("cluster", {})
+    check_table(tables, range(FIRST_SEED, FIRST_SEED + 3))
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("number", range(20))
+def test_the_table_of_three_seeds_of_a_drawn_scenario_equals_a_recount(number):
+    check_table(draw_scenario(FIRST_SEED + 100 + number), [1, 2, 3])

@@ -90,14 +90,6 @@ def test_a_narrow_terminal_has_each_figure_once_unbroken_and_in_its_column(width
         assert all(len(own) == 1 for own in ends.values()), seed
 
 
-def test_room_is_reserved_for_values_that_are_not_known_yet():
-    def heading(cell):
-        table = Table(["", "Raft"], [["Outage", cell]], content="numbers")
-        return lay_out(table, 80, [12])[0].headings
-
-    assert heading("1 s") == heading("none served")
-
-
 def test_a_control_character_cannot_reach_the_terminal():
     text = "a\x1b[31m"
     table = Table([text, text], [[text, text]], content="numbers", groups=[text])

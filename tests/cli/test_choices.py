@@ -59,7 +59,7 @@ def test_the_same_node_is_killed_for_each_value(tmp_path: Path) -> None:
     result = CliRunner().invoke(main, ["simulate", "leader-crash", *settings, *swept])
     assert result.exit_code == 0, result.output
     first, second = read_all_findings(find_run(tmp_path, "latest"))
-    assert [*second.sides] == ["leaderless"]  # its leader's side would be the same
+    assert [*second.shared_sides] == ["leader"]  # its leader's side would be the same
     affected = [run.sides["leaderless"].faults[0].nodes for run in (first, second)]
     assert affected[0] == affected[1]
     assert "fault[1].target" in second.again

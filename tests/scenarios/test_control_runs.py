@@ -4,6 +4,8 @@ To keep this affordable it takes the first variant, which shows the damage where
 remedy, and at most 100 requests/s.
 """
 
+import re
+
 import pytest
 
 from replication.analysis.metrics.control import affected_metrics, headline_metrics
@@ -59,7 +61,7 @@ def test_the_headline_survives_its_control_run(name):
     assert run.answer
     for shown in ([run], [run, control]):
         text = reports.terminal(*shown, width=80)
-        assert "Height: slowest answer" in text
+        assert re.search(r"^Faults? 1\b", text, re.MULTILINE)
         assert all(len(line) <= 80 for line in text.splitlines() if "replication " not in line)
     assert not set("[]{}") & set(headline)
 

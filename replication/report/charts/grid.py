@@ -84,6 +84,7 @@ class Row:
     draw: Drawing | None = None  # likewise; "total" and "check" cover all runs of the column
     random_node: bool = False  # its values are means over two series, so no run can be drawn
     other_setup: bool = False  # its runs differ from their columns, so no row covers them
+    is_indented: bool = False  # it has a part of the row above
 
     @property
     def covers_column(self) -> bool:
@@ -301,7 +302,8 @@ def grid_chart(grid: Grid, *, brief: bool = False) -> Chart:
     for group, members in groupby(grid.rows, key=lambda row: row[0].group):
         rows += [[Span(group, "strong"), *[""] * len(heads)]] if group else []
         for row, cells in members:
-            label = Span(", ".join(filter(None, [row.label, row.note])), indent=int(bool(group)))
+            indent = bool(group) + row.is_indented
+            label = Span(", ".join(filter(None, [row.label, row.note])), indent=indent)
             rows += table_lines(
                 label, [cell.without_interval() if brief else cell for cell in cells]
             )

@@ -15,8 +15,8 @@ class Estimate:
     """A value and its spread over the runs, as text."""
 
     value: str
-    # The interval of a median, "1.5 s to 1.7 s", or the frequency of an anomaly, "1 of 3 runs". It is
-    # empty if there are too few values, or if they agree.
+    # The interval of a median, "1.5 s to 1.7 s", or the frequency of an anomaly, "1 of 3 runs".
+    # It is empty if there are too few values, or if they agree.
     spread: str = ""
 
     def __str__(self) -> str:

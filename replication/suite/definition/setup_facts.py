@@ -34,6 +34,7 @@ SETUP_NAMES = (
     "leader-region", "client", "routing", "options", "method", "fault", "node-fault", "role",
     "location", "name", "client-nodes", "one-region", "all-regions",
 )  # fmt: skip
+_UNLIKE_DRIVERS = ", which some real drivers don't do"
 _ROLES_OF_ONE_NODE = ("leader", "follower", "random node")
 
 
@@ -48,7 +49,7 @@ def describe_setup(plan: Plan, family: Family) -> dict[str, str]:
     route = plan.clients[0].route
     facts = {
         "client": "default client" if route is Route.FOLLOW else f"{route} client",
-        "routing": ROUTING[route],
+        "routing": ROUTING[route] + (_UNLIKE_DRIVERS if route is Route.FOLLOW else ""),
         "system": backend.title,
         "name": backend.name if backend.model else backend.title,
         "system-and-quorums": backend.title,

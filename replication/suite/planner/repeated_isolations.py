@@ -6,7 +6,7 @@ from dataclasses import replace
 from replication.plan.faults import TargetRole
 from replication.plan.model import PartitionShape
 from replication.plan.plan import Plan
-from replication.suite.definition.schema import Suite
+from replication.suite.definition.schema import MOST_KEYS, Suite
 from replication.suite.planner.cases import REPEATS, Case
 from replication.suite.planner.section_filter import cases_named_by, cases_of_statement
 from replication.suite.planner.topology import regions_with_nodes
@@ -26,7 +26,8 @@ def without_repeated_isolations(cases: Sequence[Case], suite: Suite) -> list[Cas
             same_side = [other for each, other in earlier if each.family is case.family]
             if suite.variant(case_id).region and any(_covers(each, plan) for each in same_side):
                 repeated.add(case_id)
-            earlier.append((case, plan))
+            if MOST_KEYS not in suite.variant(case_id).adapt:
+                earlier.append((case, plan))
     for section in suite.section if repeated else ():
         repeated -= cases_named_by(section, suite)
     for statement in suite.statements if repeated else ():

@@ -35,7 +35,7 @@ _LOST_UPDATES = _Harm("lost", "update", "lost-updates", "conflicts")
 _STALE_READS = _Harm("had", "stale read", "stale-reads", "")
 # If the store applies the updates, only these show that none was lost.
 _MISSING_UPDATES = ("lost-elements", "lost-increments")
-_REMEDIES = "The conflict report has the remedies."
+_REMEDIES = "The conflict report compares the remedies."
 _WITH_OWN_CONCLUSION = ("lost-writes", "deletes-undone", "lost-updates", "stale-reads")
 _TOPICS = {"money-left": "Wrong final total of all accounts"}
 _FAULTS_MAX = 4
@@ -55,7 +55,9 @@ def impact_conclusions(chart: ChartTable, results: Results) -> Iterator[Line]:
     subjects = systems = _by_subject(rows, [results.cases[r.case_id].setup["name"] for r in rows])
     if chart.kind == "impact":
         texts["Loss of a region"] = describe_region_losses(rows, results)
-        texts["No write until the fault ended"] = _describe_lasting_outages(chart, results)
+        texts["Outages that lasted as long as the fault"] = _describe_lasting_outages(
+            chart, results
+        )
     else:
         subjects = _by_subject(rows, [row.series.full_name for row in rows])
         if rows and not has_updates:
@@ -85,17 +87,18 @@ def _by_subject(rows: Sequence[ImpactRow], names: Sequence[str]) -> dict[str, li
 
 
 def _describe_lasting_outages(chart: ChartTable, results: Results) -> str:
-    """Return the faults in which no client could write, other than those that were isolated."""
+    """Return the faults in which no client could write, on either side of a partition."""
+    rows = [row for row in table_rows(chart, results) if not (row.part or row.is_control)]
+    served = {row.case_id for row in rows if not has_lasting_outage(row)}
     faults: dict[str, list[ImpactRow]] = {}
-    for row in table_rows(chart, results):
-        is_of_others = row.is_isolated is False or not row.is_part
-        if is_of_others and has_lasting_outage(row) and not killed_region(row, results):
+    for row in rows:
+        if not (row.case_id in served or row.is_isolated or killed_region(row, results)):
             faults.setdefault(results.cases[row.case_id].setup["name"], []).append(row)
     sentences = []
-    for system, rows in faults.items():
-        causes = {run.side.availability["writes"].failure_cause for run in rows[0].series.runs}
-        cause = f" ({causes.pop()})" if len(causes) == 1 and "" not in causes else ""
-        sentences.append(f"{system} {_name_faults(rows)}{cause if len(rows) == 1 else ''}.")
+    for system, own in faults.items():
+        causes = {run.side.availability["writes"].failure_cause for run in own[0].series.runs}
+        cause = f" ({causes.pop()})" if len(own) == len(causes) == 1 and "" not in causes else ""
+        sentences.append(f"{system} served no write {_name_faults(own)}{cause}.")
     return " ".join(sentences)
 
 

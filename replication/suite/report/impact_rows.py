@@ -41,7 +41,7 @@ class ImpactRow:
     series: Series
     is_control: bool = False
     is_isolated: bool | None = None  # the clients' side of the partition; None: all clients
-    is_part: bool = False  # it has only some clients of its runs, or only a further phase
+    part: str = ""  # of a further row on the same runs: "clients in Paris", "afterwards"
 
     @property
     def heading(self) -> str:
@@ -181,20 +181,24 @@ def _split_by_phase(row: ImpactRow, *, only_without_fault: bool) -> Iterator[Imp
     if not (phases or only_without_fault):
         yield row
     for phase in phases:
-        part = _narrowed(row, partial(_narrow_to_phase, like=phase))
-        counts = (counts_in_run(run.side, kind) for run in part.series.runs for kind in KINDS)
+        narrowed = _narrowed(row, partial(_narrow_to_phase, like=phase))
+        counts = (counts_in_run(run.side, kind) for run in narrowed.series.runs for kind in KINDS)
         if phase not in main:
             if any(each.failed for each in counts):
                 when = "afterwards" if phase.is_after else "beforehand"
                 when = when if len(main) == 1 else phase.name
-                yield replace(part, fault=f"{row.fault}, {when}", is_part=True)
+                yield replace(narrowed, part=when)
         elif not only_without_fault:
-            yield part if len(main) == 1 else replace(part, fault=f"{row.fault}, {phase.name}")
+            yield (
+                narrowed
+                if len(main) == 1
+                else replace(narrowed, fault=f"{row.fault}, {phase.name}")
+            )
             for group in phase.regions or phase.groups if row.fault == NO_FAULT else ():
                 region = _narrowed(
                     row, partial(_narrow_to_phase, like=phase, clients=group.clients)
                 )
-                yield replace(region, fault=f"{row.fault}, {group.clients}", is_part=True)
+                yield replace(region, part=group.clients)
 
 
 def _narrow_to_phase(side: SideFindings, like: RunPhase, clients: str = "") -> SideFindings | None:
@@ -211,9 +215,9 @@ def _narrow_to_phase(side: SideFindings, like: RunPhase, clients: str = "") -> S
 def _split_by_side(row: ImpactRow) -> Iterator[ImpactRow]:
     """Yield a row for each side of the partition that has clients."""
     for is_isolated in _CLIENTS:
-        part = _narrowed(row, partial(narrow_to_side, is_isolated=is_isolated))
-        if part.series.runs or not row.series.runs:
-            yield replace(part, is_isolated=is_isolated, is_part=True)
+        narrowed = _narrowed(row, partial(narrow_to_side, is_isolated=is_isolated))
+        if narrowed.series.runs or not row.series.runs:
+            yield replace(narrowed, is_isolated=is_isolated)
 
 
 def narrow_to_side(side: SideFindings, *, is_isolated: bool) -> SideFindings | None:

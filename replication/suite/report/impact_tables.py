@@ -61,22 +61,26 @@ class _Tables:
         is_notable: Callable[[ImpactRow], bool] | None = None,
     ) -> Iterator[Grid]:
         """Yield a table with the designs side by side, for the faults that have a notable row."""
-        faults: dict[tuple[str, str], dict[str, ImpactRow]] = {}
+        faults: dict[tuple[str, str, str], dict[str, ImpactRow]] = {}
         for row in rows:
-            faults.setdefault((row.heading, row.fault), {})[row.design] = row
+            faults.setdefault((row.heading, row.fault, row.part), {})[row.design] = row
         designs = [*dict.fromkeys(row.design for row in rows)]
         for start in range(0, len(designs), _DESIGNS_MAX):
             own = designs[start : start + _DESIGNS_MAX]
             heads = [Column(c.title, c.metric, "number", name) for name in own for c in columns]
-            lines = []
-            for (heading, fault), by_design in faults.items():
+            lines, previous = [], ""
+            for (heading, fault, part), by_design in faults.items():
                 members = [by_design.get(name) for name in own]
                 if any(row and (is_notable is None or is_notable(row)) for row in members):
                     cells = [self.cell(row, column) for row in members for column in columns]
                     if is_notable is None:
                         cells[:: len(columns)] = map(_with_picture, cells[:: len(columns)], members)
                     series = [row and row.series for row in members for _ in columns]
-                    lines.append((Row(fault, series, group=heading), cells))
+                    line = Row(", ".join(filter(None, [fault, part])), series, group=heading)
+                    if part and fault == previous:
+                        line = replace(line, label=part, is_indented=True)
+                    lines.append((line, cells))
+                    previous = fault
             if lines and columns:
                 yield Grid(title, heads, lines, "")
 
@@ -102,7 +106,7 @@ class _Tables:
             is_notable = None
             if kind != first:
                 is_notable = _reads_differ if self.brief else bool
-                title = "Reads, where they fared otherwise" if self.brief else title
+                title = "Reads, where they differ from the writes" if self.brief else title
             yield from self.by_fault(title, rows, columns, is_notable)
             columns = impact_columns.other_outcome_columns(kind, sides)
             notable = [row for row in rows if not self.brief or _has_hidden_outcome(row, kind)]
@@ -212,7 +216,7 @@ def _has_hidden_outcome(row: ImpactRow, kind: Kind) -> bool:
 
 def _with_picture(cell: FigureCell, row: ImpactRow | None) -> FigureCell:
     """Draw the run with the median of failed writes, if the row covers all its clients."""
-    if row is None or row.is_part or not row.series.runs:
+    if row is None or row.part or row.is_isolated is not None or not row.series.runs:
         return cell
     side = row.series.typical_run("impact.writes.failed.count").side
     x = load_axis(side)
@@ -247,7 +251,7 @@ def _explain(chart: ChartTable, rows: Sequence[ImpactRow], grids: Sequence[Grid]
         yield "Latencies are those of completed updates, with the read, think time and retries."
         return
     yield "Latencies are those of the successful requests."
-    yield from explain_latency(sides)
+    yield from explain_latency([side for side in sides if side.impact])
     if chart.kind == "impact":
         outage = impact_columns.service_columns((request_kinds(sides) or KINDS)[0], "median")[-1]
         assert outage.of_run is not None, "an outage may be that of a part of a run"

@@ -95,7 +95,7 @@ def excerpt(tables: Sequence[Table], width: int, height: int) -> list[Line]:
         return []
     table = next((t for t in tables if any(PENDING_CELL.value in row for row in t.rows)), tables[0])
     block = lay_out(table, width)[0]
-    headings = [[Span(table.title, "strong")], *block.headings]
+    headings = block.headings
     rows = [line for row in block.rows for line in row]
     room = max(height - len(headings), 1)
     waiting = (at for at, line in enumerate(rows) if PENDING_CELL.value.text in plain_text(line))

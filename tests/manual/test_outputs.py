@@ -80,14 +80,17 @@ def test_the_published_table_has_the_current_rows_and_sentences_of_the_quick_sui
 def test_a_published_report_has_the_current_rows_and_sentences_of_its_suite(name: str) -> None:
     suite = shipped_suite(name)
     paragraphs = "\n".join(read_stored()["reports"][name]).split("\n\n")
-    # An impact table follows the setup, and has one part for writes and one for reads.
-    table, sentences, *_ = paragraphs[2:] if suite.figure.is_impact else paragraphs
+    table, sentences, *_ = paragraphs
+    if suite.figure.is_impact:
+        # Its tables follow the setup, and the recovery follows the sentences.
+        table, sentences = paragraphs[1], paragraphs[-2]
     advice = f"publish the report again, on an idle machine: {PUBLISH.format(name)}"
     printed = " ".join(table.split())
     texts = [suite.figure.title, *(row.label for row in suite.figure.row)]
     if suite.figure.is_impact:
         results = start_results(suite, Request("", False, {}), plan_suite(suite))
-        texts = [*dict.fromkeys(row.heading for row in table_rows(suite.figure, results))]
+        rows = dict.fromkeys((row.heading, row.fault) for row in table_rows(suite.figure, results))
+        texts = [fault for _, fault in rows]
     for text in texts:
         found = re.search(pattern(text), printed)
         assert found, advice

@@ -8,7 +8,6 @@ from replication import api
 from replication.analysis.metrics.lookup import metric_value
 from replication.cli import suites
 from replication.plan.redundancy import redundancy
-from replication.report.documents.model import plain_text
 from replication.suite.claims import Outcome, claims_about_the_systems, judge_claim
 from replication.suite.definition.references import parse_condition, references_in
 from replication.suite.definition.schema import ChartTable
@@ -18,9 +17,9 @@ from replication.suite.planner.section_filter import cases_of_statement
 from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.planner.unused_overrides import unused_override_notes
 from replication.suite.report.charts import plan_grid
-from replication.suite.report.text_grid import text_grid
 from replication.suite.results import start_results
 from replication.suite.user_setup.request import Request
+from tests.support.harness.own_setup import printed_table
 from tests.support.harness.small_suite import invoke
 from tests.support.harness.suites import needed, part_of_suite, plan_suite, run_suite, shipped_suite
 from tests.support.notes import note_texts
@@ -165,8 +164,9 @@ def test_a_violation_of_linearizability_has_the_cause_of_its_runs(tmp_path):
     ]
     chart = ChartTable(kind="grid", column=[{"title": each} for each in of], row=rows)
     _, (_, cells) = plan_grid(chart, results).rows
-    assert [[*cell.causes] for cell in cells] == [[], ["siblings"], ["stale reads"]]
-    printed = [plain_text(line) for line in text_grid(chart, results, 80).lines]
+    causes = [[cause.text for cause in cell.details.values()] for cell in cells]
+    assert causes == [[], ["siblings"], ["stale reads"]]
+    printed = printed_table(chart, results)
     assert any(line.split()[-3:] == ["siblings", "stale", "reads"] for line in printed)
 
 

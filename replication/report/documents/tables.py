@@ -116,18 +116,8 @@ def ranges_table(results: Iterable[tuple[Series, str]]) -> Table:
                 continue
             control = part.control_figure(metric)
             rows.append(_range_row(label, figure, control))
-    columns = [
-        "",
-        "Source",
-        "Value",
-        "Out of",
-        "Runs",
-        "Affected",
-        "Lowest",
-        "Highest",
-        "Without the fault",
-    ]
-    note = "The value is that of the worst run if affected runs are counted, and else the median."
+    columns = ["", "Source", "Value", "Out of", "Runs", "Lowest", "Highest", "Without the fault"]
+    note = "The value is that of the worst run for lost or stale data, and else the median."
     return Table(columns, rows, "Ranges and control runs", note if rows else "", "numbers")
 
 
@@ -142,7 +132,6 @@ def _range_row(label: str, figure: Figure, control: Figure | None) -> list[Cell]
         figure_cells.figure_link(figure),
         figure.denominator(lead=""),
         str(len({id(sample.run.side) for sample in figure.samples})),
-        str(figure.worst.affected) if figure.worst else "",
         *ends,
         figure_cells.figure_link(control) if control else "",
     ]

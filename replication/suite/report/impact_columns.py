@@ -105,7 +105,7 @@ def service_columns(kind: Kind, statistic: str) -> list[ImpactColumn]:
 
     return [
         outcome_column("failed", f"unserved-{kind}", kind, "failed"),
-        latency_column(statistic, kind, statistic),
+        latency_column(f"{statistic} latency", kind, statistic),
         ImpactColumn("outage", metric, outage),
     ]
 

@@ -71,7 +71,7 @@ def test_the_downtime_of_a_few_requests_has_two_digits_in_a_single_run_too() -> 
         ("writes-acknowledged", [0.2147], "21 %"),
         ("writes-acknowledged", [0.000547], "0.055 %"),
         ("writes-acknowledged", [0.9996], "99.96 %"),
-        ("throughput", [1621, 1622, 1623, 1624, 1638], "1,620/s (1,620 to 1,640)"),
+        ("throughput", [1621, 1622, 1623, 1624, 1638], "1,620/s (1,620/s to 1,640/s)"),
         ("write-outage", [57.2e6, 57.3e6, 57.3e6, 57.4e6, 57.4e6], "57 ms"),
     ],
 )

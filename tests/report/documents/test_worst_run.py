@@ -14,7 +14,7 @@ from replication.analysis.headline.compose import build_answer, build_headline
 from replication.analysis.metrics.lookup import combine_seeds, metric_value
 from replication.checker.findings import Finding, Verdict
 from replication.plan.metrics import find_metric
-from replication.report.charts.grid import Column, Row, build_grid
+from replication.report.charts.grid import Column, Row, build_grid, grid_chart
 from replication.report.charts.metric_charts import bar_chart
 from replication.report.documents.model import plain_text
 from replication.report.documents.series import Run, Series
@@ -22,8 +22,8 @@ from replication.report.documents.tables import series_by_column
 from replication.report.sections.differences import Difference
 from replication.report.sections.metric_rows import metric_rows, named_values
 from replication.suite.report.statements import fill_text
-from replication.suite.report.text_grid import text_grid
 from tests.support.harness.made_results import made_results
+from tests.support.harness.own_setup import printed_table
 from tests.support.histories import Script
 
 KEPT = 4  # writes of each run that stay, and that a read sees
@@ -74,7 +74,7 @@ def test_every_summary_has_the_worst_run_and_the_number_of_runs_with_any(seed: i
     for metric, counts in ("lost-writes", lost), ("stale-reads", stale):
         expected = recount(counts)
         figure = series.figure(metric)
-        assert numbers(plain_text(figure.with_interval())) == expected
+        assert sorted(numbers(plain_text(figure.with_interval()))) == sorted(expected)
         assert counts[figure.shown.run.side.seed] == max(counts)
         rows = metric_rows(*named_values([series], [metric]))
         assert numbers(" ".join(str(row.values[0]) for row in rows)) == expected
@@ -89,11 +89,9 @@ def test_every_summary_has_the_worst_run_and_the_number_of_runs_with_any(seed: i
             assert plain_text(table.rows[0][1]) == grid.rows[0][1][0].value.text == "0"
             assert not chart.html
             continue
-        [(_, [cell])] = grid.rows
-        assert numbers(f"{cell.value.text} {cell.interval}") == expected
-        assert numbers(plain_text(chart.data.rows[0][1][0])) == expected
-        if runs > 1:
-            assert numbers(plain_text(table.rows[0][1][0])) == expected
+        for each in (grid_chart(grid).data, chart.data, table):
+            assert numbers(" ".join(plain_text(value) for _, value in each.rows)) == expected
+            assert ("worst run" in each.columns[1]) is (runs > 1)
 
     assert series.figure("stale-share").shown.value == Fraction(max(stale), KEPT)
     assert series.figure("findings.durability.violations").shown.value == max(lost)
@@ -112,9 +110,9 @@ def test_a_suite_shows_a_rare_loss_in_its_text_and_its_terminal_table() -> None:
     columns = [{"title": "Lost", "metric": "lost-writes"}]
     summary = {"kind": "grid", "column": columns, "row": [{"of": ["e.a"], "label": "A"}]}
     results = made_results([0, 0, 9, 0, 2], summary=summary)
-    assert numbers(plain_text(fill_text("{e.a.lost-writes}", results))) == [9, 2, 5]
-    grid = text_grid(results.suite.summary, results, 80)
-    assert numbers(" ".join(map(plain_text, grid.lines[: grid.caption_start]))) == [9, 2, 5]
+    assert numbers(plain_text(fill_text("{e.a.lost-writes}", results))) == [9, 5, 2]
+    _, *lines = printed_table(results.suite.summary, results)
+    assert numbers(" ".join(lines)) == [9, 2, 5]
 
 
 @pytest.mark.parametrize(

@@ -5,13 +5,12 @@ import pytest
 from replication import api
 from replication.errors import ConfigError
 from replication.plan.model import Route
-from replication.report.documents.model import plain_text
 from replication.suite.definition.schema import ChartTable
 from replication.suite.definition.setup_facts import describe_setup
 from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.report.charts import grid_rows, plain_label
-from replication.suite.report.text_grid import text_grid
 from replication.suite.user_setup.request import Request
+from tests.support.harness.own_setup import printed_table
 from tests.support.harness.sentences import chosen_results, printed_sentences
 from tests.support.harness.suites import part_of_suite, plan_suite, run_suite, shipped_suite
 
@@ -54,8 +53,7 @@ def test_compare_and_set_loses_nothing_and_its_refusals_have_their_own_line(tmp_
     case_ids = "writers.cas", "writers.paxos", "writers.paxos-one"
     results = run_suite(part_of_suite("quick", case_ids), tmp_path, seeds=[3])
     assert [value(results, each, "lost-elements") for each in case_ids] == [0, 0, 0]
-    grid = text_grid(one_row(*case_ids), results, 80)
-    *_, latencies, refusals = map(plain_text, grid.lines[: grid.caption_start])
+    *_, latencies, refusals, _ = printed_table(one_row(*case_ids), results)
     assert (latencies.count(" ms"), latencies.count("%"), refusals.count("%")) == (3, 0, 3)
 
 

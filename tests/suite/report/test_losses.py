@@ -23,7 +23,7 @@ def bounded_results(*counts):
 
 @pytest.mark.parametrize(
     ("counts", "texts"),
-    [((0, 0), ["none seen in 1", "none seen"]), ((1, 0), ["at least 1 of 1", "at least 1"])],
+    [((0, 0), ["none seen", "none seen"]), ((1, 0), ["≥1 of 1", "≥1"])],
 )
 def test_one_bound_makes_the_worst_run_and_the_total_a_bound(counts, texts):
     series = bounded_results(*counts).series["e.a"]

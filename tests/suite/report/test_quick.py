@@ -86,7 +86,7 @@ def test_a_crash_without_an_outage_is_stated_with_its_failed_writes(w, has_failu
 def test_the_labels_and_notes_name_the_regions_that_ran():
     results = chosen_results("quick", overrides=[REGIONS])
     labels = [row.label for _, row in grid_rows(results.suite.figure, results)]
-    assert labels[1:4] == [f"Clients in {region}" for region in ("Tokyo", "Seoul", "Singapore")]
+    assert labels[1:4] == [f"Clients in {name}, mean" for name in ("Tokyo", "Seoul", "Singapore")]
     text = " ".join([*labels, *printed_sentences(results)])
     assert "Seoul" in text
     assert not any(word in text for word in ("us-east", "eu-west", "data centre"))

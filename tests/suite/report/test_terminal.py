@@ -1,8 +1,7 @@
-"""The terminal always has the numbers, and gets each row as soon as it is final."""
+"""The terminal always has the numbers, with one figure in each cell and the warnings above them."""
 
 import io
 from dataclasses import replace
-from itertools import cycle
 
 import pytest
 from rich.cells import cell_len
@@ -10,22 +9,26 @@ from rich.console import Console
 
 from replication.analysis.metrics.lookup import metric_value
 from replication.checker.findings import Verdict
-from replication.cli.suite_progress import SuiteDisplay
+from replication.cli.suite_progress import SuiteDisplay, excerpt
 from replication.protocol import Family
-from replication.report.documents.model import Span, plain_text
+from replication.report.charts.grid import PENDING_CELL
+from replication.report.documents.model import plain_text
 from replication.report.documents.tables import metric_label
 from replication.runner.execute import Progress, Stage
 from replication.suite.definition.schema import ChartTable, SectionTable
 from replication.suite.execute import SuiteProgress
-from replication.suite.report.charts import draw_chart, metrics_shown, plan_grid
-from replication.suite.report.impact_tables import PENDING
+from replication.suite.report.charts import draw_charts, metrics_shown, plan_grid
+from replication.suite.report.statements import conclusion_lines
 from replication.suite.report.terminal import AnswerPrinter
-from replication.suite.report.text_grid import NO_VALUE, text_grid
 from replication.suite.report.verdicts import count_verdicts, judge_claims
 from replication.suite.results import read_results, start_results
 from replication.suite.user_setup.request import Request
+from replication.wording.notes import Note
+from tests.support.harness.made_results import made_results
+from tests.support.harness.own_setup import printed_table
 from tests.support.harness.suites import plan_suite, shipped_suite
 
+PENDING = PENDING_CELL.value.text
 BOTH = ["crash.leader", "crash.w2"]
 FIGURE = ChartTable(
     kind="grid",
@@ -57,29 +60,33 @@ def progress(pending, running=()):
     return SuiteProgress("measuring", 0, 6, 0, 1, {*pending}, running)
 
 
-def test_a_pipe_gets_each_row_once_as_soon_as_it_is_final(results, capsys, monkeypatch):
-    monkeypatch.setenv("COLUMNS", "80")
-    display, parts = SuiteDisplay(results, prints_rows=True, quiet=True), []
+def test_a_pipe_gets_the_warnings_and_then_the_table_when_all_runs_have_ended(results, capsys):
+    display = SuiteDisplay(results, prints_rows=True, quiet=True)
     with display as update:
         for pending in (BOTH, ["crash.w2"], []):
             update(progress(pending))
-            parts.append(capsys.readouterr().out)
+    assert capsys.readouterr().out == ""
+    results.notes.append(Note("problem", "The last run had a problem."))
     display.printer.print_answer("report.html")
-    assert parts[0] == ""
-    assert parts[1].splitlines()[-1].startswith("Elected")
-    assert parts[2].startswith("Outage")
-    assert "".join(parts) + capsys.readouterr().out == answer(results)
+    text = capsys.readouterr().out
+    assert text.index("The last run had a problem.") < text.index("Figure")
 
 
-def test_a_table_is_printed_again_if_a_printed_row_has_changed(results, capsys):
+@pytest.mark.parametrize("has_changed", [False, True])
+def test_a_summary_is_printed_early_and_again_only_if_it_has_changed(results, has_changed, capsys):
+    summary = FIGURE.model_copy(update={"title": "Summary"})
+    results.suite = results.suite.model_copy(update={"summary": summary})
     display = SuiteDisplay(results, prints_rows=True, quiet=True)
     with display as update:
-        update(progress(["crash.w2"]))
-        del results.series["crash.leader"].simulated[0]
+        update(progress(["crash.leader"]))
+        assert capsys.readouterr().out == ""
         update(progress([]))
-    first, second = (row for row in capsys.readouterr().out.splitlines() if "Elected" in row)
-    assert first != second
-    assert second.endswith(results.series["crash.leader"].figure("elected").text)
+    assert "Summary" in capsys.readouterr().out
+    if has_changed:
+        del results.series["crash.leader"].simulated[0]
+        del results.cases["crash.leader"].runs["simulated"][0]
+    display.printer.print_answer("report.html")
+    assert ("Summary" in capsys.readouterr().out) is has_changed
 
 
 @pytest.mark.parametrize("prints_rows", [True, False])
@@ -100,11 +107,13 @@ def test_a_terminal_shows_the_unfinished_table_the_requests_and_the_fault(
 @pytest.mark.long
 def test_the_table_is_on_the_last_screen_however_long_the_text_is(results):
     results.suite = results.suite.model_copy(update={"conclusion": results.suite.conclusion * 30})
-    assert "Figure" in answer(results, force_terminal=True).splitlines()[-23:]
+    last_screen = answer(results, force_terminal=True).splitlines()[-23:]
+    assert any(line.startswith("Figure") for line in last_screen)
 
 
 def test_the_text_follows_the_table_if_the_screen_has_room_for_both(results):
-    assert answer(results, force_terminal=True, height=200).startswith("Figure")
+    text = answer(results, force_terminal=True, height=200)
+    assert text.index("Figure") < text.index(plain_text(next(conclusion_lines(results))))
 
 
 def test_the_comparison_prints_its_tables_then_its_conclusions_and_no_claims(results):
@@ -125,8 +134,8 @@ def test_the_failed_writes_follow_a_row_of_outages(results):
     [position] = (number for number, line in enumerate(lines) if line.startswith("Outage"))
     figures = [results.series[case].figure("unserved-writes") for case in BOTH]
     counts = [figure.text + figure.denominator(with_noun=False) for figure in figures]
-    assert lines[position + 1].split() == " ".join(["failed writes", *counts]).split()
-    assert f"{counts[0]} writes failed" in draw_chart(FIGURE, results).html
+    assert lines[position + 1].split() == " ".join(["writes failed", *counts]).split()
+    assert counts[0] in draw_charts(FIGURE, results)[0].html
 
 
 def test_a_row_with_a_missing_ratio_is_not_reported_as_zero(results):
@@ -142,6 +151,7 @@ def test_a_row_with_a_missing_ratio_is_not_reported_as_zero(results):
 
 def test_the_label_of_a_path_names_its_region_or_failover():
     assert metric_label("regions.0.writes.p50_ms") == "Write latency, median, from region 1"
+    assert metric_label("regions.1.writes.mean_ms") == "Write latency, mean, from region 2"
     assert metric_label("regions.*.writes.p50_ms").endswith("from the slowest region")
     assert metric_label("failovers.1.write_outage_ns").endswith("(failover 2)")
 
@@ -157,7 +167,7 @@ def test_a_total_counts_each_run_once_and_a_check_gives_the_worst_verdict(result
 def test_a_run_without_the_settings_of_its_row_gives_no_value(results):
     results.cases["crash.w2"].generic = True
     [row] = (line for line in answer(results).splitlines() if line.startswith("Outage"))
-    assert row.endswith(NO_VALUE)
+    assert row.endswith("not run")
 
 
 def test_sections_without_runs_are_one_line_before_the_path(results):
@@ -178,12 +188,12 @@ def test_80_by_24_has_the_headings_and_the_first_pending_row_of_a_built_in_table
     last = [case for case in suite.case_ids(suite.figure.selectors) if results.cases[case].setup][
         -1
     ]
-    grid = text_grid(suite.figure, results, 80, {last})
-    assert max(len(plain_text(line)) for line in grid.lines) <= 80
-    lines = grid.excerpt(24 - 5)
+    tables = AnswerPrinter(results, Console()).tables(suite.figure, {last})
+    lines = [*map(plain_text, excerpt(tables, 80, 24 - 5))]
+    assert max(map(len, lines)) <= 80
     assert len(lines) <= 19
-    assert all(heading in lines for heading in grid.compact[: grid.heading_count])
-    assert any(PENDING in plain_text(line) for line in lines)
+    assert lines[0] == plain_text(lay_out(tables[0], 80)[0].headings[0])
+    assert any(PENDING in line for line in lines)
 
 
 @pytest.mark.parametrize("width", [50, 80])
@@ -196,36 +206,29 @@ def test_columns_are_aligned_by_terminal_cells(label, width, results):
     rows = [{"label": text, "metric": "acknowledged-writes", "of": BOTH} for text in ("A", label)]
     columns = [{"title": "리더"}, {"title": "リーダーなしの複製"}]
     chart = ChartTable(kind="grid", title="Wide", column=columns, row=rows)
-    grid = text_grid(chart, results, width)
-    *_, heading, plain, wide = map(plain_text, grid.compact)
-    assert cell_len(heading) == cell_len(plain) == cell_len(wide) <= width
-    assert max(cell_len(plain_text(line)) for line in grid.lines) <= width
-
-
-def printed_with(texts, chart, results, monkeypatch):
-    """Return the lines of a table at 80 columns, whose cells have these texts in turn."""
-    cells = cycle(texts)
-    monkeypatch.setattr("replication.suite.report.text_grid._short", lambda _: Span(next(cells)))
-    return [*map(plain_text, text_grid(chart, results, 80).compact)]
+    _, heading, *lines = printed_table(chart, results, width)
+    figure = results.series["crash.w2"].figure("acknowledged-writes").text
+    rows = [line for line in lines if f" {figure} of " in line or line.endswith(f" {figure}")]
+    assert [*map(cell_len, rows)] == [cell_len(heading)] * 2
 
 
 @pytest.mark.parametrize(
-    ("duration", "short"), [("115 ms", "≥115 ms"), ("14.3 ms", "≥14.3ms"), ("1.25 s", "≥1.25 s")]
+    ("values", "worst"), [([4, 5, 6], None), ([4, 5, 11], "11"), ([0, 0, 1], "1.0"), ([11], None)]
 )
-def test_a_lower_bound_does_not_shift_its_row(duration, short, results, monkeypatch):
-    metric = "fault-client-downtime"
-    columns = [{"title": title, "metric": metric, "draw": "requests"} for title in "AB"]
-    chart = ChartTable(kind="grid", title="T", column=columns, row=[{"label": "R", "of": BOTH}])
-    heading, row = printed_with([f"at least {duration}"], chart, results, monkeypatch)
-    assert cell_len(heading) == cell_len(row)
-    assert row.count(f" {short}") == 2
+def test_a_run_that_is_far_worse_than_the_median_has_a_row(values, worst):
+    chart = ChartTable(kind="grid", column=[{"title": "A", "metric": "messages"}], of=["e.a"])
+    [drawn] = draw_charts(chart, made_results(values))
+    assert {label.text: cell.text for label, cell in drawn.data.rows}.get("worst run") == worst
+    assert ("median of 3 runs" in drawn.title) is (len(values) == 3)
 
 
-def test_a_value_that_is_wider_than_its_column_does_not_shift_the_next(results, monkeypatch):
-    columns = [{"title": title, "metric": "write-p50"} for title in ("A", "A wide heading")]
-    chart = ChartTable(kind="grid", title="T", column=columns, row=[{"label": "R", "of": BOTH}])
-    heading, row = printed_with(["2 ms (9 % refused)", "3 ms"], chart, results, monkeypatch)
-    assert cell_len(heading) == cell_len(row)
+def test_only_the_terminal_omits_the_row_of_confidence_intervals():
+    chart = ChartTable(kind="grid", column=[{"title": "A", "metric": "messages"}], of=["e.a"])
+    results = made_results([11, 12, 13, 14, 15])
+    [drawn], [brief] = (draw_charts(chart, results, brief=each) for each in (False, True))
+    assert [cell.text for _, cell in drawn.data.rows] == ["13", "11 to 15"]
+    assert "11 to 15" in drawn.html
+    assert brief.data.rows == drawn.data.rows[:1]
 
 
 def test_a_count_in_a_row_of_its_own_has_its_denominator(results):
@@ -236,7 +239,7 @@ def test_a_count_in_a_row_of_its_own_has_its_denominator(results):
     failed = metric_value(run.side, "unserved-writes")
     expected = f"{failed:.0f} of {metric_value(run.side, 'availability.writes.due'):.0f}"
     [(_, [cell])] = plan_grid(chart, results).rows
-    heading, line = map(plain_text, text_grid(chart, results, 80).compact)
+    _, heading, line, *_ = printed_table(chart, results)
     assert cell.value.text == expected
     assert line.endswith(expected)
     assert len(line) == len(heading)
@@ -265,8 +268,7 @@ def test_a_row_says_which_columns_guarantee_a_check(results):
 def test_the_note_of_a_column_is_text_in_every_format(results):
     note = "<b>{crash.leader.setup.conflicts}"
     chart = ChartTable(kind="grid", column=[{"title": "A", "note": note}], row=FIGURE.row[2:3])
-    drawn = draw_chart(chart, results)
+    [drawn] = draw_charts(chart, results)
     assert "&lt;b&gt;ordered writes" in drawn.html
     assert "<b>" not in drawn.html
-    assert "A, <b>ordered writes" in drawn.as_table().columns
-    assert plain_text(text_grid(chart, results, 80).compact[1]).strip() == "<b>ordered writes"
+    assert drawn.as_table().columns[1][1] == "<b>ordered writes"

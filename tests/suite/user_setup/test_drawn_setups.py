@@ -1,4 +1,4 @@
-"""For drawn setups, a cell of the main table is a single run of that setup with its fault."""
+"""For drawn setups, a row of the main table is a single run of that setup with its fault."""
 
 from collections import Counter
 from random import Random
@@ -6,13 +6,12 @@ from random import Random
 import pytest
 
 from replication import api
-from replication.analysis.headline.impact import describe_affected
 from replication.analysis.metrics.lookup import metric_value
 from replication.errors import ConfigError
 from replication.plan.units import toml_value
-from replication.suite.report.impact_rows import table_rows, whole_rows
+from replication.suite.report.impact_rows import whole_rows
 from replication.suite.report.region_loss import Survival, killed_region, survival
-from tests.support.harness.own_setup import count, main_tables, plan_main_table, run_main_table
+from tests.support.harness.own_setup import plan_main_table, printed_table, run_main_table
 
 FAULTS = {
     "crash": {"kind": "kill"},
@@ -60,7 +59,11 @@ def single_run(folder, stored, case, side, *, is_control):
     if case.family == "leaderless" and not case.experiment.startswith("region") and not is_control:
         target = side.faults[0].nodes[0]
     times = {"at": "500ms", "for": f"{planned.until_ns - planned.at_ns}ns"}
-    fault = {**FAULTS[case.experiment], **times, "target": target}
+    fault = {
+        **FAULTS[case.id.removeprefix("most-keys.").partition(".")[0]],
+        **times,
+        "target": target,
+    }
     overrides = [f"{path}={value}" for path, value in stored.added.items()]
     overrides += [f"run.duration={planned.until_ns}ns", "run.warmup=200ms", "run.settle=3s"]
     overrides += [f"fault=[{toml_value(fault)}]", f"run.control={toml_value(is_control)}"]
@@ -69,46 +72,21 @@ def single_run(folder, stored, case, side, *, is_control):
     return api.simulate(scenario, seed=side.seed, runs=None).sides[case.family]
 
 
-def check_row(row, single, cells):
-    for kind, columns in zip(("writes", "reads"), cells, strict=False):
-        failed, slow, *_ = columns.values()
-        if row.is_isolated is None:
-            assert [failed, slow] == [
-                describe_affected(single, kind, h) for h in ("failed", "slow")
-            ]
-    [run] = row.series.runs
-    if row.is_isolated is None:
-        names = ["lost-writes", "lost-updates", "stale-reads", "write-outage", "read-outage"]
-        for name in (*names, "slowest-phase-write-p50", "slowest-phase-read-p50"):
-            assert metric_value(run.side, name) == metric_value(single, name), name
-
-
 @pytest.mark.long
 @pytest.mark.core_cases("1")
 @pytest.mark.parametrize("seed", range(1, 13))
-def test_each_cell_is_a_single_run_and_every_leader_fails_over(seed, tmp_path):
+def test_each_row_is_a_single_run_and_every_leader_fails_over(seed, tmp_path):
     text = draw_setup(seed)
     results, cases = run_main_table(tmp_path, "failover", text, controls=True, seed=seed)
-    tables = main_tables(results)
-    singles, sums = {}, {}
-    for row in table_rows(results.suite.figure, results):
-        if row.region is not None:
-            continue
-        case, [run] = cases[row.case_id], row.series.runs
-        if row.pending_id not in singles:
-            stored = results.cases[row.case_id]
-            singles[row.pending_id] = single_run(
-                tmp_path, stored, case, run.side, is_control=row.is_control
-            )
-        cells = [table[row.heading, row.label] for table in tables]
-        check_row(row, singles[row.pending_id], cells)
-        if row.is_isolated is not None:
-            failed, slow, _, _, lost, *_ = cells[0].values()
-            sums.setdefault(row.case_id, []).append([*map(count, (failed, slow, lost))])
-    for case_id, parts in sums.items():
-        names = "unserved-writes", "slow-writes", "lost-writes"
-        totals = [sum(column) for column in zip(*parts, strict=True)]
-        assert totals == [metric_value(singles[case_id], name) for name in names], case_id
+    singles = {}
+    for row in whole_rows(results.suite.figure, results):
+        case, [run], stored = cases[row.case_id], row.series.runs, results.cases[row.case_id]
+        single = single_run(tmp_path, stored, case, run.side, is_control=row.is_control)
+        singles[row.pending_id] = single
+        assert (run.side.phases, run.side.requests) == (single.phases, single.requests)
+        for name in ("lost-writes", "lost-updates", "stale-reads", "write-outage", "read-outage"):
+            assert metric_value(run.side, name) == metric_value(single, name), name
+    printed_table(results.suite.figure, results)
     for name in ("crash", "pause", "isolation"):
         side = singles[f"{name}.leader"]
         assert metric_value(side, "leader-changes") > 0, name

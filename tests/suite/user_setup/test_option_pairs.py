@@ -83,9 +83,11 @@ def test_a_report_agrees_with_its_runs(name, options, tmp_path):
             check_grid(plan_grid(chart, results), options)
         elif chart.is_impact:
             rows = table_rows(chart, results)
-            assert len(rows) == len({(row.heading, row.label) for row in rows})
+            assert len(rows) == len(
+                {(row.heading, row.fault, row.part, row.design) for row in rows}
+            )
             for row in rows:
-                check_quorums(row.label, row.series, options)
+                check_quorums(row.design, row.series, options)
         else:
             names = [series.name for series in results.select(chart.of) if series.runs]
             assert len(names) == len({*names})

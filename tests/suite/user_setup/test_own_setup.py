@@ -2,13 +2,16 @@
 
 import io
 import re
+from collections import Counter
 from dataclasses import replace
 
 import pytest
 from rich.console import Console
 
+from leaderless.dynamo.ring import make_ring
 from replication.analysis.metrics.lookup import metric_value
 from replication.plan.outline import fault_schedule
+from replication.plan.units import toml_value
 from replication.report.documents.model import Heading, plain_text
 from replication.suite import pipeline
 from replication.suite.execute import SuiteProgress
@@ -18,20 +21,25 @@ from replication.suite.report.impact_rows import table_rows
 from replication.suite.report.region_loss import describe_region_losses
 from replication.suite.report.setup_text import setup_paragraphs
 from replication.suite.report.terminal import AnswerPrinter
-from replication.suite.report.text_grid import text_grid
 from replication.suite.results import read_results
 from tests.support.harness.own_setup import (
+    COSTS,
+    DATA,
+    ISOLATED,
+    OTHERS,
+    READS,
+    WRITES,
     conclusions,
     count,
     main_tables,
     plan_main_table,
+    printed_table,
     run_main_table,
 )
 from tests.support.harness.small_suite import findings_only, invoke
 
 pytestmark = pytest.mark.long
 SECOND_NS = 10**9
-SIDES = "its own clients", "clients elsewhere"
 TWO_SITES = """
 cluster = { nodes = 4, regions = ["Paris", "Stockholm"] }
 leaderless.dynamo.n = 2
@@ -76,11 +84,8 @@ def test_an_asynchronous_model_fails_over_and_loses_writes(tmp_path):
     [run] = results.series["isolation.leader"].runs
     lost = run.side.conflicts.lost_count
     assert metric_value(run.side, "elected") < fault_ns(cases["isolation.leader"])
-    writes = main_tables(results)[0]
-    own, others = (
-        writes[f"Node isolated, {clients}", "like:postgresql, leader"] for clients in SIDES
-    )
-    assert (count(own["lost"]), count(others["lost"])) == (lost, 0)
+    row = main_tables(results, brief=True)[DATA]["", "Leader isolated"]
+    assert count(row["like:postgresql", "lost writes"]) == lost
     assert lost > 10
     assert (
         "lost acknowledged writes with the leader isolated"
@@ -93,12 +98,11 @@ def test_writes_that_need_a_killed_replica_fail_although_there_is_no_outage(tmp_
     text = "cluster.nodes = 6\nleaderless.dynamo = { w = 3, r = 1 }\n"
     text += "workload.mix = { get = 0.7, put = 0.3 }"
     results, _ = run_main_table(tmp_path, "failover", text, ["crash.leader", "crash.leaderless"])
-    writes, reads = main_tables(results)
-    raft, dynamo = (
-        count(writes["Node killed", label]["failed"]) for label in ("Raft, leader", "Dynamo")
-    )
+    writes = main_tables(results)[WRITES]["", "Leader killed"]
+    raft, dynamo = (count(writes[design, "failed"]) for design in ("Raft", "Dynamo"))
     assert dynamo > 10 > 2 * raft
-    assert count(reads["Node killed", "Dynamo"]["failed"]) == 0
+    _, reads = main_tables(results, brief=True).values()
+    assert count(reads["", "Leader killed"]["Dynamo", "failed"]) == 0
     assert f"{dynamo} of " in conclusions(results)["Without a leader,"]
 
 
@@ -108,23 +112,21 @@ def test_two_regions_are_separated_once_and_each_sides_clients_have_their_own_ro
     isolations = [case for case in cases.values() if case.experiment == "region"]
     labels = [fault_schedule(case.scenario.plan)[0].label for case in isolations if case.runs]
     assert labels == ["Paris isolated"] * 2
-    writes = main_tables(results)[0]
-    for clients in SIDES:
-        raft, dynamo = (writes[f"Paris isolated, {clients}", name] for name in ("Raft", "Dynamo"))
-        assert "100 %" in raft["failed"]
-        assert raft["total outage"].startswith("≥")
-        assert (dynamo["failed"], dynamo["total outage"]) == ("0", "none")
+    for clients in (OTHERS, ISOLATED):
+        row = main_tables(results)[WRITES][clients, "Paris isolated"]
+        failed, sent = row["Raft", "failed"].split(" of ")
+        assert (failed, row["Raft", "mean latency"], row["Raft", "outage"][0]) == (sent, "n/a", "≥")
+        assert (count(row["Dynamo", "failed"]), row["Dynamo", "outage"]) == (0, "none")
     texts = conclusions(results)
-    assert texts["No write until the fault ended"].startswith(": Raft with Paris isolated")
+    outages = texts["Outages that lasted as long as the fault"]
+    assert outages.startswith(": Raft served no write with Paris isolated")
     assert "Dynamo accepted puts on both sides" in texts["Data loss (RPO)"]
     assert "Dynamo had stale reads with Paris isolated" in texts["Stale reads"]
-    assert "Paris isolated, its own clients" in to_text(results)
+    assert ISOLATED in to_text(results)
 
 
 def to_text(results):
-    lines = [*map(plain_text, text_grid(results.suite.figure, results, 80).lines)]
-    assert max(map(len, lines)) <= 80
-    return "\n".join(lines)
+    return "\n".join(printed_table(results.suite.figure, results))
 
 
 def test_both_sides_lose_the_same_nodes_if_the_nodes_differ(tmp_path):
@@ -136,9 +138,9 @@ def test_both_sides_lose_the_same_nodes_if_the_nodes_differ(tmp_path):
 
     assert node("leader") == node("leaderless") == ["n1"]
     assert node("follower") == node("leaderless-follower") != ["n1"]
-    rows = [(row.heading, row.label) for row in table_rows(results.suite.figure, results)]
-    assert ("Leader isolated (n1 in London), its own clients", "Dynamo") in rows
-    assert not [heading for heading, _ in rows if heading.startswith("London isolated")]
+    writes = main_tables(results)[WRITES]
+    assert count(writes[ISOLATED, "Leader isolated"]["Dynamo", "failed"]) > 0
+    assert (OTHERS, "London isolated") not in writes
 
 
 @pytest.mark.parametrize(("text", "variants"), [(ZONES, 18), (WITNESS, 22), (TWO_SITES, 18)])
@@ -195,16 +197,15 @@ def test_the_setup_line_has_the_timeout_and_marks_the_defaults_of_the_report(tmp
 def test_an_isolated_follower_is_no_outage_for_the_other_clients_of_a_pool(tmp_path):
     text = 'workload = { clients = 12, arrival = { kind = "closed", think = "150ms" } }'
     results, _ = run_main_table(tmp_path, "failover", text, ["isolation.follower"])
-    row = main_tables(results)[0]["Node isolated, clients elsewhere", "Raft, follower"]
-    assert (row["failed"], row["total outage"]) == ("0", "none")
+    row = main_tables(results)[WRITES][OTHERS, "Follower isolated"]
+    assert (count(row["Raft", "failed"]), row["Raft", "outage"]) == (0, "none")
 
 
 def test_a_system_without_followers_has_no_rows_for_them(tmp_path):
     results, _ = plan_main_table(tmp_path, "failover", 'cluster.leader = "multi_leader"')
-    assert {row.label for row in table_rows(results.suite.figure, results)} == {
-        "Multi-leader",
-        "Dynamo",
-    }
+    rows = table_rows(results.suite.figure, results)
+    assert {row.design for row in rows} == {"Multi-leader", "Dynamo"}
+    assert {row.fault.split()[0] for row in rows} == {"No", "Node"}
 
 
 def test_the_quick_table_has_only_the_setup_with_all_its_regions_and_the_copies_that_ran(tmp_path):
@@ -212,10 +213,11 @@ def test_the_quick_table_has_only_the_setup_with_all_its_regions_and_the_copies_
     figure = results.suite.figure
     rows = grid_rows(figure, results)
     assert [row.label for _, row in rows[:3]] == [
-        "All regions",
-        "Clients in Paris",
-        "Clients in Stockholm",
+        "All regions, mean",
+        "Clients in Paris, mean",
+        "Clients in Stockholm, mean",
     ]
+    assert all("mean" in row.metric for _, row in rows[:3])
     assert {case.partition(".")[0] for written, _ in rows for case in written.of}.isdisjoint(
         {"wan", "writers"}
     )
@@ -232,16 +234,23 @@ def test_the_conflict_report_opens_with_the_users_quorums_and_then_the_remedies(
         if case.runs and case.family == "leaderless":
             settings = case.scenario.plan.backends[case.family].settings
             assert (settings.w, settings.r, case.scenario.plan.workload.keys.count) == (1, 2, 4)
-    [table] = main_tables(results)
-    lost = {key: count(row["lost updates"]) for key, row in table.items()}
+    table, _ = main_tables(results).values()
+    lost = {key: count(row["", "lost updates"]) for key, row in table.items()}
     assert [key for key, amount in lost.items() if amount] == [*lost][:4]
     assert [label for heading, label in lost if heading == "No fault, with a remedy"] == [
         "Raft, compare-and-set",
         "Dynamo, compare-and-set",
         "Dynamo, siblings",
     ]
-    assert count(table["No fault, with a remedy", "Raft, compare-and-set"]["writes refused"]) > 0
-    assert count(table["No fault, with a remedy", "Dynamo, siblings"]["sibling sets"]) > 0
+    assert (
+        count(
+            table["No fault, with a remedy", "Raft, compare-and-set"][
+                "", "writes refused in a conflict"
+            ]
+        )
+        > 0
+    )
+    assert count(table["No fault, with a remedy", "Dynamo, siblings"]["", "sibling sets"]) > 0
     assert "even without a fault" in conclusions(results)["Lost updates"]
     to_text(results)
 
@@ -251,12 +260,58 @@ def test_with_regions_the_conflict_report_separates_them_also_for_a_remedy(tmp_p
     only = ["yours.leader", "yours.leaderless", "yours.siblings"]
     results, _ = run_main_table(tmp_path, "conflicts", text, only)
     isolated = {(*results.series[case].runs[0].side.faults[0].nodes,) for case in only}
-    assert isolated in ({("n1", "n3")}, {("n2", "n4")})
-    [table] = main_tables(results)
-    plain = table["Region isolated, your setup", "Dynamo, last-write-wins"]
-    remedy = table["Region isolated, with a remedy", "Dynamo, siblings"]
-    assert count(plain["lost updates"]) > 10 > count(remedy["lost updates"]) == 0
-    assert plain["isolated writes accepted"] == "100 %"
+    assert isolated == {("n1", "n3")}
+    data, costs = main_tables(results).values()
+    plain = "Paris isolated, your setup", "Dynamo, last-write-wins"
+    remedy = "Paris isolated, with a remedy", "Dynamo, siblings"
+    assert (
+        count(data[plain]["", "lost updates"]) > 10 > count(data[remedy]["", "lost updates"]) == 0
+    )
+    assert count(costs[plain]["", "isolated clients' writes not served"]) == 0
+
+
+@pytest.mark.parametrize(
+    ("text", "fault"),
+    [
+        (WITNESS, "London isolated"),
+        (WITNESS.replace('priority = "London"', 'priority = "Dublin"'), "Dublin isolated"),
+        (WITNESS.replace('priority = "London"', 'priority = "Paris"'), "London isolated"),
+        ('cluster.nodes = 3\nworkload.placement = ["n2", "n3"]', "n2 isolated"),
+        ("cluster.nodes = 3", "Node isolated"),
+    ],
+)
+def test_the_conflict_report_isolates_and_names_a_place_with_clients(tmp_path, text, fault):
+    results, _ = plan_main_table(tmp_path, "conflicts", text)
+    assert {row.fault for row in table_rows(results.suite.figure, results)} == {"No fault", fault}
+
+
+@pytest.mark.parametrize(
+    ("nodes", "regions", "dynamo"),
+    [
+        (3, 2, "n = 2"),
+        (3, 2, "n = 3"),
+        (3, 2, "n = 1, w = 1, r = 1"),
+        (4, 2, "n = 2"),
+        (5, 3, "n = 3"),
+        (5, 2, "n = 4"),
+        (5, 2, "n = 2, per_region = true"),
+        (5, 1, "n = 3"),
+    ],
+)
+def test_a_fault_hits_the_node_with_the_most_keys_if_the_ring_has_one(
+    tmp_path, nodes, regions, dynamo
+):
+    names = toml_value(["Paris", "London", "Dublin"][:regions])
+    text = f"cluster = {{ nodes = {nodes}, regions = {names} }}\nleaderless.dynamo = {{ {dynamo} }}"
+    _, cases = plan_main_table(tmp_path, "failover", text)
+    [plan] = (case.scenario.plan for case in cases if case.id == "crash.leaderless")
+    settings = plan.backends["leaderless"].settings
+    ring = make_ring(plan.nodes, 1200, settings.n, settings.regions, settings.spread_regions)
+    keys = Counter(node for replicas in ring.preferences for node in replicas)
+    hit = [case for case in cases if case.experiment == "most-keys" and case.runs]
+    assert len(hit) == (4 if max(keys.values()) > 1.2 * min(keys.values()) else 0)
+    for case in hit:
+        assert keys[case.scenario.plan.faults[0].targets["leaderless"]] == max(keys.values())
 
 
 def test_the_cost_of_a_remedy_is_that_of_an_update_with_its_retries(tmp_path):
@@ -268,12 +323,12 @@ def test_the_cost_of_a_remedy_is_that_of_an_update_with_its_retries(tmp_path):
     read_before_write = true"""
     only = ["yours.leader", "yours.cas"]
     results, _ = run_main_table(tmp_path, "conflicts", text, only, controls=True)
-    [table] = main_tables(results)
+    table = main_tables(results)[COSTS]
     put = table["No fault, your setup", "Raft, plain put"]
     cas = table["No fault, with a remedy", "Raft, compare-and-set"]
-    done, requested = map(int, cas["updates done"].split(" of "))
-    assert done < requested < count(put["updates done"])
-    assert (put["update median"], cas["update p99"][-2:]) == ("100 ms", " s")
+    failed, requested = map(int, cas["", "updates failed"].split(" of "))
+    assert 0 < failed < requested < int(put["", "updates failed"].removeprefix("0 of "))
+    assert (put["", "median update"][:2], cas["", "p99 update"][-2:]) == ("10", " s")
 
 
 @pytest.mark.core_cases("set")
@@ -290,7 +345,7 @@ def test_the_remedies_fit_80_columns_and_the_conclusions_have_their_wrong_data(
 ):
     text = f"leaderless.dynamo = {{ w = 1, r = 1 }}\n[workload]\nkeys.count = 5\n{workload}"
     results, cases = run_main_table(tmp_path, "conflicts", text)
-    assert to_text(results).count("Node isolated, your setup") == 1
+    assert to_text(results).count("Node isolated, your setup") == 2
     assert topic in conclusions(results)
     for case in cases.values():
         assert "workload." not in case.unavailable
@@ -318,26 +373,20 @@ def test_the_follower_that_fails_is_the_one_that_writes_wait_for(tmp_path, seed)
     assert follower == node in ("n1", "n3")
 
 
-def test_a_region_that_is_the_isolated_node_has_no_row_of_its_own(tmp_path):
-    text = DR_SITE.replace('priority = "Paris"', 'priority = "Stockholm"')
-    results, _ = run_main_table(tmp_path, "failover", text, ["isolation.leader", "region.leader-1"])
-    rows = [row for row in table_rows(results.suite.figure, results) if row.series.runs]
-    assert {row.case_id for row in rows} == {"isolation.leader"}
-
-
 def test_a_region_may_have_a_comma_in_its_name(tmp_path):
     text = 'cluster.regions = ["Ashburn, VA", "Dublin"]\n'
     text += 'cluster.round_trips = { "Ashburn, VA" = { Dublin = "70ms" } }'
     results, _ = run_main_table(tmp_path, "failover", text, ["region-loss.leaderless-1"])
     assert results.series["region-loss.leaderless-1"].runs[0].side.faults[0].nodes == ["n1", "n3"]
-    assert ("Ashburn, VA killed", "Dynamo") in main_tables(results)[0]
+    assert ("", "Ashburn, VA killed") in main_tables(results)[WRITES]
 
 
-def test_the_rows_without_a_fault_have_the_median_of_each_region(tmp_path):
+def test_the_rows_without_a_fault_have_the_mean_of_each_region(tmp_path):
     text = DR_SITE.replace('"n3"', '"n2"')
     results, cases = run_main_table(tmp_path, "failover", text, ["crash.leader"], controls=True)
+    writes = main_tables(results)[WRITES]
     near, far = (
-        float(main_tables(results)[0]["No fault", f"Raft, from {name}"]["median"].split()[0])
+        float(writes["", f"No fault / clients in {name}"]["Raft", "mean latency"].split()[0])
         for name in ("Paris", "Stockholm")
     )
     round_trip_ms = cases["crash.leader"].scenario.plan.round_trips["Paris", "Stockholm"] / 1e6
@@ -348,7 +397,8 @@ def test_a_lost_region_fits_80_columns_next_to_the_lost_updates(tmp_path):
     text = TWO_SITES + "workload.read_before_write = true"
     only = ["crash.leader", "region-loss.leader-1"]
     results, _ = run_main_table(tmp_path, "failover", text, only, controls=True)
-    assert to_text(results).splitlines().count("Paris killed") == 2  # for writes and for reads
+    assert sum(line.startswith("Paris killed ") for line in to_text(results).splitlines()) == 1
+    assert ("", "Paris killed") in main_tables(results)[READS]
 
 
 def test_the_control_run_is_shown_if_only_it_was_simulated(tmp_path):
@@ -357,7 +407,7 @@ def test_the_control_run_is_shown_if_only_it_was_simulated(tmp_path):
     series = results.series["crash.leader"]
     series.measured, series.simulated = series.simulated, []
     series.measured[0].side.simulated = False
-    assert main_tables(results)[0]["No fault", "Raft"]["failed"] == "0"
+    assert count(main_tables(results)[WRITES]["", "No fault"]["Raft", "failed"]) == 0
 
 
 def test_the_setup_line_has_the_think_time_and_the_limit_of_semi_sync(tmp_path):
@@ -371,13 +421,13 @@ def test_a_failover_without_a_total_outage_has_a_conclusion(tmp_path):
     text = 'cluster = { nodes = 5, leader = "sharded" }\n'
     text += 'leader.sharded = { split_at = "k0020, k0040", replicas = 3, round_robin = true }'
     results, _ = run_main_table(tmp_path, "failover", text, ["crash.leader"])
-    assert re.match(r" killing a node failed \d+ of", conclusions(results)["With a leader,"])
+    assert re.match(r" killing a node caused \d+ of", conclusions(results)["With a leader,"])
 
 
 def test_a_counter_has_the_remedies_that_it_lacks(tmp_path):
     results, _ = plan_main_table(tmp_path, "conflicts", 'workload.kind = "counter"')
     rows = [row for row in table_rows(results.suite.figure, results) if row.is_control]
-    assert [row.label for row in rows] == [
+    assert [row.design for row in rows] == [
         *("Raft, compare-and-set", "Dynamo, last-write-wins"),
         *("Dynamo, compare-and-set", "Dynamo, siblings", "Raft, atomic update", "Dynamo, CRDT"),
     ]

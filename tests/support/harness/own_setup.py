@@ -2,8 +2,12 @@
 
 from dataclasses import replace
 
+from rich.cells import cell_len
+
 from replication.batch.options import RunOptions
-from replication.report.documents.model import plain_text
+from replication.report.documents.aligned_table import lay_out
+from replication.report.documents.model import is_heading, plain_text
+from replication.report.documents.terminal import blocks_to_text
 from replication.suite.definition.schema import SectionTable
 from replication.suite.execute import Execution
 from replication.suite.pipeline import make_request
@@ -16,6 +20,10 @@ from replication.suite.results import start_results
 from replication.suite.schedule import Schedule
 from tests.support.harness.small_suite import findings_only
 from tests.support.harness.suites import shipped_suite
+
+WRITES, READS = "Writes during each fault", "Reads during each fault"
+DATA, COSTS = "Lost or stale data in the whole run", "Failures and latency in the whole run"
+OTHERS, ISOLATED = "In a partition, the other clients", "In a partition, the isolated clients"
 
 
 def plan_main_table(folder, name, text, seed=1):
@@ -33,7 +41,7 @@ def plan_main_table(folder, name, text, seed=1):
     return start_results(suite, request, cases), cases
 
 
-def run_main_table(folder, name, text, only=None, *, controls=False, seed=1):
+def run_main_table(folder, name, text, only=None, *, controls=False, seed=1, histories=False):
     """Return the results and the cases. With ``only``, the other variants don't run."""
     results, cases = plan_main_table(folder, name, text, seed)
     wanted = results.cases if only is None else results.suite.case_ids(only)
@@ -44,24 +52,41 @@ def run_main_table(folder, name, text, only=None, *, controls=False, seed=1):
         elif not controls:
             cases[position] = replace(case, control=None)
     execution = Execution(Schedule(results.suite, results.request, cases), results, folder)
+    results.request = replace(results.request, keep_runs=histories)
     with findings_only():
         execution.run(1, lambda progress: None)
     assert execution.errors == []
     return results, {case.id: case for case in cases}
 
 
-def main_tables(results):
-    """Return each table of the figure as {(heading, label): {column: text}}."""
-    tables = []
-    for chart in draw_charts(results.suite.figure, results):
-        rows, heading = {}, ""
-        for label, *cells in chart.data.rows:
-            if any(cells):
-                rows[heading, label.text] = dict(zip(chart.data.columns[1:], cells, strict=True))
-            else:
+def main_tables(results, *, brief=False):
+    """Return the figure's tables as {title: {(heading, label): {(design, column): text}}}.
+
+    A title has no statistic, and a row that qualifies another has both labels: "Fault / worst run".
+    """
+    tables = {}
+    for chart in draw_charts(results.suite.figure, results, brief=brief):
+        table, rows, heading, above = chart.data, {}, "", {}
+        columns = [*zip(table.groups, table.columns[1:], strict=True)]
+        for label, *cells in table.rows:
+            if is_heading([label, *cells]):
                 heading = label.text
-        tables.append(rows)
+                continue
+            above = {level: text for level, text in above.items() if level < label.indent}
+            above[label.indent] = label.text
+            texts = dict(zip(columns, map(plain_text, cells), strict=True))
+            rows[heading, " / ".join(above.values())] = texts
+        tables[chart.title.partition(" (")[0]] = rows
     return tables
+
+
+def printed_table(chart, results, width=80):
+    """Return the lines that a terminal shows for a chart, of which no table is split."""
+    charts = draw_charts(chart, results, brief=True)
+    assert all(len(lay_out(each.data, width)) == 1 for each in charts)
+    lines = blocks_to_text(charts, width).splitlines()
+    assert max(map(cell_len, lines)) <= width
+    return lines
 
 
 def count(cell):

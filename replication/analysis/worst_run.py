@@ -3,8 +3,6 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-WORST_RUN_NOTE = "An anomaly shows its worst run, and how many runs had any."
-
 
 @dataclass(frozen=True, slots=True)
 class WorstRun:

@@ -81,12 +81,6 @@ def describe_served(side: SideFindings, kind: Kind) -> str:
     return f"{median_low(counts):,}" if counts else NOT_MEASURED
 
 
-def has_refusing_phase(side: SideFindings, kind: Kind) -> bool:
-    """Return whether the worst phase served nothing and has no median; of seeds, in most."""
-    impacts = [request_impact(run, kind) for run in runs_of(side)]
-    return 2 * sum(impact.has_refusing_phase for impact in impacts if impact) > len(impacts)
-
-
 def state_served(kind: Kind, sides: Sequence[SideFindings]) -> str:
     """Return a sentence such as "Writes served: Raft 204, Dynamo 314."."""
     clauses = [f"{side.title} {describe_served(side, kind)}" for side in sides]

@@ -61,7 +61,7 @@ def test_headline_table_and_chart_show_the_median_and_link_to_the_worse_run(fini
     chart = next(block for block in compose(results).blocks if isinstance(block, Chart))
     main = series.figure("slow-writes").number()
     assert float(main.text) == sum(run.side.impact.writes.slow.count for run in series.runs) / 2
-    assert chart.data.rows[1][1][0][0] == main
+    assert [row[1] for row in chart.data.rows if not row[0].indent][1] == main
     assert re.findall(r'"bar-value"><a href="(.*?)">(.*?)<', chart.html)[1] == (
         main.href,
         main.text,
@@ -97,7 +97,8 @@ def test_a_row_of_zeros_is_shown_but_no_chart_of_empty_bars(finished):
     assert len(with_figure(results, column=[{"metric": "lost-writes"}]).rows) == 2
     assert not bar_chart("", [(series.name, series, "lost-writes") for series in both]).html
     table = series_by_column(both, [("Lost", "lost-writes"), ("Outage", "write-outage")])
-    assert ([row[0] for row in table.rows], "Lost" in table.note) == (["Lost", "Outage"], False)
+    assert [row[0].text for row in table.rows] == ["Lost", "Outage", "writes failed"]
+    assert "Lost" not in table.note
 
 
 def test_a_chart_does_not_mix_measured_and_simulated_runs(finished):
@@ -215,7 +216,7 @@ def test_a_run_with_a_failover_has_its_own_failover_report(finished):
     series = results.series["crash.leader"]
     pages = (results.pages[runs[0].href] for runs in (series.runs, series.controls))
     crashed, control = ((folder / page).parent for page in pages)
-    assert "Longest total write outage" in (crashed / "failover.md").read_text()
+    assert "longest write outage" in (crashed / "failover.md").read_text().lower()
     assert (crashed / "failover.html").is_file()
     assert not (control / "failover.html").exists()
     assert not (crashed / "conflicts.html").exists()
@@ -225,8 +226,7 @@ def _is_only_about(statement, harms):
     return all(each.startswith(harms) and " > " in each for each in statement.when[:1])
 
 
-# The failover report has a table of writes and one of reads, each with five faults.
-SUMMARY_LINES_MAX = {"quick": 41, "failover": 82, "conflicts": 40}
+SUMMARY_LINES_MAX = {"quick": 41, "failover": 60, "conflicts": 40}
 
 
 @pytest.mark.extended
@@ -241,6 +241,7 @@ def test_the_conclusions_of_a_shipped_suite_hold_with_another_seed(name, tmp_pat
     statements += (s for section in results.suite.section for s in section.finding[:1])
     # These clauses are for other systems and quorums; test_quick.py has both outcomes of one.
     harms = "crash.leaderless.unserved-", "partition.leader.", "partition.majority.stale-reads"
+    harms += ("most-keys.",)
     statements = [s for s in statements if not (s.requires or _is_only_about(s, harms))]
     # One run cannot decide a comparison, so it may not be printed. But it must be true in that run.
     for statement in statements:

@@ -12,6 +12,7 @@ from replication.checker.findings import Verdict
 from replication.cli.suite_progress import SuiteDisplay, excerpt
 from replication.protocol import Family
 from replication.report.charts.grid import PENDING_CELL
+from replication.report.documents.aligned_table import lay_out
 from replication.report.documents.model import plain_text
 from replication.report.documents.tables import metric_label
 from replication.runner.execute import Progress, Stage

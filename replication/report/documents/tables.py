@@ -130,7 +130,7 @@ def _range_row(label: str, figure: Figure, control: Figure | None) -> list[Cell]
         label,
         figure.shown.run.provenance,
         figure_cells.figure_link(figure),
-        figure.denominator(lead=""),
+        figure.denominator(with_noun=False, lead=""),
         str(len({id(sample.run.side) for sample in figure.samples})),
         *ends,
         figure_cells.figure_link(control) if control else "",

@@ -306,7 +306,7 @@ def test_a_fault_hits_the_node_with_the_most_keys_if_the_ring_has_one(
     _, cases = plan_main_table(tmp_path, "failover", text)
     [plan] = (case.scenario.plan for case in cases if case.id == "crash.leaderless")
     settings = plan.backends["leaderless"].settings
-    ring = make_ring(plan.nodes, 1200, settings.n, settings.regions, settings.spread_regions)
+    ring = make_ring(plan.nodes, 1200, settings.n, settings.region_nodes, settings.spread_regions)
     keys = Counter(node for replicas in ring.preferences for node in replicas)
     hit = [case for case in cases if case.experiment == "most-keys" and case.runs]
     assert len(hit) == (4 if max(keys.values()) > 1.2 * min(keys.values()) else 0)
@@ -397,8 +397,8 @@ def test_a_lost_region_fits_80_columns_next_to_the_lost_updates(tmp_path):
     text = TWO_SITES + "workload.read_before_write = true"
     only = ["crash.leader", "region-loss.leader-1"]
     results, _ = run_main_table(tmp_path, "failover", text, only, controls=True)
-    assert sum(line.startswith("Paris killed ") for line in to_text(results).splitlines()) == 1
-    assert ("", "Paris killed") in main_tables(results)[READS]
+    assert "Paris killed" in to_text(results)
+    assert all(("", "Paris killed") in main_tables(results)[title] for title in (WRITES, READS))
 
 
 def test_the_control_run_is_shown_if_only_it_was_simulated(tmp_path):

@@ -20,7 +20,7 @@ from tests.support.harness.own_setup import (
 from tests.support.recount import healed_ns, recount, sides_of
 
 pytestmark = pytest.mark.long
-ONE_FIGURE = re.compile(r"[≥≤]?[\d,.]+( (of [\d,]+|µs|ms|s))?|none|n/a|unknown|")
+ONE_FIGURE = re.compile(r"[≥≤]?[\d,.]+( (of [\d,]+|µs|ms|s))?|none|n/a|unknown|not run|")
 UNITS_NS = {"µs": 1e3, "ms": 1e6, "s": 1e9}
 SETUPS = {
     "default": 'workload.arrival.rate = "45/s"',

@@ -55,7 +55,7 @@ _OPTIONAL_GROUPS = (MetricGroup.FAULTS, MetricGroup.CONSENSUS, MetricGroup.SERVI
 _COMPARATIVES = {Unit.DURATION: ("longer", "shorter"), Unit.COUNT: ("more", "fewer")}
 
 _FAULTS_MAX = 3  # that get rows of their own
-REFUSALS = "refused requests, which it leaves out"  # the row below a latency
+REFUSALS = "requests refused"  # the row below a latency
 PART = "… "  # begins the label of a row that has a part of the requests of the row above
 
 

@@ -129,7 +129,7 @@ def absent_wrong_data(columns: Columns, named: Sequence[str]) -> list[str]:
     for name in _applicable_wrong_data(sides):
         if name not in (*named, "money-left") and _is_ruled_out(name, sides):
             labels.append(WRONG_DATA[name])
-    return labels
+    return sorted(labels, key=lambda label: label == WRONG_DATA["wrong-elements"])
 
 
 def stale_age_values(columns: Columns, named: Sequence[str]) -> list[MetricValues]:
@@ -239,7 +239,7 @@ def metric_rows(found: MetricValues) -> list[FigureRow]:
 
 
 def refusals(found: MetricValues) -> list[Value]:
-    """Return the fraction of the requests that a latency leaves out; nothing if it is small."""
+    """Return the fraction of a latency's requests that were refused; nothing if it is small."""
     shares = [[*map(refused_share, values)] for values in found.values]
     if not any(share > REFUSED_SHARE_MAX for own in shares for share in own):
         return []

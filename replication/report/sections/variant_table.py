@@ -17,6 +17,7 @@ from replication.report.labels.figure_rows import (
     sides_of,
 )
 from replication.report.labels.request_counts import RequestCounts
+from replication.report.labels.table_rows import REFUSALS
 from replication.report.labels.variants import swept_setting
 from replication.report.sections import metric_rows
 from replication.report.sections.phase_rows import whole_run_requests
@@ -92,7 +93,7 @@ def _metric_measures(found: Sequence[metric_rows.MetricValues]) -> Iterator[_Mea
         )
         yield _Measure(row, values.worst)
         if refused := metric_rows.refusals(values):
-            yield _Measure(FigureRow("Refused, and not in that latency", refused), refused)
+            yield _Measure(FigureRow(upper_first(REFUSALS), refused), refused)
 
 
 def _failure_measures(columns: Columns, named: Sequence[str]) -> tuple[list[_Measure], list[str]]:

@@ -79,7 +79,7 @@ class SuiteDisplay:
                 return
             if self._prints_rows:
                 self._area.erase()
-                self.printer.print_tables(tables)
+                self.printer.print_tables(tables, is_early=True)
 
     def _log(self, status: str, progress: SuiteProgress) -> None:
         """Print the status at every third of the runs."""

@@ -108,7 +108,7 @@ def test_the_ranges_have_the_denominator_and_the_control(results):
     series = results.series["crash.w3"]
     [row] = ranges_table([(series, "fault-failed-or-slow")]).rows
     requests = series.typical_run("fault-failed-or-slow").side.windows[1].requests
-    expected = ["simulated", "100 %", f"{requests} requests", "5", "100 %", "100 %", "0 %"]
+    expected = ["simulated", "100 %", f"{requests}", "5", "100 %", "100 %", "0 %"]
     assert [*map(plain_text, row[1:])] == expected
 
 

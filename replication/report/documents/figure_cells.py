@@ -67,7 +67,7 @@ def figure_cell(series: Series, metric: str, *, with_total: bool = False) -> Fig
     if figure is None:
         return absent(_absence(series, metric))
     shown, worst = figure.shown, figure.worst
-    details = {}
+    details: dict[str, Span] = {}
     if worst is None:
         details |= _spread(figure, with_total=with_total)
     elif figure.frequency:

@@ -39,7 +39,8 @@ def node_with_most_keys(plan: Plan) -> str:
     """
     choice = plan.backends[Family.LEADERLESS]
     promises = load_backend(choice.path).promises(choice.settings, len(plan.nodes))
-    is_regional = promises.n_per_region or getattr(choice.settings, "spread_regions", ())
+    is_spread = bool(getattr(choice.settings, "spread_regions", ()))
+    is_regional = is_spread or promises.n_per_region > 0
     region_of = assign_regions(plan.regions, plan.nodes, {})
     sizes = Counter(region_of.values())
     if not is_regional or len({*sizes.values()}) < 2 or not 1 < promises.n < len(plan.nodes):

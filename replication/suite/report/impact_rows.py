@@ -209,7 +209,7 @@ def _narrow_to_phase(side: SideFindings, like: RunPhase, clients: str = "") -> S
     if not clients:
         return replace(side, requests=PhaseGroup("", phase.writes, phase.reads))
     own = next((each for each in phase.regions or phase.groups if each.clients == clients), None)
-    return own and replace(side, requests=own, availability={})
+    return replace(side, requests=own, availability={}) if own else None
 
 
 def _split_by_side(row: ImpactRow) -> Iterator[ImpactRow]:

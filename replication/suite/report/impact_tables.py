@@ -75,7 +75,7 @@ class _Tables:
                     cells = [self.cell(row, column) for row in members for column in columns]
                     if is_notable is None:
                         cells[:: len(columns)] = map(_with_picture, cells[:: len(columns)], members)
-                    series = [row and row.series for row in members for _ in columns]
+                    series = [row.series if row else None for row in members for _ in columns]
                     line = Row(", ".join(filter(None, [fault, part])), series, group=heading)
                     if part and fault == previous:
                         line = replace(line, label=part, is_indented=True)
@@ -154,7 +154,8 @@ def impact_charts(
         counted = [*impact_columns.data_columns(sides)]
         grids = [*tables.failover(rows, whole)]
     notes = [*_describe_plan(chart, whole, results), caption]
-    if zeros := [column.title for column in counted if not _occurred([column], whole)]:
+    zeros = [column.title for column in counted if not _occurred([column], whole)]
+    if sides and zeros:
         notes.append(f"There were no {join_names(zeros, None, 'or')}.")
     notes += _explain(chart, rows, grids)
     notes.append(source_note([*(row.series for row in whole), *skipped_series(chart, results)]))

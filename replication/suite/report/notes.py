@@ -17,6 +17,8 @@ from replication.suite.results import Results
 from replication.suite.user_setup.request import Request
 from replication.wording.notes import Note, distinct_notes, merge_notes
 
+INCONCLUSIVE = "inconclusive"  # the kind of a note
+
 
 def planned_notes(request: Request, cases: Sequence[Case]) -> list[Note]:
     """Return the notes that are known before a suite runs."""
@@ -29,7 +31,7 @@ def planned_notes(request: Request, cases: Sequence[Case]) -> list[Note]:
 
 def suite_notes(results: Results) -> list[Note]:
     """Return the notes on the execution of a suite and on its runs, the most important first."""
-    notes = [*results.notes, *(Note("inconclusive", text) for text in results.doubts())]
+    notes = [*results.notes, *(Note(INCONCLUSIVE, text) for text in results.doubts())]
     if warning := self_reported_power_loss_warning(results.measured_sides()):
         notes.append(Note("self-reported-power-loss", warning))
     if figure := results.suite.figure:

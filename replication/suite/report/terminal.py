@@ -42,7 +42,7 @@ from replication.suite.report.compose import (
     skipped_sections,
     warning_blocks,
 )
-from replication.suite.report.notes import suite_notes
+from replication.suite.report.notes import INCONCLUSIVE, suite_notes
 from replication.suite.report.setup_text import setup_paragraphs
 from replication.suite.report.verdicts import (
     count_verdicts,
@@ -91,12 +91,14 @@ class AnswerPrinter:
         charts = draw_charts(chart, results, pending, brief=True)
         return [table for each in charts if (table := each.as_table())]
 
-    def print_tables(self, tables: Sequence[Table]) -> None:
+    def print_tables(self, tables: Sequence[Table], *, is_early: bool = False) -> None:
         """Print the warnings so far and then ``tables``, but nothing a second time.
 
         A printed summary changes if simulations replace measurements, and is then printed again.
         """
-        notes = [note for note in suite_notes(self._results) if note.kind not in self.announced]
+        # Until the last run has ended, every suite is incomplete.
+        omitted = {*self.announced, INCONCLUSIVE} if is_early else self.announced
+        notes = [note for note in suite_notes(self._results) if note.kind not in omitted]
         blocks = [*_warnings(self._results, notes), *tables]
         new = [block for block in blocks if block not in self._printed]
         self._printed += new

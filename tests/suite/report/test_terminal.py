@@ -81,8 +81,11 @@ def test_a_summary_is_printed_early_and_again_only_if_it_has_changed(results, ha
     with display as update:
         update(progress(["crash.leader"]))
         assert capsys.readouterr().out == ""
+        results.missing = 7
         update(progress([]))
-    assert "Summary" in capsys.readouterr().out
+    early, results.missing = capsys.readouterr().out, 0
+    assert "Summary" in early
+    assert "7 runs" not in early
     if has_changed:
         del results.series["crash.leader"].simulated[0]
         del results.cases["crash.leader"].runs["simulated"][0]

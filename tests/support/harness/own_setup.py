@@ -70,7 +70,7 @@ def main_tables(results, *, brief=False):
         columns = [*zip(table.groups, table.columns[1:], strict=True)]
         for label, *cells in table.rows:
             if is_heading([label, *cells]):
-                heading = label.text
+                heading, above = label.text, {}
                 continue
             above = {level: text for level, text in above.items() if level < label.indent}
             above[label.indent] = label.text

@@ -93,7 +93,15 @@ def test_every_leaderless_variant_has_a_counterpart_with_the_same_copies_and_cli
             setups[case.family].add((found.nodes, found.copies, clients, plan.cpu_share))
             tolerated[case.family].add(found.failures)
         if not setups["leader"]:  # it compares leaderless setups, or needs a user's setup
-            assert experiment.name in ("limits", "five", "repair", "region", "region-loss", "yours")
+            assert experiment.name in (
+                "limits",
+                "five",
+                "repair",
+                "region",
+                "region-loss",
+                "most-keys",
+                "yours",
+            )
             continue
         assert setups["leaderless"] <= setups["leader"], experiment.name
         assert tolerated["leader"] & tolerated["leaderless"]
@@ -252,6 +260,7 @@ def test_the_comparison_concludes_only_from_the_tables_that_the_terminal_prints(
     charts = [*suite.main_charts, *(each.chart[0] for each in suite.section if each.terminal)]
     printed = set()
     for chart in charts:
+        printed |= {(each.case_id, each.metric) for each in references_in(chart.caption)}
         for row in chart.rows(suite):
             for case_id, column in zip(row.case_ids(len(chart.column)), chart.column, strict=True):
                 metric = row.metric or column.metric or chart.metric

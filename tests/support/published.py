@@ -56,7 +56,8 @@ ROLES = "measured", "simulated", "controls"
 ROWS = (
     ("Read performance: latency of reading one copy, relative to a majority",
      "ratio.read-p50", "reads.local", "reads.one"),
-    ("Consistency: stale reads in a partition, if writes wait for two copies and reads for one",
+    ("Consistency: stale reads in a partition, if writes wait for two copies and reads for one "
+     "(worst run)",
      "fault-stale-share", "partition.local", "partition.read-one"),
     ("Complexity: messages per write (simulated)",
      "messages", "traffic.leader", "traffic.leaderless"),
@@ -183,7 +184,11 @@ def render_pages(stored):
     """Return the text of each page that shows the stored results."""
 
     def cell(reference):
-        return str(stored_estimate(stored, reference)) if reference in stored["values"] else ""
+        if reference not in stored["values"]:
+            return ""
+        estimate = stored_estimate(stored, reference)
+        is_anomaly = find_worst_run(base_metric(parse_reference(reference).metric), [0])
+        return estimate.value if is_anomaly else str(estimate)
 
     def verdict_row(claim, verdict):
         simulated = stored["simulated_verdicts"].get(claim, "")

@@ -34,6 +34,7 @@ from replication.plan.quantity import (
 from replication.report.documents.denominators import describe_denominator, describe_unserved
 from replication.report.documents.estimates import Estimate, estimate, format_factor
 from replication.report.documents.model import Span
+from replication.wording.amounts import format_percentage
 from replication.wording.phrases import pluralize
 
 RATIO = "ratio."  # before a metric: its value divided by that of the series ``relative_to``
@@ -220,8 +221,11 @@ class Figure:
 
 
 def _format_value(metric: str, value: float, digits: int | None = None) -> str:
+    name = base_metric(metric)
+    if not metric.startswith(RATIO) and not find_metric(name) and metric_unit(name) is Unit.SHARE:
+        return format_percentage(value, digits)
     if not metric.startswith(RATIO):
-        return format_metric(base_metric(metric), value, digits)
+        return format_metric(name, value, digits)
     if isinstance(value, LowerBound):
         return f"{AT_LEAST} {format_factor(value)}{describe_refused(value)}"
     return format_factor(value, digits) + describe_refused(value)

@@ -23,9 +23,9 @@ def setup_paragraphs(results: Results) -> list[Paragraph]:
     if added := _describe_added(shown):
         texts["Your file doesn't set these, so the report uses"] = f"{added}."
     if setup and setup.unused:
-        texts["The report does not use"] = f"your file's {join_names(setup.unused, None)}."
+        texts["Not used by the report"] = f"your file's {join_names(setup.unused, None)}."
     if replacements := _describe_replacements(shown, results):
-        texts["The suite replaces"] = f"{'; '.join(replacements)}."
+        texts["Settings that the suite replaces"] = f"{'; '.join(replacements)}."
     return [Paragraph([Span(lead, "strong"), Span(f": {text}")]) for lead, text in texts.items()]
 
 

@@ -5,6 +5,7 @@ import pytest
 from replication import api
 from replication.errors import ConfigError
 from replication.plan.model import Route
+from replication.plan.outline import ROUTING
 from replication.suite.definition.schema import ChartTable
 from replication.suite.definition.setup_facts import describe_setup
 from replication.suite.planner.suite_plan import plan_cases
@@ -53,7 +54,9 @@ def test_compare_and_set_loses_nothing_and_its_refusals_have_their_own_line(tmp_
     case_ids = "writers.cas", "writers.paxos", "writers.paxos-one"
     results = run_suite(part_of_suite("quick", case_ids), tmp_path, seeds=[3])
     assert [value(results, each, "lost-elements") for each in case_ids] == [0, 0, 0]
-    *_, latencies, refusals, _ = printed_table(one_row(*case_ids), results)
+    lines = printed_table(one_row(*case_ids), results)
+    [position] = (number for number, line in enumerate(lines) if "requests refused" in line)
+    latencies, refusals = lines[position - 1 : position + 1]
     assert (latencies.count(" ms"), latencies.count("%"), refusals.count("%")) == (3, 0, 3)
 
 
@@ -137,9 +140,10 @@ def test_a_crash_needs_a_failover_only_with_a_leader_for_the_plain_client_too(tm
 
 def test_each_conclusion_on_a_silent_or_slow_node_names_its_client():
     amounts = {"pause.leader.unserved-writes": 2, "pause.leaderless.unserved-writes": 1}
+    amounts["crash.leader.requested-writes"] = 100
     amounts |= {f"slow.{name}.{LASTING}": 1 for name in ("leader", "leader-plain")}
     sentences = printed_sentences(chosen_results("comparison", amounts))
-    for topic in "A single leader", "A slow leader":
+    for topic in "Pausing the leader", "A slow leader":
         [sentence] = [text for text in sentences if text.startswith(topic)]
         assert "default client" in sentence
 
@@ -148,4 +152,5 @@ def test_each_conclusion_on_a_silent_or_slow_node_names_its_client():
 def test_the_caption_describes_the_client_that_ran(route):
     results = chosen_results("quick", overrides=[f"workload.route={route}"])
     caption = plain_label(results.suite.figure.caption, results)
-    assert ("avoid" in caption) is (route not in (Route.PLAIN, Route.PINNED))
+    assert ROUTING[route] in caption
+    assert ("even" in caption) is (route in (Route.PLAIN, Route.PINNED))

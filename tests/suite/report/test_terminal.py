@@ -14,6 +14,7 @@ from replication.protocol import Family
 from replication.report.charts.grid import PENDING_CELL
 from replication.report.documents.aligned_table import lay_out
 from replication.report.documents.model import plain_text
+from replication.report.documents.series import estimate_metric
 from replication.report.documents.tables import metric_label
 from replication.runner.execute import Progress, Stage
 from replication.suite.definition.schema import ChartTable, SectionTable
@@ -224,6 +225,10 @@ def test_a_run_that_is_far_worse_than_the_median_has_a_row(values, worst):
     [drawn] = draw_charts(chart, made_results(values))
     assert {label.text: cell.text for label, cell in drawn.data.rows}.get("worst run") == worst
     assert ("median of 3 runs" in drawn.title) is (len(values) == 3)
+
+
+def test_a_fraction_without_a_name_is_a_percentage():
+    assert str(estimate_metric("slices.busiest_cpu_share", [0.14])) == "14 %"
 
 
 def test_only_the_terminal_omits_the_row_of_confidence_intervals():

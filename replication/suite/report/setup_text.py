@@ -23,7 +23,7 @@ def setup_paragraphs(results: Results) -> list[Paragraph]:
     if added := _describe_added(shown):
         texts["Your file doesn't set these, so the report uses"] = f"{added}."
     if setup and setup.unused:
-        texts["Not used by the report"] = f"your file's {join_names(setup.unused, None)}."
+        texts["The report ignores these parts of your file"] = f"{join_names(setup.unused, None)}."
     if replacements := _describe_replacements(shown, results):
         texts["Settings that the suite replaces"] = f"{'; '.join(replacements)}."
     return [Paragraph([Span(lead, "strong"), Span(f": {text}")]) for lead, text in texts.items()]

@@ -20,10 +20,10 @@ def difference(results, metric="messages"):
 @pytest.mark.parametrize(
     ("metric", "first", "second", "sign", "text"),
     [
-        ("messages", TEN, [12, 13, 13, 13, 14], 1, "B had 1.3x (1.2 to 1.4) that of A."),
-        ("messages", [12, 13, 13, 13, 14], TEN, -1, "A had 1.3x (1.2 to 1.4) that of B."),
+        ("messages", TEN, [12, 13, 13, 13, 14], 1, "B had 1.3x (1.2x to 1.4x) that of A."),
+        ("messages", [12, 13, 13, 13, 14], TEN, -1, "A had 1.3x (1.2x to 1.4x) that of B."),
         ("messages", TEN, [9.6, 10, 10, 10, 10.4], 0, "the same within 5 %."),
-        ("messages", TEN, [10.4, 13, 13, 13, 14], None, "inconclusive; B had 1.3x (1.0 to 1.4)"),
+        ("messages", TEN, [10.4, 13, 13, 13, 14], None, "inconclusive; B had 1.3x (1.0x to 1.4x)"),
         ("messages", TEN, [20, 20, 20, 20, None], None, "inconclusive; only 4 pairs had it."),
         ("messages", [0] * 5, [1, 2, 2, 2, 3], 1, "B had 2.0 (1.0 to 3.0) more than A."),
         ("messages", [0.5] * 5, [1] * 5, 1, "B had 2.00x that of A."),
@@ -49,8 +49,8 @@ def test_a_run_that_failed_or_was_too_busy_is_no_evidence():
     ("metric", "values", "expected"),
     [
         ("write-p50", [3.21], "3.2 ms"),
-        ("write-p50", [308, 400, 416, 420, 552], "420 ms (310 to 550)"),
-        ("write-p50", [156, 157, 158, 158, 159], "158 ms (156 to 159)"),
+        ("write-p50", [308, 400, 416, 420, 552], "420 ms (310 ms to 550 ms)"),
+        ("write-p50", [156, 157, 158, 158, 159], "158 ms (156 ms to 159 ms)"),
         ("write-p50", [800, 900, 916, 990, 1230], "920 ms (800 ms to 1.2 s)"),
         ("write-outage", [0, 0, 0, 0, 1e8], "no outage (no outage to 100 ms)"),
         ("writes-acknowledged", [0.998], "99.80 %"),

@@ -202,7 +202,7 @@ def test_the_command_reproduces_the_report_which_outlives_the_file(tmp_path, mon
     assert json.loads(stored.stdout) == json.loads(again.stdout)
     outputs = [first.output, again.stderr, invoke("report", folder).output]
     for text in [*outputs, (folder / "report.html").read_text()]:
-        assert text.count("7 nodes in London") == text.count("your file's faults") == 1
+        assert text.count("7 nodes in London") == text.count(": faults") == 1
 
 
 @pytest.mark.long

@@ -19,6 +19,7 @@ from replication.report.documents.series import Run, Series
 from replication.report.labels.verdicts import variant_name
 
 ANSWERS_MAX = 5  # more variants than this get one combined headline
+_CONTROL = "control"
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,7 +94,7 @@ def columns_of(all_runs: Sequence[RunFindings]) -> list[Column]:
         columns.append(Column(name, series_of(own, family, label), own))
         wanted = control_run_name(own[0].name)
         if paired := [run for run in controls if run.name == wanted and family in run.sides]:
-            series = series_of(paired, family, f"{label} (control)" if label else "control")
+            series = series_of(paired, family, f"{label} ({_CONTROL})" if label else _CONTROL)
             columns.append(Column(name, series, paired, is_control=True))
     return columns
 
@@ -103,10 +104,11 @@ def swept_setting(labels: Sequence[str]) -> tuple[str, list[str]]:
 
     The variants of a sweep are named like "timeout=1s". Any other labels are returned unchanged.
     """
-    names = {label.partition("=")[0] for label in labels if label}
-    if len(names) != 1 or not all(label.count("=") == 1 for label in labels if label):
+    varied = [label for label in labels if label not in ("", _CONTROL)]
+    names = {label.partition("=")[0] for label in varied}
+    if len(names) != 1 or not all(label.count("=") == 1 for label in varied):
         return "", [*labels]
-    return names.pop(), [label.partition("=")[2] for label in labels]
+    return names.pop(), [label.rpartition("=")[2] for label in labels]
 
 
 def run_headline(run: RunFindings) -> str:

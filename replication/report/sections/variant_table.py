@@ -133,7 +133,7 @@ def _by_variant(columns: Columns, measures: Sequence[_Measure]) -> Table:
     lines: list[list[Cell]] = []
     for position, (column, label) in enumerate(zip(columns, labels, strict=True)):
         previous = columns[position - 1] if position else None
-        if label and not (previous and previous.label and previous.system == column.system):
+        if label and not (previous and previous.system == column.system):
             lines.append([column.system, *no_values])
         name = Span(label, indent=1) if label else Span(column.system)
         typical = [measure.typical.values[position] for measure in measures]

@@ -9,6 +9,7 @@ from dataclasses import replace
 import pytest
 
 from replication import api
+from replication.analysis.metrics.control import control_run_name
 from replication.batch import sweeps
 from replication.history.files import read_history
 from replication.plan.model import Route
@@ -231,3 +232,17 @@ def test_a_variant_whose_run_failed_is_marked():
     runs[1].sides["leader"].problems = ["n2 stopped responding"]
     cells = reports.columns_of(summary.variant_table(runs))["runs that failed"]
     assert cells[1:] == ["0 of 1", "1 of 1", "0 of 1", "0 of 1", "0 of 1"]
+
+
+def test_the_control_of_a_shared_side_stands_below_it_in_a_sweep():
+    runs = sample_runs(["w=1"], ("leader", "leaderless")) + sample_runs(["w=2"], ("leaderless",))
+    for run in [*runs]:
+        sides = {family: replace(side, control=True) for family, side in run.sides.items()}
+        runs.append(replace(run, name=control_run_name(run.name), sides=sides))
+    table = summary.variant_table(runs)
+    assert (table.columns[0], reports.headings_of(table)) == ("w", ["Dynamo-style"])
+    assert [*reports.figures_of(table)] == [
+        *(f"Dynamo-style / {label}" for label in ("1", "1 (control)", "2", "2 (control)")),
+        "Raft",
+        "Raft / control",
+    ]

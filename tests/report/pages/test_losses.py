@@ -72,8 +72,9 @@ def cells(blocks):
 @pytest.mark.parametrize(("zero", "bound"), [("0", ""), ("none seen", "at least ")])
 def test_a_chart_and_the_table_below_it_have_the_same_losses(report, zero, bound):
     blocks = [*report(columns(run_with_losses(is_exact=not bound)))]
-    assert [zero, f"{bound}3"] in cells(blocks)
-    assert [zero, f"{bound}17"] in cells(blocks)
+    sign = "≥" if bound else ""
+    assert [zero, f"{sign}3"] in cells(blocks)
+    assert [zero, f"{sign}17"] in cells(blocks)
     assert ["0", "48"] not in cells(blocks)
     [chart] = [b for b in blocks if isinstance(b, Chart) and b.title.endswith("over time")]
     assert f"{bound}3 lost writes, {bound}17 lost updates" in chart.html

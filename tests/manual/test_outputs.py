@@ -62,7 +62,8 @@ def test_the_published_table_has_the_current_rows_and_sentences_of_the_quick_sui
     quick, printed = shipped_suite("quick"), " ".join(" ".join(read_stored()["quick"]).split())
     advice = f"publish the table again, on an idle machine: {PUBLISH.format('quick')}"
     # One expression for all texts would backtrack for minutes if the last one differs.
-    labels = [row.label for row in quick.figure.row if not row.label.startswith("Clients in")]
+    with_regions = "Clients in", "{setup.all-regions}"
+    labels = [row.label for row in quick.figure.row if not row.label.startswith(with_regions)]
     for text in (*map(_wording, labels), quick.figure.caption):
         found = re.search(pattern(text), printed)
         assert found, advice

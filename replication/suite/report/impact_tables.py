@@ -158,6 +158,8 @@ def impact_charts(
     if sides and zeros:
         notes.append(f"There were no {join_names(zeros, None, 'or')}.")
     notes += _explain(chart, rows, grids)
+    if brief and chart.kind == "impact":
+        notes.append("The HTML report has all reads and slow requests.")
     notes.append(source_note([*(row.series for row in whole), *skipped_series(chart, results)]))
     grids = grids or [Grid(chart.title, [], [], "")]
     grids[-1] = replace(grids[-1], caption=" ".join(filter(None, notes)))

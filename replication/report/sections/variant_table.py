@@ -57,6 +57,7 @@ def variant_tables(
         measures = [*reliability, *measures, *failures, *wrong_data]
         if spared:
             notes.append(f"No {join_names(spared, None, 'or')} failed.")
+        notes += _describe_late_answers(columns)
         notes += [*describe_absent(columns, named), *explain_figures(sides_of(columns))]
     rows = []
     for measure in measures:
@@ -117,6 +118,17 @@ def _failure_measures(columns: Columns, named: Sequence[str]) -> tuple[list[_Mea
             worst.append(_failed(ordered, -1, with_total=len(totals) > 1))
         measures.append(_Measure(FigureRow(label, typical), worst))
     return measures, spared
+
+
+def _describe_late_answers(columns: Columns) -> Iterator[str]:
+    """Yield a sentence on the requests that have not failed, but had to wait out a fault."""
+    names = []
+    for column in columns:
+        if any(each.count(lambda counts: counts.late) for each in whole_run_requests([column])):
+            names.append(column.full_name)
+    if names:
+        variants = "every variant" if len(names) == len(columns) else join_names(names)
+        yield f"With {variants}, some requests were answered only after a fault had ended."
 
 
 def _failed(counts: Sequence[RequestCounts], position: int, *, with_total: bool) -> Value:

@@ -246,3 +246,12 @@ def test_the_control_of_a_shared_side_stands_below_it_in_a_sweep():
         "Raft",
         "Raft / control",
     ]
+
+
+def test_requests_that_waited_out_a_fault_are_not_passed_over_as_successes():
+    fault = "fault=[{ kind = 'pause', target = 'all', at = '1s', for = '400ms' }]"
+    settings = ["run.duration=2s", "run.warmup=0s", "cluster.nodes=3", fault, "expect=[]"]
+    stalled = api.simulate(api.load_scenario("steady", settings), runs=None)
+    runs = [replace(stalled, name=f"demo:{name}") for name in "abcde"]
+    assert "answered only after a fault" in summary.variant_table(runs).note
+    assert "answered only after" not in summary.variant_table(sample_runs("abcde")).note

@@ -49,14 +49,15 @@ def _describe_periods(side: SideFindings, periods: Sequence[RolePeriod]) -> str:
 
     if len(periods) > _PERIODS_MAX:
         return f"was elected {pluralize(len(periods), 'time')}; the report has the timeline"
-    clauses = []
+    clauses, previous = [], ""
     for period in periods:
         times = []
         if period.start_ns > side.load_start_ns:
             times.append(f"from {seconds(period.start_ns)}")
         if period.end_ns < side.load_end_ns:
             times.append(f"until {seconds(period.end_ns)}")
-        clauses.append(f"{period.node} {' '.join(times) or 'throughout'}")
+        node, previous = "again" if period.node == previous else period.node, period.node
+        clauses.append(f"{node} {' '.join(times) or 'throughout'}")
     return f"was {join_names(clauses, None)}"
 
 

@@ -60,7 +60,14 @@ def phase_name(runs: Sequence[RunFindings], phase: RunPhase, phases: Sequence[Ru
     name = name_faults(own)
     if phase.is_after:
         return f"After {lower_first(name)}"
-    return f"{name} together" if len(phase.faults) > 1 else name
+    if len(phase.faults) == 1:
+        is_shared = any(each.has_fault and {*phase.faults} < {*each.faults} for each in phases)
+        return f"{name} alone" if is_shared else name
+    if len(own) == len(phase.faults):
+        return f"{name} together"
+    # The repetitions of a fault are not active at the same time.
+    first, *others = (name_faults(_all(runs, number)) for number in phase.faults)
+    return f"{first} together with {join_names([*map(lower_first, others)], None)}"
 
 
 def phase_heading(runs: Sequence[RunFindings], phase: RunPhase, phases: Sequence[RunPhase]) -> str:

@@ -91,10 +91,12 @@ def _explain_durations(run: RunFindings, side: SideFindings) -> Iterator[tuple[s
     if side.leader_regions and not (run.answer_form or run.control):
         regions = ", then ".join(side.leader_regions)
         yield "leader-region", f"The leader of {side.title} was in {regions}."
-    if any("longest_outage_ns" in group.lower_bounds for group in side.availability.values()):
+    groups = side.availability.items()
+    if unfinished := {name for name, group in groups if "longest_outage_ns" in group.lower_bounds}:
+        outage = "an outage" if unfinished & {"writes", "reads"} else "an outage of some clients"
         has_end = all((f.healed_ns or side.load_end_ns) < side.load_end_ns for f in side.faults)
         advice = "raise run.duration" + ("" if has_end else ", or give the fault an end")
-        yield "unfinished-outage", f"The run ended during an outage. To see the recovery, {advice}."
+        yield "unfinished-outage", f"The run ended during {outage}. To see the recovery, {advice}."
     quoted = {*map(int, _NUMBERED_FAULT.findall(_quoted_metrics(run)))}
     for fault, other in permutations(side.faults if quoted else (), 2):
         start_ns, end_ns = fault.injected_ns or 0, fault.healed_ns or side.load_end_ns

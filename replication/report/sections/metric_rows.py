@@ -47,7 +47,7 @@ WRONG_DATA = {
     "wrong-elements": "Other anomalies of items",
     "lost-increments": "Missing increments",
     "duplicated-increments": "Increments applied twice",
-    "miscounts": "Counter reads too low or high",
+    "miscounts": "Reads with a wrong count",
     "money-left": "Final total of all accounts",
     "wrong-sums": "Reads with a wrong total",
     "half-orders": "Incomplete or mixed orders",

@@ -51,7 +51,7 @@ def phase_rows(columns: Columns, phase: RunPhase, heading: str) -> list[FigureRo
     sides = sides_of(columns)
     groups = _request_rows(columns, phase)
     all_requests = [requests for own in groups.values() for requests in own]
-    outages = [*_outage_rows(columns, phase)]
+    outages = [*_outage_rows(columns, phase, has_groups=len(groups) > 1)]
     is_closed_loop = any(side.closed_loop for side in sides)
     has_failures = any(requests.count(lambda each: each.failed) for requests in all_requests)
     if phase.is_after and not (is_closed_loop or outages) and _is_as_before(columns, groups):
@@ -159,7 +159,7 @@ def _are_within(first: float, second: float, factor: float) -> bool:
     return max(first, second) <= factor * min(first, second)
 
 
-def _outage_rows(columns: Columns, like: RunPhase) -> Iterator[FigureRow]:
+def _outage_rows(columns: Columns, like: RunPhase, *, has_groups: bool) -> Iterator[FigureRow]:
     """Yield the outage of the writes, and that of the reads if it is another one."""
     first: list[list[float]] | None = None
     for kind in request_kinds(sides_of(columns)):
@@ -172,7 +172,8 @@ def _outage_rows(columns: Columns, like: RunPhase) -> Iterator[FigureRow]:
         else:
             is_needed = any(map(_is_another_outage, values, first))
         if is_needed:
-            label = with_statistic(f"longest {operation} outage", MEDIAN_OF_SEEDS, columns)
+            label = f"longest {operation} outage" + (" of all clients" if has_groups else "")
+            label = with_statistic(label, MEDIAN_OF_SEEDS, columns)
             medians = amounts(f"{operation}-outage", values, bounded_median, absences)
             worst = amounts(f"{operation}-outage", values, bounded_max, absences)
             yield FigureRow(label, medians, 1, is_outage=True)

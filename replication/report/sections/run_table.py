@@ -25,9 +25,10 @@ from replication.report.documents.figures import (
 from replication.report.documents.model import Cell, Span, Style, Table
 from replication.report.labels.figure_rows import Columns, FigureRow, sides_of
 from replication.report.labels.phase_names import common_phases, phase_heading
+from replication.report.labels.request_counts import counts_in_run
 from replication.report.labels.variants import swept_setting
 from replication.report.sections import metric_rows
-from replication.report.sections.phase_rows import phase_rows, whole_run_rows
+from replication.report.sections.phase_rows import latency_statistic, phase_rows, whole_run_rows
 from replication.wording.phrases import join_names, lower_first
 
 _LOWER_BOUNDS = (
@@ -104,6 +105,7 @@ def full_table(
     """Return the whole table of ``runs``. ``named`` are the scenario's measures."""
     rows = run_rows(runs, columns, named, fault_phases_max)
     notes = [*describe_absent(columns, named), *explain_figures(sides_of(columns))]
+    notes += _explain_statistic(sides_of(columns))
     table = run_table(columns, rows, notes)
     count = sum(phase.has_fault for phase in common_phases(sides_of(columns)))
     if fault_phases_max is not None and count > fault_phases_max:
@@ -131,11 +133,22 @@ def explain_figures(sides: Sequence[SideFindings]) -> Iterator[str]:
             f"The lost updates of {systems} are races between clients, which also happen without a "
             "fault and on a single node."
         )
+    elif any(metric_value(side, "lost-updates") for side in sides):
+        yield "An update is lost if a client overwrites it without having read it."
     if any(metric_value(side, "deletes-undone") for side in sides):
         yield "An undone delete that was acknowledged also counts as a lost write."
     yield from explain_latency(sides)
     if any(metric_value(side, "impact.writes.rolled_back") for side in sides):
         yield "A write that an isolated leader acknowledged and then lost does not end an outage."
+
+
+def _explain_statistic(sides: Sequence[SideFindings]) -> Iterator[str]:
+    """Yield what the rows of latencies cover, and why they are means."""
+    counts = [counts_in_run(side, kind) for side in sides for kind in request_kinds(sides)]
+    if any(each.succeeded < each.count for each in counts):
+        yield "Latencies cover only the requests that succeeded during their phase."
+    if latency_statistic(sides) == "mean":
+        yield "With regions, latencies are means, because a median can jump between round trips."
 
 
 def explain_latency(sides: Sequence[SideFindings]) -> Iterator[str]:

@@ -65,21 +65,25 @@ def _draw(lanes: Sequence[Lane], width: int, prefix: str) -> Drawing:
     peak_ms = _peak_latency_ms(lanes)
     lines: list[Line] = []
     symbols: set[str] = set()
+    has_gaps = False
     for group in _group_by_axis(lanes):
         lines.append([Span(" " * indent + _draw_axis(group[0], length))])
         for lane in group:
             bars = _draw_requests(lane, length, peak_ms)
             symbols.update(bars)
+            has_gaps |= " " in bars.strip()
             if has_names_above:
                 lines += [[Span(lane.name)], [Span(bars)]]
             else:
                 lines.append([Span(align_left(lane.name, indent) + bars)])
     peak = format_duration_ns(round(peak_ms * MILLISECOND_NS))
-    legend = f"{prefix}A bar shows the slowest request of its time, up to {peak}."
+    legend = f"{prefix}A bar shows the slowest request of its time, and a full bar is {peak}."
     meanings = {SOME_FAILED: "some requests failed", ALL_FAILED: "all requests failed"}
     for symbol, meaning in meanings.items():
         if symbol in symbols:
             legend += f" At an {symbol}, {meaning}."
+    if has_gaps:
+        legend += " In a gap, no request was due."
     if any(lane.side.thinned and lane.side.request_charts is None for lane in lanes):
         legend += " Only a sample of the requests was stored."
     return Drawing(lines, [Span(legend, "note")])

@@ -42,7 +42,7 @@ METRICS = {
     "Updates missing for an unknown cause": "unexplained-losses",
     "Missing items": "lost-elements",
     "Missing increments": "lost-increments",
-    "Counter reads too low or high": "miscounts",
+    "Reads with a wrong count": "miscounts",
     "Stale reads": "stale-reads",
     "Age of the oldest stale read": "stale-age-max",
 }
@@ -179,7 +179,7 @@ class Recount:
         groups = [[phases.get(key, {}).get(name, []) for phases in self.phases] for name in names]
         if "no request failed" in section.heading:
             assert not any(each.has_failed for group in groups for own in group for each in own)
-        outages = [row for row in section.rows if row.label.endswith("outage")]
+        outages = [row for row in section.rows if "outage" in row.label]
         for row in outages:
             assert is_within(row, [*self.outages(key, "write" in row.label)]), row
         if not any("write" in row.label for row in outages):

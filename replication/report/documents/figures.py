@@ -60,3 +60,11 @@ class Absence(StrEnum):
 
 
 Value: TypeAlias = Amount | Fraction | Absence
+
+
+def is_nothing(value: Value) -> bool:
+    """Return whether a value is exactly 0, or does not apply."""
+    if isinstance(value, Absence):
+        return value in (Absence.NOT_APPLICABLE, Absence.EMPTY)
+    number = value.count if isinstance(value, Fraction) else value.value
+    return number == 0 and not isinstance(number, LowerBound | BelowRange)

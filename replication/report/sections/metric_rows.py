@@ -79,6 +79,7 @@ class MetricValues:
     values: Sequence[Sequence[float]]
     absences: Sequence[Absence]  # for a column without values
     columns: Columns
+    includes_warm_up: bool
 
     @property
     def medians(self) -> list[Value]:
@@ -179,6 +180,10 @@ def _absence(name: str, sides: Sequence[SideFindings]) -> Absence:
     if name in OUTAGE_LABELS or any(side.problems for side in sides):
         return Absence.UNKNOWN
     if name in WRONG_DATA:
+        # A run has only the checks that apply to its workload.
+        record, check, *_ = catalogued(name).path.split(".")
+        if record == "findings" and not any(check in side.findings for side in sides):
+            return Absence.NOT_APPLICABLE
         is_current = all(side.impact is not None for side in sides)
         return Absence.NOT_APPLICABLE if is_current and name in _OF_SOME_SIDES else Absence.UNKNOWN
     return Absence.NOT_APPLICABLE
@@ -200,9 +205,8 @@ def metric_values(columns: Columns, metric: Metric) -> MetricValues:
     initial = {metric_value(side, "money-at-start") for side in sides_of(columns)} - {None}
     if metric.name == "money-left" and len(initial) == 1:
         label += f", initially {format_number(initial.pop())}"
-    if any(map(any, values)) and _includes_warm_up(metric, columns):
-        label += ", including the warm-up"
-    return MetricValues(metric, label, values, absences, columns)
+    includes_warm_up = any(map(any, values)) and _includes_warm_up(metric, columns)
+    return MetricValues(metric, label, values, absences, columns, includes_warm_up)
 
 
 def _includes_warm_up(metric: Metric, columns: Columns) -> bool:
@@ -215,18 +219,19 @@ def _includes_warm_up(metric: Metric, columns: Columns) -> bool:
 def metric_rows(found: MetricValues) -> list[FigureRow]:
     """Return the row of a metric, and below it those that qualify it."""
     columns, path = found.columns, found.metric.path
+    name = f"{found.label}, including the warm-up" if found.includes_warm_up else found.label
     worst_runs = [
         find_worst_run(path, values, column.runs[0].side)
         for column, values in zip(columns, found.values, strict=True)
     ]
     details = []
     if any(worst_runs):
-        first = FigureRow(with_statistic(found.label, WORST_SEED, columns), found.worst)
+        first = FigureRow(with_statistic(name, WORST_SEED, columns), found.worst)
         if has_seeds(columns) and any(worst and worst.affected for worst in worst_runs):
             counts = [Fraction(w.affected, w.runs) if w else Absence.EMPTY for w in worst_runs]
             details.append(FigureRow("seeds affected", counts, 1))
     else:
-        first = FigureRow(with_statistic(found.label, MEDIAN_OF_SEEDS, columns), found.medians)
+        first = FigureRow(with_statistic(name, MEDIAN_OF_SEEDS, columns), found.medians)
         for label, extreme in (("lowest seed", min), ("highest seed", bounded_max)):
             cells = amounts(path, found.values, extreme, [Absence.EMPTY] * len(columns))
             if not read_alike(

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 
 from replication.analysis.findings import SideFindings
 from replication.analysis.headline.impact import request_kinds
-from replication.report.documents.figures import Absence, Amount, Fraction, Value
+from replication.report.documents.figures import Absence, Amount, Fraction, Value, is_nothing
 from replication.report.documents.model import Cell, Span, Table
 from replication.report.labels.figure_rows import (
     MEDIAN_OF_SEEDS,
@@ -15,6 +15,7 @@ from replication.report.labels.figure_rows import (
     has_seeds,
     read_alike,
     sides_of,
+    with_statistic,
 )
 from replication.report.labels.request_counts import RequestCounts
 from replication.report.labels.table_rows import REFUSALS
@@ -29,6 +30,8 @@ from replication.report.sections.run_table import (
 )
 from replication.wording.phrases import join_names, lower_first, upper_first
 
+_RARE_VARIANTS_MAX = 4  # a sentence can replace a column that is 0 for all other variants
+
 
 @dataclass(frozen=True, slots=True)
 class _Measure:
@@ -36,14 +39,16 @@ class _Measure:
 
     typical: FigureRow
     worst: Sequence[Value]
+    includes_warm_up: bool = False
 
 
 def variant_tables(
     columns: Columns, named: Sequence[str], *, only_named: bool = False
 ) -> list[Table]:
-    """Return the table with a row for each variant, and then the same with a column for each.
+    """Return the table with a row for each variant, and then its forms for a narrow terminal.
 
-    A terminal that is too narrow for the first may have room for the second.
+    The second has a column for each variant. The others have sentences in place of the columns that
+    the scenario did not ask for, if those are 0 for most variants.
     """
     systems = [column.system for column in columns]
     columns = sorted(columns, key=lambda column: systems.index(column.system))
@@ -59,6 +64,8 @@ def variant_tables(
             notes.append(f"No {join_names(spared, None, 'or')} failed.")
         notes += _describe_late_answers(columns)
         notes += [*describe_absent(columns, named), *explain_figures(sides_of(columns))]
+    if labels := [lower_first(each.typical.label) for each in measures if each.includes_warm_up]:
+        notes.append(f"The counts of {join_names(labels, None)} include the warm-up.")
     rows = []
     for measure in measures:
         if has_seeds(columns):
@@ -68,11 +75,46 @@ def variant_tables(
             rows.append(replace(measure.typical, label=WORST_SEED, values=measure.worst, indent=1))
         else:
             rows.append(measure.typical)
-    table = _by_variant(columns, measures)
+    note = " ".join([*notes, *explain_signs(rows)])
     return [
-        replace(table, note=" ".join([*notes, *explain_signs(rows)])),
+        replace(_by_variant(columns, measures), note=note),
         run_table(columns, rows, notes),
+        *_narrower_tables(columns, measures, named, note),
     ]
+
+
+def _narrower_tables(
+    columns: Columns, measures: Sequence[_Measure], named: Sequence[str], note: str
+) -> Iterator[Table]:
+    """Yield the table with percentages, and then with one more sentence in place of a column."""
+    kept = [_with_percentages(measure) for measure in measures]
+    yield replace(_by_variant(columns, kept), note=note)
+    figures = []
+    for measure in kept:
+        pairs = zip(columns, measure.worst, strict=True)
+        texts = [f"{value} with {each.full_name}" for each, value in pairs if not is_nothing(value)]
+        if measure.typical.metric not in named and 0 < len(texts) <= _RARE_VARIANTS_MAX:
+            figures.append((measure, texts))
+    sentences: dict[str, None] = {}
+    for measure, texts in sorted(figures, key=lambda pair: len(pair[1])):
+        kept.remove(measure)
+        label = with_statistic(measure.typical.label, WORST_SEED, columns)
+        sentences[f"{label}: {join_names(texts, None)}, and otherwise 0."] = None
+        yield replace(_by_variant(columns, kept), note=" ".join([*sentences, note]))
+
+
+def _with_percentages(measure: _Measure) -> _Measure:
+    def convert(values: Sequence[Value]) -> list[Value]:
+        cells: list[Value] = []
+        for value in values:
+            if isinstance(value, Fraction):
+                cells.append(Amount("fault-failed", value.count / value.total))
+            else:
+                cells.append(value)
+        return cells
+
+    typical = replace(measure.typical, values=convert(measure.typical.values))
+    return replace(measure, typical=typical, worst=convert(measure.worst))
 
 
 def _default_metrics(sides: Sequence[SideFindings]) -> list[str]:
@@ -92,7 +134,7 @@ def _metric_measures(found: Sequence[metric_rows.MetricValues]) -> Iterator[_Mea
             metric=values.metric.name,
             is_outage=values.metric.is_outage,
         )
-        yield _Measure(row, values.worst)
+        yield _Measure(row, values.worst, values.includes_warm_up)
         if refused := metric_rows.refusals(values):
             yield _Measure(FigureRow(upper_first(REFUSALS), refused), refused)
 

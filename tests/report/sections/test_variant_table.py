@@ -10,15 +10,19 @@ import pytest
 
 from replication import api
 from replication.analysis.metrics.control import control_run_name
+from replication.analysis.shared_sides import fold_shared_sides
 from replication.batch import sweeps
+from replication.batch.execute import Batch
 from replication.history.files import read_history
 from replication.plan.model import Route
 from replication.plan.outline import outline_setup
 from replication.protocol import Family
 from replication.report.documents.aligned_table import lay_out
+from replication.report.documents.model import Table
 from replication.report.labels.variants import columns_of
 from replication.report.pages import summary
 from replication.report.pages.spreadsheet import as_csv
+from replication.report.pages.terminal_summary import short_summary
 from replication.report.sections.variant_table import variant_tables
 from tests.support import reports
 from tests.support.findings_sample import leader_crash
@@ -101,7 +105,7 @@ def test_variants_separate_the_failures_of_the_two_sides(runs, folder):
 
 @pytest.mark.long
 def test_rows_have_the_figures_of_the_columns(runs):
-    as_rows, as_columns = variant_tables(summary.compared_columns(runs), runs[0].measures)
+    as_rows, as_columns, *_ = variant_tables(summary.compared_columns(runs), runs[0].measures)
     by_variant = [tuple(cells) for cells in reports.figures_of(as_rows).values()]
     assert len(by_variant) == 4
     assert by_variant == [*zip(*reports.figures_of(as_columns).values(), strict=True)]
@@ -255,3 +259,21 @@ def test_requests_that_waited_out_a_fault_are_not_passed_over_as_successes():
     runs = [replace(stalled, name=f"demo:{name}") for name in "abcde"]
     assert "answered only after a fault" in summary.variant_table(runs).note
     assert "answered only after" not in summary.variant_table(sample_runs("abcde")).note
+
+
+def test_the_narrowest_form_has_a_sentence_for_a_column_that_is_mostly_zero():
+    runs = sample_runs("abcde")
+    runs[3].sides["leader"].availability["reads"].unserved = 12
+    *_, narrowest = variant_tables(summary.compared_columns(runs), runs[0].measures)
+    assert narrowest.columns[1:] == ["longest write outage"]
+    assert narrowest.note.startswith("Reads failed, of 1,904: 12 with Raft (d), and otherwise 0.")
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("name", ["counters-and-sets", "single-fault", "quorum-table"])
+def test_the_widest_built_in_scenarios_have_one_table_at_80_columns(name):
+    variants = sweeps.expand_variants(name, [], {}, tuple(Family))
+    planned = sweeps.plan_runs("simulate", tuple(Family), variants, [1])
+    runs = fold_shared_sides(Batch(None, 1).execute_sweep(planned)[0])
+    [table] = (block for block in short_summary(runs, [], 80) if isinstance(block, Table))
+    assert len(lay_out(table, 80)) == 1

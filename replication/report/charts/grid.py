@@ -43,6 +43,7 @@ from replication.report.documents.tables import (
     source_note,
 )
 from replication.report.documents.thresholds import threshold_warning
+from replication.wording.phrases import upper_first
 
 Drawing = Literal["bar", "requests", "number", "guarantee", "total", "check"]
 _VERDICTS = {
@@ -273,8 +274,9 @@ def label_grid(grid: Grid) -> Grid:
     all_series = (series for row, _ in grid.rows for series in row.series if series)
     runs = describe_runs(all_series, (cell for _, cells in rows for cell in cells))
     runs = ("simulated, " if grid.is_simulated else "") + (runs or "one run each")
+    title = f"{grid.title} ({runs})" if grid.title else upper_first(runs)
     return Grid(
-        f"{grid.title} ({runs})".lstrip() if rows else grid.title,
+        title if rows else grid.title,
         [replace(column, title=head) for column, head in zip(grid.columns, heads, strict=True)],
         [(replace(r, label=label), own) for (r, own), label in zip(grid.rows, labels, strict=True)],
         grid.caption,

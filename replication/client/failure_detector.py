@@ -15,7 +15,7 @@ SUSPICION_NS_MAX = 4_000 * MILLISECOND_NS
 # finish. A Raft read can take twice as long as the writes before it.
 PEAK_FACTOR = 3
 PEAK_DECAY = 8  # each response lowers the peak latency by this fraction of it
-STALL_FACTOR = 4
+STALL_FACTOR = 4  # a stalled request takes more than this multiple of the shortest timeout
 
 
 class FailureDetector:
@@ -28,6 +28,7 @@ class FailureDetector:
         self.answered_ns = -1  # the time of the last answer
         self.timeout_ns = self._timeout_ns_min = ATTEMPT_TIMEOUT_NS_MIN + network_ns
         self._peak_ns = 0
+        self._served_quickly_ns = -1  # the time of the last quick response, or the end of a stall
         self._silent_since_ns: int | None = None  # the first request after the last answer
         self._waited_ns = 0  # since the last answer, by callers that have left
         self._overdue_ns = 0  # when the answer to that request became, or will become, overdue
@@ -50,15 +51,26 @@ class FailureDetector:
     def record_success(self, now_ns: int, latency_ns: int) -> None:
         """Record a response. Errors are no samples of the latency, as in Karn's algorithm."""
         self.record_answer(now_ns)
+        if latency_ns < self._timeout_ns_min:
+            self._served_quickly_ns = now_ns
         # Nearly all responses are too fast to affect the timeout.
         if self.timeout_ns == self._timeout_ns_min > PEAK_FACTOR * latency_ns:
             return
         self._peak_ns = max(latency_ns, self._peak_ns - self._peak_ns // PEAK_DECAY)
         self.timeout_ns = max(self._timeout_ns_min, PEAK_FACTOR * self._peak_ns)
 
-    def is_stall(self, latency_ns: int) -> bool:
-        """Return whether a response took far longer than the shortest timeout."""
-        return latency_ns > STALL_FACTOR * self._timeout_ns_min
+    def is_stall(self, now_ns: int, sent_ns: int) -> bool:
+        """Return whether a request took very long, although the node served others quickly.
+
+        Without such responses, the node may be far away or slow as a whole.
+        """
+        is_long = now_ns - sent_ns > STALL_FACTOR * self._timeout_ns_min
+        return is_long and self._served_quickly_ns > sent_ns
+
+    def record_stall(self, now_ns: int) -> None:
+        """Record a response that is no sample. Other long requests in flight share its stall."""
+        self.record_answer(now_ns)
+        self._served_quickly_ns = now_ns
 
     def record_stopping(self, now_ns: int) -> None:
         """Avoid a node that is shutting down, so that no request is in flight when it exits."""

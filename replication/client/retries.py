@@ -129,8 +129,8 @@ class Call:
         """Learn from the response that ends this call."""
         router, node, latency_ns = self._router, self.node, now_ns - self.attempt_start_ns
         self._stop_waiting()
-        if self._was_stalled(latency_ns):
-            router.detectors[node].record_answer(now_ns)
+        if self._was_stalled(now_ns):
+            router.detectors[node].record_stall(now_ns)
         else:
             router.detectors[node].record_success(now_ns, latency_ns)
         router.throttle.record_success(node)
@@ -220,13 +220,14 @@ class Call:
     def _was_redirected(self) -> bool:
         return self.redirects > 0 and self._router.follows_leader
 
-    def _was_stalled(self, latency_ns: int) -> bool:
+    def _was_stalled(self, now_ns: int) -> bool:
         """Return whether this is a write whose latency must not raise the timeout of reads.
 
         A write that cannot be repeated waits out any stall, such as that for a dead standby. A
         timeout of that length would keep reads at the node throughout its next failure.
         """
-        return not self._is_repeatable and self._router.detectors[self.node].is_stall(latency_ns)
+        detector = self._router.detectors[self.node]
+        return not self._is_repeatable and detector.is_stall(now_ns, self.attempt_start_ns)
 
     @property
     def _is_repeatable(self) -> bool:

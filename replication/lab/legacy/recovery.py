@@ -12,7 +12,7 @@ class SlowRecoveryCall(Call):
     def _find_timeout_limit_ns(self, now_ns: int) -> None:
         return None
 
-    def _was_stalled(self, latency_ns: int) -> bool:
+    def _was_stalled(self, now_ns: int) -> bool:
         return False
 
     def _begin_trial(self, now_ns: int) -> None:

@@ -68,7 +68,7 @@ def test_the_published_table_has_the_current_rows_and_sentences_of_the_quick_sui
         found = re.search(pattern(text), printed)
         assert found, advice
         printed = printed[found.end() :]
-    sentences = ""
+    sentences = r" Measured\."
     for conclusion in quick.conclusion:
         sentences += " " + pattern(f"{conclusion.topic} {conclusion.text}")
         sentences += "".join(f"( {pattern(clause.text)})?" for clause in conclusion.clause)

@@ -333,7 +333,10 @@ def test_writes_waiting_for_a_standby_are_not_cancelled_and_do_not_block_reads(
         await wait_for("")
         while (await engine._query(host, WAITING))[0][0]:
             pass
-        assert await write("newer") == "done"
+        while (outcome := await write("newer")) == "Unreachable":
+            # The client has yet to read the answers that free its connections.
+            await asyncio.sleep(0)
+        assert outcome == "done"
 
     async def run() -> None:
         node = DatabaseNode(host, engine.shutdown_signal, lambda failure: None)

@@ -43,7 +43,7 @@ def test_a_leader_that_regains_its_role_is_no_failover():
     side = run.sides["leader"]
     side.roles = [replace(each, node="n3") for each in side.roles if each.role == "leader"]
     side.failovers[0].old_leader = "n3"
-    assert sentences(run) == ["The leader of Raft was n3 until 4 s and n3 from 4.2 s."]
+    assert sentences(run) == ["The leader of Raft was n3 until 4 s and again from 4.2 s."]
 
 
 def test_the_leaders_of_a_split_brain_overlap():

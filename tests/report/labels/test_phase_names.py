@@ -60,9 +60,9 @@ def test_overlapping_faults_have_a_phase_together():
     run = run_with(("n1 paused", "n1", 500, 1_500), ("n2 paused", "n2", 1_000, 2_000))
     assert headings(run)[:4] == [
         "Before the faults, 0 to 0.5 s",
-        "Fault 1, 0.5 to 1 s: n1 paused",
+        "Fault 1 alone, 0.5 to 1 s: n1 paused",
         "Faults 1 and 2 together, 1 to 1.5 s: n1 paused; n2 paused",
-        "Fault 2, 1.5 to 2 s: n2 paused",
+        "Fault 2 alone, 1.5 to 2 s: n2 paused",
     ]
 
 

@@ -97,7 +97,7 @@ def test_data_loss_is_in_the_table_of_many_variants() -> None:
         side = run.sides["leader"]
         side.findings["durability"].counts = {"acknowledged": 551}
         side.conflicts.lost_count = lost
-    cells = reports.columns_of(*tables(runs))["lost writes, including the warm-up"][1:]
+    cells = reports.columns_of(*tables(runs))["lost writes"][1:]
     assert (cells[2], cells[5]) == ("58", "3")
 
 

@@ -52,7 +52,7 @@ def test_requests_are_drawn_at_their_time_below_the_fault():
         "Raft    ▁▁▁▁▁▁▁▁▁▁█▆▄▂▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁",
         "Dynamo  ▁▁▁▁▁▁▁▁▁▁x▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁XX▁▁▁▁▁▁▁▁",
     ]
-    assert "up to 400 ms." in " ".join(draw(crash())[3:])
+    assert "a full bar is 400 ms." in " ".join(draw(crash())[3:])
 
 
 def test_at_a_low_rate_no_effect_is_drawn_before_its_fault():

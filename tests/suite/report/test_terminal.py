@@ -224,7 +224,7 @@ def test_a_run_that_is_far_worse_than_the_median_has_a_row(values, worst):
     chart = ChartTable(kind="grid", column=[{"title": "A", "metric": "messages"}], of=["e.a"])
     [drawn] = draw_charts(chart, made_results(values))
     assert {label.text: cell.text for label, cell in drawn.data.rows}.get("worst run") == worst
-    assert ("median of 3 runs" in drawn.title) is (len(values) == 3)
+    assert ("Median of 3 runs" in drawn.title) is (len(values) == 3)
 
 
 def test_a_fraction_without_a_name_is_a_percentage():

@@ -5,6 +5,7 @@ from dataclasses import replace
 from functools import partial
 from itertools import pairwise, product
 from math import inf
+from statistics import fmean
 
 from replication.history import Operation, Outcome
 from tests.support.oracle.fates import (
@@ -59,6 +60,7 @@ def request_truths(run: Run) -> Truths:
         truths[f"slow-{kind}s"] = Truth(slow, slow, may_be_absent=not requests)
         for name, share in ("p50", 0.5), ("p99", 0.99), ("max", 1.0):
             truths[f"{kind}-{name}"] = _latency(requests, share)
+        truths[f"{kind}-mean"] = _mean_latency(requests)
     truths |= _regional_latencies(run)
     # A fault that waited for its target may have had no time under load.
     if not any(fault.start_ns < min(fault.end_ns, run.end_ns) for fault in run.faults):
@@ -172,6 +174,21 @@ def _phase_latency(requests: list[Choices], share: float) -> Truth:
             if False in outcomes:
                 cut_off.append(op)
     return _latency(certain, share, optional, cut_off)
+
+
+def _mean_latency(requests: Sequence[Operation]) -> Truth:
+    """Return the mean, which is exact if all succeeded. A failure may count with its wait."""
+    served_ns = [latency_ns(op) for op in requests if is_ok(op)]
+    failed_ns = sorted(latency_ns(op) for op in requests if not is_ok(op))
+    means_ns = []
+    for split in range(len(failed_ns) + 1):
+        for extra_ns in failed_ns[:split], failed_ns[split:]:
+            if served_ns or extra_ns:
+                means_ns.append(fmean([*served_ns, *extra_ns]))
+    if not means_ns:
+        return ABSENT
+    bound_max = max(means_ns) if failed_ns else None
+    return Truth(min(means_ns), max(means_ns), LATENCY_TOLERANCE_NS, not served_ns, bound_max)
 
 
 def _latency(

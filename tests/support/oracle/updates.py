@@ -25,8 +25,7 @@ def update_truths(run: Run) -> Truths:
     sent, timed = 0, []
     for requests in updates:
         sent += sum(op.kind.is_write and op.attempts > 0 for op in requests)
-        if requests[-1].error != "Conflict":
-            timed.append(replace(requests[-1], intended_ns=requests[0].intended_ns))
+        timed.append(replace(requests[-1], intended_ns=requests[0].intended_ns))
     return {
         "acknowledged-updates": exactly(len(run.acknowledged)),
         "requested-updates": exactly(len(updates)),

@@ -335,7 +335,7 @@ def test_writes_waiting_for_a_standby_are_not_cancelled_and_do_not_block_reads(
             pass
         while (outcome := await write("newer")) == "Unreachable":
             # The client has yet to read the answers that free its connections.
-            await asyncio.sleep(0)
+            await engine._query(host, WAITING)
         assert outcome == "done"
 
     async def run() -> None:

@@ -37,7 +37,7 @@ from replication.wording.phrases import join_names
 _PICTURE_HEIGHT = 30
 # With more designs, or more columns for each, a table would not fit a terminal.
 _DESIGNS_MAX, _COLUMNS_MAX = 2, 3
-# Two fractions of the requests tell the same story if they differ by less.
+# Two fractions of the requests count as similar if they differ by less than this.
 _SIMILAR_FRACTION = 0.25
 
 

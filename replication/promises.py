@@ -19,6 +19,11 @@ class Family(StrEnum):
     LEADER = "leader"
     LEADERLESS = "leaderless"
 
+    @property
+    def adjective(self) -> str:
+        """The word for this style in a sentence, as in "the leader-based cluster"."""
+        return "leader-based" if self is Family.LEADER else "leaderless"
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Election:

@@ -34,7 +34,6 @@ from replication.wording.suggestions import closest_name, same_name
 
 SEPARATORS = ("vs", "vs.", "versus", "and")
 SIDES = {**{family.value: family for family in Family}, "leader-based": Family.LEADER}
-FAMILY_NAMES = {Family.LEADER: "leader-based", Family.LEADERLESS: "leaderless"}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -81,7 +80,7 @@ def resolve_arguments(
     lists = {family: ",".join(systems[family]) or None for family in Family}
     several = [family for _, family in named if len(systems[family]) > 1]
     if several and one_per_side:
-        raise ConfigError([f"expected one system per side, not {lists[several[0]]}"])
+        raise ConfigError([f"expected one system for each cluster, not {lists[several[0]]}"])
     if several and not options.resume:
         scenarios = _one_scenario(scenarios, several[0], systems[several[0]])
     families = tuple(Family)
@@ -130,7 +129,7 @@ def _option_systems(family: Family, text: str | None, side: str | None) -> list[
             backend = load_backend(name)
             if backend.family is not family:
                 command = re.sub(r"--leader(less)?[ =]| --side[ =]\S+", "", corrected_command({}))
-                raise ConfigError([f"{name} is {FAMILY_NAMES[backend.family]}. Try: {command}"])
+                raise ConfigError([f"{name} is {backend.family.adjective}. Try: {command}"])
     return names
 
 
@@ -140,7 +139,7 @@ def _argument_systems(word: str) -> list[tuple[str, Family]]:
     Raises ConfigError if it is probably meant as a system, but is not one.
     """
     if word.startswith(PROGRAM):
-        problem = f"{word} can run on either side"
+        problem = f"{word} can be leader-based or leaderless"
         raise ConfigError([f"{problem}. Try: {corrected_command({word: f'--leader {word}'})}"])
     if word.startswith(ATTACH):
         return [(word, load_backend(word).family)]
@@ -177,8 +176,8 @@ def _one_scenario(scenarios: list[str], family: Family, systems: Sequence[str]) 
         return scenarios
     has_database = any(_database(name) for name in systems)
     default = "real-crash" if has_database else "leader-crash"
-    problem = f"{join_names(systems)} are {FAMILY_NAMES[family]}"
-    problem += ", and a suite has one system per side"
+    problem = f"{join_names(systems)} are {family.adjective}"
+    problem += ", and a suite has one system of each family"
     if not scenarios:
         click.echo(f"{problem}; running the scenario {default} instead", err=True)
         return [default]

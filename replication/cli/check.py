@@ -232,7 +232,7 @@ def checks_command(output: str) -> None:
 )
 @runs_option
 def export_command(run: str, side: str, form: str, runs: Path) -> None:
-    """Export the history of one side of a run for another tool.
+    """Export the history of one cluster of a run for another tool.
 
     \b
     $ replication export latest --side leader --as edn > history.edn
@@ -371,7 +371,7 @@ def _explain_run_violation(
         places.append(f"key {witness.key}")
     if witness.at_ns is not None:
         places.append(f"at {formats.format_time(witness.at_ns, side.load_start_ns)}")
-    yield ", ".join(places) + ("" if finding.promised else " (not guaranteed by this side)")
+    yield ", ".join(places) + ("" if finding.promised else " (not guaranteed by this system)")
     yield from _format_witness_lines(side, witness)
 
 

@@ -22,7 +22,7 @@ GROUPS = {
         CommandEntry(
             "simulate", "cli.simulate", "Run the comparison in a deterministic simulation."
         ),
-        CommandEntry("run", "cli.compare", "Run a scenario like compare, but on one side only."),
+        CommandEntry("run", "cli.compare", "Run a scenario like compare, but on one cluster only."),
         CommandEntry(
             "live", "addons.cli.live", "Watch both clusters in slow motion, and inject faults."
         ),

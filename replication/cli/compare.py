@@ -117,7 +117,7 @@ def compare_command(**parameters: Any) -> None:
 
     Without an argument, it runs the whole comparison and writes one report. SUITE is `quick`,
     `failover`, `conflicts`, `capacity` or a suite file. SCENARIO is a name (see `replication
-    scenarios`) or a file; several scenarios also give one report. Both sides get the same
+    scenarios`) or a file; several scenarios also give one report. Both clusters get the same
     operations and the same faults. The reports and histories are written to runs/.
 
     A suite with one scenario runs on that scenario's setup: its cluster, systems, settings and
@@ -152,9 +152,9 @@ def compare_command(**parameters: Any) -> None:
 @hosts_option
 @serial_option
 def run_command(**parameters: Any) -> None:
-    """Run SCENARIO like compare, but on one side only.
+    """Run SCENARIO like compare, but on one cluster only.
 
-    --side is not needed if you name a system, or if the scenario has only one side.
+    --side is not needed if you name a system, or if the scenario has only one cluster.
 
     \b
     $ replication run raft leader-pause
@@ -182,8 +182,8 @@ def _only_side_of_scenario(options: RunOptions) -> tuple[Family, ...]:
         planned = plan_requested_runs(replace(options, control=False))
         if len(sides := {side for run in planned for side in run.families}) == 1:
             return tuple(map(Family, sides))
-    problem = "run needs one side: add --side leader or --side leaderless."
-    raise ConfigError([problem, f"For both sides: {corrected_command({}, 'compare')}"])
+    problem = "run needs one cluster: add --side leader or --side leaderless."
+    raise ConfigError([problem, f"For both clusters: {corrected_command({}, 'compare')}"])
 
 
 def run_if_suite(options: CommandOptions) -> None:

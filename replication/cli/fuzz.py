@@ -101,7 +101,7 @@ def _format_summary(campaign: "Campaign") -> str:
 def _no_guarantee_notes(campaign: "Campaign") -> list[str]:
     """Return a note for each cluster that declares no guarantees and so cannot fail a check."""
     return [
-        f"The {family.value} side makes no guarantees that can be checked. It lost "
+        f"The {family.adjective} cluster makes no guarantees that can be checked. It lost "
         f"{pluralize(totals.lost, 'acknowledged write')}."
         for family, totals in campaign.totals.items()
         if totals.has_no_guarantees

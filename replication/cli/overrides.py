@@ -5,6 +5,7 @@ from collections.abc import Collection, Mapping, Sequence
 import click
 
 from replication.plan.scenario import Scenario, unused_setting_notes
+from replication.promises import Family
 
 
 def warn_of_unused_settings(scenarios: Sequence[Scenario]) -> None:
@@ -20,4 +21,5 @@ def warn_of_unused_systems(systems: Mapping[str, str], sides: Collection[str]) -
     """Print a warning for each system on the command line whose side is not among ``sides``."""
     for side, name in systems.items():
         if side not in sides:
-            click.echo(f"warning: {name} is not used: the {side} side does not run", err=True)
+            reason = f"the {Family(side).adjective} cluster does not run"
+            click.echo(f"warning: {name} is not used: {reason}", err=True)

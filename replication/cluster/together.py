@@ -151,8 +151,8 @@ class _Coordinator:
             case SideResult() | ReplicationError() | OSError():
                 self._finish(sender, message)
             case None if sender not in self.outcomes:
-                code, side = sender.driver.close(), sender.job.family.value
-                problem = f"the load generator of the {side} side exited with code {code}"
+                code, family = sender.driver.close(), sender.job.family.adjective
+                problem = f"the load generator of the {family} cluster exited with code {code}"
                 self._finish(sender, None if self.is_interrupted else ReplicationError(problem))
 
     def _followers(self, source: Assignment) -> list[Assignment]:

@@ -239,7 +239,7 @@ class ShrunkFailure:
     interrupted: bool  # stopped early, so it may not be minimal
 
     def toml(self) -> str:
-        headline = f"{self.failure.check} is violated ({self.family.value} side, simulated)."
+        headline = f"{self.failure.check} is violated ({self.family.adjective} cluster, simulated)."
         return to_toml(self.tables, "\n".join((headline, "", *self.timeline)))
 
 

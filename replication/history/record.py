@@ -187,7 +187,7 @@ class FaultRecord:
     evidence: list[str] = field(default_factory=list)  # observations that show the fault's effect
     effective: bool = False  # whether there is evidence that the fault took effect
     problem: str | None = None  # error message if the fault did not go as planned
-    takes_down: bool = False  # whether the fault's nodes were down until healing, or permanently
+    takes_down: bool = False  # whether the fault's nodes were down until its end, or permanently
     momentary: bool = False  # whether the fault ends by itself, like a restart or a command
     deafens: bool = False  # one-way partition: the fault's nodes can send but not receive
     power_loss: bool = False  # whether the fault discards the unsynced writes of its nodes

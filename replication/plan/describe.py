@@ -58,7 +58,7 @@ def describe(plan: Plan) -> list[str]:
         _describe_cluster(plan),
         _describe_regions(plan),
         *(
-            f"{family.capitalize()} side: {_describe_backend(plan.backends[family])}."
+            f"{family.adjective.capitalize()} cluster: {_describe_backend(plan.backends[family])}."
             for family in plan.families
         ),
         _describe_clients(plan),
@@ -71,7 +71,7 @@ def describe(plan: Plan) -> list[str]:
         f"replicas have up to {duration_text(plan.timing.settle_ns)} to converge, and every "
         "used key is read back.",
         *(
-            f"Expected on the {expectation.side} side: "
+            f"Expected of the {expectation.side.adjective} cluster: "
             f"{describe_expectation(expectation, [plan.timing.slow_request_ns])}."
             for expectation in plan.expectations
         ),
@@ -92,9 +92,9 @@ def _describe_cluster(plan: Plan) -> str:
         names += f", and spare nodes {', '.join(plan.spares)}"
     if plan.cpu_share < 1:
         names += f", each limited to {plan.cpu_share:g} of a core"
-    whose = "Each side has"
+    whose = "Each cluster has"
     if len(plan.families) == 1:
-        whose = f"Only the {plan.families[0].value} side is run: it has"
+        whose = f"Only the {plan.families[0].adjective} cluster runs, and it has"
     if plan.sync == "always":
         return f"{whose} {names}; built-in nodes sync a write to disk before they acknowledge it."
     return f"{whose} {names}; writes are not synced to disk, so a power loss may lose them."
@@ -144,7 +144,7 @@ def _describe_clients(plan: Plan) -> str:
     text = f"{pluralize(len(plan.clients), 'client')}: {places}. They {route}.{extra}"
     for family in plan.families:
         if nodes := describe_plain_client_nodes(plan, family):
-            text += f" On the {family} side, each uses {nodes}."
+            text += f" In the {family.adjective} cluster, each uses {nodes}."
     return text
 
 
@@ -246,7 +246,7 @@ def _describe_read_before_write(plan: Plan) -> str:
     text = f"Before each write, clients read the key{pause}."
     for family, kind in plan.update_kinds.items():
         if kind is OperationKind.COMPARE_AND_SET and family in plan.families:
-            text += f" On the {family} side, each put is a compare-and-set."
+            text += f" In the {family.adjective} cluster, each put is a compare-and-set."
     return text
 
 
@@ -270,7 +270,9 @@ def _describe_updates(plan: Plan, update: Update) -> str:
             methods[family] = "a write in the transaction of the read, which locks the key,"
     for family in plan.updates_applied:
         methods[family] = "an update that the replicas merge, without the read,"
-    sides = " and ".join(f"{way} on the {family} side" for family, way in methods.items())
+    sides = " and ".join(
+        f"{way} in the {family.adjective} cluster" for family, way in methods.items()
+    )
     if methods[Family.LEADER] == methods[Family.LEADERLESS]:
         sides = methods[Family.LEADER]
     think_ns = plan.clients[0].think_ns
@@ -285,7 +287,9 @@ def _describe_consistency_levels(plan: Plan, family: Family) -> str:
             f"{kind} with {pluralize(count, 'replica')}"
             for kind, count in plan.replica_counts.items()
         ]
-    return f"{family.capitalize()} side, requested levels: {', '.join(asked)}." if asked else ""
+    if not asked:
+        return ""
+    return f"Levels requested from the {family.adjective} cluster: {', '.join(asked)}."
 
 
 _PARTITION_DESCRIPTIONS = {
@@ -359,17 +363,17 @@ def _describe_sides(fault: PlannedFault, plan: Plan) -> str:
 
 
 def _describe_other_side_target(fault: PlannedFault) -> str:
-    """Return a sentence such as "Leaderless side: the same node."; "" if that is evident."""
+    """Return a sentence such as "Leaderless cluster: the same node."; "" if that is evident."""
     if len(fault.targets) == 1:
         (family,) = fault.targets
-        return f" {family.value.capitalize()} side only."
+        return f" {family.adjective.capitalize()} cluster only."
     leader, leaderless = (fault.targets[family] for family in Family)
     if not fault.shared_target and not leader == leaderless == ALL_TARGETS:
-        return f" Leaderless side: {_describe_target(leaderless)}."
+        return f" Leaderless cluster: {_describe_target(leaderless)}."
     target = parse_target(leader)
     if target.role in (TargetRole.ALL, TargetRole.NAMED):
         return ""
-    return f" Leaderless side: the same node{'s' if target.has_several_nodes else ''}."
+    return f" Leaderless cluster: the same node{'s' if target.has_several_nodes else ''}."
 
 
 _ROLE_DESCRIPTIONS = {

@@ -213,7 +213,7 @@ class Plan:
         """
         selected = tuple(family for family in parse_sides(requested) if family in self.families)
         if not selected:
-            raise ConfigError([f"{self.name} runs only the {self.families[0].value} side"])
+            raise ConfigError([f"{self.name} runs only the {self.families[0].adjective} cluster"])
         return selected
 
     def clients_of(self, family: Family, promises: Promises) -> tuple[PlannedClient, ...]:

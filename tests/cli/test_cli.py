@@ -314,7 +314,7 @@ def test_a_one_sided_scenario_rejects_the_other_side(argv: tuple[str, ...], tmp_
     runs = str(tmp_path / "runs")
     code, _, err = invoke(*argv, "gossip-rounds:n3", "--side", "leader", "--out", runs)
     assert code == ExitCode.USAGE
-    assert err == "gossip-rounds:n3 runs only the leaderless side\n"
+    assert err == "gossip-rounds:n3 runs only the leaderless cluster\n"
 
 
 @pytest.mark.long

@@ -83,7 +83,7 @@ def test_a_side_without_guarantees_is_not_checked_but_its_losses_are_reported(
     argv = ("fuzz", scenario, "--leaderless", "forgetful:backend", "--seeds", "1-3")
     code, out, _ = invoke(*argv, "--workers", "1")
     assert code == ExitCode.UNKNOWN
-    note = "The leaderless side makes no guarantees that can be checked. It lost "
+    note = "The leaderless cluster makes no guarantees that can be checked. It lost "
     assert out.startswith(f"0 of 3 seeds failed. {note}")
     code, out, _ = invoke(*argv, "--side", "leaderless", "--workers", "1", "--format", "json")
     assert code == ExitCode.UNKNOWN

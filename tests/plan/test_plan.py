@@ -280,10 +280,10 @@ def test_listed_operations_are_done_as_listed(tmp_path: Path) -> None:
 def test_a_plan_can_be_described(path: Path) -> None:
     assert describe(planned(path)) == [
         "Does it all arrive?",
-        "Each side has 5 nodes, n1 to n5; writes are not synced to disk, so a power loss "
+        "Each cluster has 5 nodes, n1 to n5; writes are not synced to disk, so a power loss "
         "may lose them.",
-        "Leader side: raft with heartbeat = 20ms.",
-        'Leaderless side: dynamo with versions = "lww".',
+        "Leader-based cluster: raft with heartbeat = 20ms.",
+        'Leaderless cluster: dynamo with versions = "lww".',
         "7 clients: 4 at n2, 3 at n4. They never fail over to another node.",
         "For 6s (the first 500ms not measured) each client starts an operation "
         "5ms after its previous "
@@ -291,27 +291,28 @@ def test_a_plan_can_be_described(path: Path) -> None:
         "ended: 50% get, 50% put on 10 keys, 80% of the operations on the first 30%.",
         "Every value is unique, with at least 64 bytes; writes are blind (they carry no "
         "causal context).",
-        "Leader side, requested levels: get at local.",
-        "Leaderless side, requested levels: get with 1 replica, put with 3 replicas.",
+        "Levels requested from the leader-based cluster: get at local.",
+        "Levels requested from the leaderless cluster: get with 1 replica, put with 3 replicas.",
         "At 1s: pause the leader (SIGSTOP); resume it at 3s. "
-        "Leaderless side: the coordinator of k0001.",
+        "Leaderless cluster: the coordinator of k0001.",
         "At 3s: drop 10% of the messages on every link between nodes; heal after the last request.",
         "At 3s: stop a follower cleanly and restart it immediately. "
-        "Leaderless side: the same node.",
+        "Leaderless cluster: the same node.",
         "At 4s: partition the network into n1 | n2, n3 | all others "
         "(clients stay with their node); heal at 5s.",
         "At 4.5s: delay messages by 10ms to 15ms on every link of the leader to other nodes; "
-        "heal after the last request. Leaderless side: a random node.",
+        "heal after the last request. Leaderless cluster: a random node.",
         "Warning: fault[4].sides omits n4, n5, which it therefore partitions from all listed "
         "nodes; for a partial partition, let sides overlap.",
         "expect[4] is not evaluated: its `when` condition does not match.",
         "At 6s the load ends: after the last request, all faults are healed, "
         "the replicas have up to 5s to converge, "
         "and every used key is read back.",
-        "Expected on the leader side: durability is valid.",
-        "Expected on the leaderless side: durability is valid.",
-        "Expected on the leader side: write outage after the fault is above 10ns and below 1.5s.",
-        "Expected on the leaderless side: durability is violated.",
+        "Expected of the leader-based cluster: durability is valid.",
+        "Expected of the leaderless cluster: durability is valid.",
+        "Expected of the leader-based cluster: write outage after the fault is above 10ns and "
+        "below 1.5s.",
+        "Expected of the leaderless cluster: durability is violated.",
     ]
 
 
@@ -333,7 +334,7 @@ DESCRIPTIONS = [
     ('kind = "join"', "start the spare node n6 and add it to the cluster."),
     ('kind = "leave"\ntarget = "follower"', "remove a follower from the cluster. Leaderless"),
     ('kind = "replace"\ntarget = "n2"', "kill n2 permanently and replace it with n6."),
-    ('kind = "transfer"', "transfer the leadership. Leader side only."),
+    ('kind = "transfer"', "transfer the leadership. Leader-based cluster only."),
     (
         'kind = "partition"\nshape = "one-way"\ntarget = "leader"',
         "drop all messages to the leader, but not those from it (clients stay with their node); "

@@ -215,7 +215,7 @@ def passing_findings(*, linearizable: Finding | None = None) -> dict[str, Findin
         finding("durability", "Acknowledged writes kept", "All 1,849 acknowledged writes read."),
         finding(
             "convergence",
-            "Converged after healing",
+            "Converged after the faults",
             "All 200 keys are equal on their replicas.",
         ),
     ]

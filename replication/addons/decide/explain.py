@@ -155,8 +155,9 @@ def _describe_client_patterns(advice: Advice, best: Candidate) -> Iterator[str]:
         yield "Read before writing, merge the siblings that the read returns, and write the result."
     else:
         yield (
-            "A plain put overwrites a concurrent one, with a leader as without, and that does not "
-            "count as a lost write. A read-modify-write needs a conditional write or a lock."
+            "An unconditional put overwrites a concurrent one, with or without a leader, and that "
+            "does not count as a lost write. A read-modify-write needs a conditional write or a "
+            "lock."
         )
 
 

@@ -142,7 +142,7 @@ def check_convergence(view: View) -> Finding:
         CHECK.name,
         CHECK.title,
         Verdict.UNKNOWN,
-        "the replicas were not compared after healing",
+        "the replicas were not compared after the faults",
         coverage(view, reads=False, checked=convergence.keys),
         promised=view.history.promises.converges,
     )
@@ -158,7 +158,7 @@ def check_convergence(view: View) -> Finding:
         finding.summary = "a membership change was still in progress at the end"
         finding.coverage.notes.append(SETTLE_ADVICE)
     else:
-        since = "the load" if faults_end_ns(view.history.faults) is None else "healing"
+        since = "the load" if faults_end_ns(view.history.faults) is None else "the faults"
         finding.summary = (
             f"{len(last.differing):,} of {pluralize(convergence.keys, 'key')} still differed "
             f"{phrases.format_duration_ns(last.time_ns - convergence.heal_ns)} after {since}"
@@ -214,7 +214,7 @@ def _divergence_witness(view: View, key: str, at_ns: int) -> Witness:
 
 CHECK = Check(
     "convergence",
-    "Converged after healing",
+    "Converged after the faults",
     "keys whose replicas still differ at the end",
     "Terry et al. 1995 (Bayou): eventual consistency; Raft §5.3",
     check_convergence,

@@ -234,7 +234,7 @@ class Staleness:
 class ConvergenceReport:
     heal_ns: int  # end of the last fault, or else of the load, in ns since the run began
     converged_ns: int | None  # time of convergence, in ns since the run began; None: not measured
-    after_heal_ns: int | None  # time until the replicas had what they lacked at healing, in ns
+    after_heal_ns: int | None  # time from the end of the faults until the replicas caught up, in ns
     keys: int = 0  # number of keys whose replicas were compared
     differing_at_heal: int | None = None  # keys whose replicas differed when the last fault ended
     differing_at_end: list[str] = field(default_factory=list)  # divergent before the final reads

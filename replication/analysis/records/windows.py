@@ -23,7 +23,7 @@ class RequestMetrics:
 
     due: int = 0  # number of requests that belong to the window
     ok: int = 0
-    late: int = 0  # requests that were blocked until a healing, then acknowledged; not part of ok
+    late: int = 0  # requests that were acknowledged only after a fault had ended; not part of ok
     fail: int = 0
     unknown: int = 0
     ok_share: float | None = None  # success rate of the due requests, 0 to 1

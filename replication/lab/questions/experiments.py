@@ -130,7 +130,8 @@ def analyse_side(
     else:
         sides = _execute(_run_alone(scenario, families, seed), release)
     if family not in sides:
-        raise ConfigError([f"{scenario} with seed {seed} has no results for the {family} side"])
+        cluster = f"the {family.adjective} cluster"
+        raise ConfigError([f"{scenario} with seed {seed} has no results for {cluster}"])
     findings, history = sides[family]
     if UNSEEN_CRASHES_RELEASE <= release < FORMAT:
         findings = analyse_as_released(history, release)

@@ -190,7 +190,7 @@ def answer_template_errors(template: str) -> Iterator[str]:
     if "[" in outside or "]" in outside:
         yield "the square brackets in the template do not match"
     for name, _ in PLACEHOLDER.findall(outside):
-        yield f"{{{name}}} is outside brackets; enclose it in [...] to repeat it for each side"
+        yield f"{{{name}}} is outside brackets; enclose it in [...] to repeat it for each cluster"
     for name, _ in PLACEHOLDER.findall(template):
         if name not in (SYSTEM, LEADER_REGION) and find_metric(name) is None:
             yield f"{{{name}}} is not a metric{suggest_metric(name)}"

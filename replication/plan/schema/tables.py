@@ -122,7 +122,7 @@ class RunSection(Section):
         None, "a request that takes longer is slow; default: 50ms, more between regions", "200ms"
     )
     seed: int = schema_field(1, "seed of all random choices", ge=0, le=SEED_MAX)
-    side: Family | None = schema_field(None, "run only this side", "leader")
+    side: Family | None = schema_field(None, "run only this cluster", "leader")
     control: bool = schema_field(
         False, "a control run: inject no fault, and measure the same windows"
     )
@@ -132,16 +132,16 @@ class RunSection(Section):
     duration_max: Duration = schema_field(
         6 * 3600 * 10**9, "limit on duration, settle and operation_timeout"
     )
-    operations_max: int = schema_field(1_000_000, "limit on the operations of one side", ge=1)
+    operations_max: int = schema_field(1_000_000, "limit on the operations of one cluster", ge=1)
     lab_format: int | None = schema_field(
         None, "for labs: use the clients and simulated links of this lab.lock format", 4, ge=3, le=5
     )
 
 
 class ClusterSection(Section):
-    """``[cluster]``: the clusters of both sides."""
+    """``[cluster]``: the two clusters."""
 
-    nodes: int = schema_field(5, "number of nodes on each side: n1, n2 ...", ge=1, le=NODES_MAX)
+    nodes: int = schema_field(5, "number of nodes of each cluster: n1, n2 ...", ge=1, le=NODES_MAX)
     spares: int = schema_field(
         0, 'spare nodes for "join" and "replace" faults', ge=0, le=SPARES_MAX
     )
@@ -161,9 +161,9 @@ class ClusterSection(Section):
         "share of one core for each built-in node; default timers are longer in proportion",
     )
     leader: NonEmptyText = schema_field(
-        "raft", "system on the leader side: a backend name, or module:attribute"
+        "raft", "the leader-based system: a backend name, or module:attribute"
     )
-    leaderless: NonEmptyText = schema_field("dynamo", "system on the leaderless side")
+    leaderless: NonEmptyText = schema_field("dynamo", "the leaderless system")
 
 
 class KeysTable(Section):
@@ -238,10 +238,10 @@ class ConsistencyLevelsTable(Section):
     """``workload.consistency``: consistency levels of requests."""
 
     leader: dict[str, Level] = schema_field(
-        {}, "leader side: level for each kind of operation", {"get": "lease"}
+        {}, "leader-based cluster: the level of each kind of operation", {"get": "lease"}
     )
     leaderless: dict[str, Level] = schema_field(
-        {}, "leaderless side: level for each kind", {"get": "one", "put": "quorum"}
+        {}, "leaderless cluster: the level of each kind", {"get": "one", "put": "quorum"}
     )
 
 
@@ -275,11 +275,11 @@ class UpdateTable(Section):
 
     leader: UpdateMethod = schema_field(
         "compare-and-set",
-        "leader side: kind of write; type uses the store's native counter or set; "
+        "leader-based cluster: the kind of write; type uses the store's native counter or set; "
         "the default is put with read_before_write, or if the system has no compare-and-set",
     )
     leaderless: UpdateMethod = schema_field(
-        "put", "leaderless side: kind of write; with epaxos the default is compare-and-set"
+        "put", "leaderless cluster: the kind of write; with epaxos the default is compare-and-set"
     )
 
 
@@ -335,7 +335,10 @@ class WorkloadSection(Section):
         0.0, "register: fraction of the operations that are a transaction on two or three keys"
     )
     retries: int = schema_field(
-        0, "leader side: retries of a write with unknown outcome", ge=0, le=100
+        0,
+        "leader-based systems and EPaxos: retries of a write with an unknown outcome",
+        ge=0,
+        le=100,
     )
     conflict_retries: int = schema_field(
         0, "retries of a read-modify-write whose write was refused as a conflict", ge=0, le=100
@@ -346,7 +349,7 @@ class WorkloadSection(Section):
     update: UpdateTable = UpdateTable()
     consistency: ConsistencyLevelsTable = ConsistencyLevelsTable()
     replicas: dict[str, int] = schema_field(
-        {}, "leaderless side: R and W of each request", {"get": 1, "put": 3}
+        {}, "leaderless cluster: R and W of each request", {"get": 1, "put": 3}
     )
     atomic: bool = schema_field(
         True, "transfers, orders, on-call, posts: use transactions if the system has them"
@@ -400,7 +403,7 @@ class FaultTable(Section):
     effects: StepEffects | None = schema_field(
         None, "after: which effects of the triggering step precede the fault", "writes"
     )
-    side: Family | None = schema_field(None, "inject it only on this side", "leader")
+    side: Family | None = schema_field(None, "inject it into only this cluster", "leader")
     target: (
         Annotated[
             Annotated[TargetText, Tag("text")]
@@ -414,7 +417,7 @@ class FaultTable(Section):
         'nodes such as "n1" or ["n1", "n2"], regions, leader, follower, random, all, '
         "minority-with-leader, majority, previous, nearest-follower, leader-region, "
         "first-replica-of:KEY, coordinator-of:KEY; "
-        'or one per side: { leader = "n1", leaderless = "n2" }',
+        'or one for each cluster: { leader = "n1", leaderless = "n2" }',
         "leader",
     )
     key: NonEmptyText | None = schema_field(None, "split: first key of the new range", "k0003")
@@ -506,7 +509,7 @@ class ExpectTable(Section):
     """``[[expect]]``: a condition that the run has to meet."""
 
     side: Literal["leader", "leaderless", "both"] = schema_field(
-        "both", "which side has to meet it"
+        "both", "which cluster has to meet it"
     )
     check: NonEmptyText | None = schema_field(
         None, "name of a check; replication checks lists them", "linearizability"
@@ -536,7 +539,7 @@ class Document(Section):
     )
     answer: str = schema_field(
         "",
-        "your own headline: { } is a metric, [ ] repeats for each side",
+        "your own headline: { } is a metric, [ ] repeats for each cluster",
         "[{system} was unavailable for writes for {write-outage}].",
     )
     measures: list[NonEmptyText] = schema_field(

@@ -50,7 +50,7 @@ def _check_targets(document: Document, problems: Problems) -> None:
         if kind.needs_leader and fault.side is Family.LEADERLESS:
             here.add("side", f"a leaderless cluster has no {kind.spec.leaderless_lacks}")
         if fault.side is not None and isinstance(fault.target, TargetTable):
-            reason = f"the fault applies only to the {fault.side} side"
+            reason = f"the fault applies only to the {fault.side.adjective} cluster"
             here.add("target", f"expected one target, since {reason}")
         if kind.spec.adds_member and problems.is_valid(("cluster", "spares"), ("cluster", "nodes")):
             if not spares:
@@ -106,7 +106,7 @@ def _target_expressions(
             if text is not None:
                 yield text, place.at(family.value)
             else:
-                place.add_missing(family.value, "a target for each side")
+                place.add_missing(family.value, "a target for each cluster")
 
 
 def _check_target(

@@ -141,7 +141,7 @@ def omission_notes(plan: Plan, document: Document) -> Iterator[Note]:
     The nodes that a partition's sides omit get a note too. A variant's unmatched ``when``
     conditions do not, since they serve the other variants.
     """
-    absent = f"only the {plan.families[0]} side runs"
+    absent = f"only the {plan.families[0].adjective} cluster runs"
     for number, fault in enumerate(document.fault, 1):
         if set(affected_families(fault)).isdisjoint(plan.families):
             yield Note(

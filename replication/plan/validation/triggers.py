@@ -44,7 +44,7 @@ def check_triggers(
             for family in affected_families(fault)
             if document.run.side in (None, family) and family in backends
         ]
-        hint = "; set side to inject the fault on one side only" if len(running) > 1 else ""
+        hint = "; set side to inject the fault into only one cluster" if len(running) > 1 else ""
         for key, kind in _named_message_kinds(fault):
             for backend in running:
                 if problem := message_kind_problem(kind, backend.name, message_kinds(backend)):

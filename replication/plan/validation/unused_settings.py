@@ -74,7 +74,7 @@ def _format_table_header(family: str, system: str) -> str:
 def _unused_reason(plan: Plan, path: SettingPath) -> str | None:
     family = Family(path.family)
     if family not in plan.families:
-        return f"the {family} side does not run"
+        return f"the {family.adjective} cluster does not run"
     choice = plan.backends[family]
     backend = load_backend(choice.path)
     if path.system != backend.name:

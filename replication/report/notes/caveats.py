@@ -34,7 +34,8 @@ NO_SCHEDSTAT_NOTE = (
     "for a core (/proc/PID/schedstat)."
 )
 SINGLE_RUN_NOTE = (
-    "Each side ran once, so small differences are noise. Repeat with other seeds before deciding."
+    "Each cluster ran once, so small differences are noise. "
+    "Repeat with other seeds before deciding."
 )
 
 
@@ -123,7 +124,7 @@ def _describe_cpu_contention(machine: MachineReport) -> str:
         sentences.append(f"The disk stalled for {stalled} of the workload.")
     if (others := machine.others_share) is not None:
         sentences.append(f"Other programs used {format_percentage(others)} of the CPU.")
-    sentences.append("This side's latencies, throughput and success rates are unreliable.")
+    sentences.append("This cluster's latencies, throughput and success rates are unreliable.")
     return " ".join(sentences)
 
 

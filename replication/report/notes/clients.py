@@ -15,7 +15,7 @@ from replication.wording.notes import Note, Priority, distinct_notes
 CAUSE = "cause"  # the kind of note on why requests were slow or failed
 # These differences can decide a comparison. The others are details.
 _HINTS_BY_POLICY = {
-    client_policy.READ_MODIFY_WRITE: "Set workload.update to choose each side's method.",
+    client_policy.READ_MODIFY_WRITE: "Set workload.update to choose each cluster's method.",
     client_policy.TRANSACTIONS: "Set workload.atomic = false to remove the difference.",
     WRITE_RETRIES: "Set workload.retries = 0 to remove the difference.",
 }

@@ -82,7 +82,7 @@ def _test_cases(run: RunFindings, findings: SideFindings) -> Iterable[Case]:
         if finding.verdict is Verdict.UNKNOWN:
             message = f"could not be checked: {finding.reason}"
         if not finding.promised:
-            message = f"not guaranteed by this side ({mark}): {message}"
+            message = f"not guaranteed by this system ({mark}): {message}"
         tag = _result_tag(finding.verdict, finding.promised)
         yield finding.title, finding.seconds, tag, message, lines
     for result in (result for result in run.expectations if result.side == findings.family):

@@ -66,7 +66,7 @@ _OTHER_METRICS = (
 )
 # The notes of a run that bear on its conflicts.
 _NOTE_KINDS = ("client-policy", "database", "losses-lower-bound")
-_CHART_NOTE = "Siblings and losses, by when the write ended. A side without any has no panel."
+_CHART_NOTE = "Siblings and losses, by when the write ended. A cluster without any has no panel."
 _PHASES_NOTE = (
     "A write counts in the phase of its request, even if it was overwritten later. "
     "Refusals count only after the warm-up."

@@ -23,12 +23,12 @@ from replication.wording.phrases import pluralize
 
 _OPERATIONS_SHOWN_MAX = 8
 _VERDICTS_NOTE = (
-    "PASS and FAIL apply to a side's guarantees. A check marked ○ is not guaranteed by that side "
-    "and is informational only. UNKNOWN is never a pass."
+    "PASS and FAIL apply to a system's guarantees. A check marked ○ is not guaranteed by that "
+    "system, and is informational only. UNKNOWN is never a pass."
 )
 _CONSISTENCY_MODELS_NOTE = (
-    "The consistency models that each side satisfied, regardless of its guarantees. From weakest "
-    "to strongest: eventual consistency, the four session guarantees, causal, sequential, "
+    "The consistency models that each cluster satisfied, regardless of its guarantees. From "
+    "weakest to strongest: eventual consistency, the four session guarantees, causal, sequential, "
     "linearizable. Each implies the weaker ones."
 )
 

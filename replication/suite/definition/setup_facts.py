@@ -182,7 +182,7 @@ def _workload_facts(plan: Plan, family: Family, workload: GeneratedWorkload) -> 
         operations = "updates" if writes == 1 else "reads and updates"
         compares = plan.update_kinds.get(family) is OperationKind.COMPARE_AND_SET
         compares |= OperationKind.COMPARE_AND_SET in workload.operation_kinds
-        facts["update"] = "compare-and-set" if compares else "plain put"
+        facts["update"] = "compare-and-set" if compares else "unconditional put"
     if isinstance(workload.arrival, OpenArrival):
         facts["load"] = f"{workload.arrival.rate_per_s:,g} {operations} per second"
         pace = f"{workload.arrival.rate_per_s:,g} operations/s"
@@ -245,7 +245,7 @@ def _update_method(plan: Plan, family: Family, promises: Promises) -> str:
     if plan.update_kinds.get(family) is OperationKind.COMPARE_AND_SET:
         return "compare-and-set"
     strategy = _conflict_strategy(promises)
-    return strategy if strategy in ("siblings", "last-write-wins") else "plain put"
+    return strategy if strategy in ("siblings", "last-write-wins") else "unconditional put"
 
 
 def _update_strategy(plan: Plan, family: Family, promises: Promises) -> str:

@@ -52,7 +52,7 @@ def plan_variant(
     if family not in request.sides:
         is_by_file = request.setup is not None and request.setup.side in request.sides
         option = "run.side" if is_by_file else "--side"
-        return replace(case, unavailable=f"{option} excludes this side")
+        return replace(case, unavailable=f"{option} excludes this cluster")
     if needless := _needless_reason(experiment, variant, request):
         return replace(case, unavailable=needless)
     chosen = [f"cluster.{family}={request.systems[family]}"] if family in request.systems else []
@@ -85,7 +85,7 @@ def plan_variant(
     if overrides != scenario.overrides:
         scenario = load_scenario(source, overrides, [family])
     if family not in scenario.plan.families:
-        return replace(case, unavailable=f"the scenario {source} has no {family} side")
+        return replace(case, unavailable=f"the scenario {source} has no {family.adjective} cluster")
     control = None
     if experiment.control and scenario.plan.faults:
         control = load_scenario(source, [*scenario.overrides, CONTROL_OVERRIDE], [family])

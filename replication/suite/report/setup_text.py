@@ -97,7 +97,7 @@ def _describe_setup(shown: Mapping[str, StoredCase], results: Results) -> str:
             settings = _usual_fact(own, "settings", side)
             sentences.append(f"{system}: {settings}" if settings else system)
     if len(results.request.sides) == 1:
-        sentences.append("The other side does not run")
+        sentences.append("The other cluster does not run")
     return f"{'. '.join(sentences)}."
 
 

@@ -117,7 +117,7 @@ FAULTS = [
     ),
     (
         FAULT.replace('"n1"', '{ leader = "leader" }'),
-        ".target.leaderless: missing, expected a target for each side",
+        ".target.leaderless: missing, expected a target for each cluster",
     ),
     (FAULT + "loss = 0.5", '.loss: applies only to kind = "loss", not to kill'),
     (FAULT.replace("kill", "loss"), ".loss: missing, expected the fraction of messages to drop"),

@@ -96,7 +96,7 @@ def test_a_model_on_the_command_line_keeps_its_values_and_names_its_table(tmp_pa
     ("overrides", "reason"),
     [
         (["leader.primary_backup.mode=async"], "takes its settings from [leader.raft]"),
-        (["w=3", "run.side=leader"], "the leaderless side does not run"),
+        (["w=3", "run.side=leader"], "the leaderless cluster does not run"),
         (["w=3", 'consistency.leaderless={put="one"}'], 'leaderless.put = "one" overrides it'),
         (["r=3", "workload.replicas={get=1}"], "workload.replicas.get = 1 overrides it"),
         (["default_read=local", 'consistency.leader={get="lease"}'], '"lease" overrides it'),

@@ -59,7 +59,7 @@ def test_a_property_that_is_not_guaranteed_is_skipped_with_its_result() -> None:
     assert result(case) == "skipped"
     skipped = case.find("skipped")
     assert skipped is not None
-    assert "not guaranteed by this side" in skipped.attrib["message"]
+    assert "not guaranteed by this system" in skipped.attrib["message"]
 
 
 def test_an_interrupted_run_is_an_error_even_without_checks() -> None:

@@ -159,7 +159,7 @@ def test_missing_metrics_are_dashes_not_zeros() -> None:
         "Longest write outage",
         "Reads acknowledged",
         "Read latency, 99th percentile",
-        "Convergence time after healing",
+        "Convergence time after the faults",
     ):
         assert rows[label] == [DASH], "one side alone has no comparison either"
     assert "nan" not in reports.html(sample.nothing_measured()).lower()

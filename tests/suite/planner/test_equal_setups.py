@@ -43,9 +43,9 @@ def test_all_cells_of_a_row_update_in_the_same_way(systems):
             assert not any(cases[case_id].generic for case_id in row.of)
             methods.append({setup_of(cases[case_id])["update"] for case_id in row.of})
     assert methods == [
-        {"plain put"},
+        {"unconditional put"},
         {"compare-and-set"},
-        *[{"plain put"}] * 2,
+        *[{"unconditional put"}] * 2,
         *[{"compare-and-set"}] * 2,
     ]
 

@@ -47,7 +47,7 @@ def test_plain_puts_are_listed_under_the_strategy_of_their_store(versions, strat
     overrides = [f"leader.multi_leader.versions={versions}"]
     results = chosen_results("conflicts", overrides=overrides, leader="multi_leader")
     rows = [row for _, row in grid_rows(results.suite.figure, results)]
-    [put] = [row for row in rows if row.label == "Multi-leader, plain put"]
+    [put] = [row for row in rows if row.label == "Multi-leader, unconditional put"]
     assert put.group.startswith(strategy)
     headings = [group for group, _ in groupby(row.group for row in rows)]
     assert len(headings) == len({*headings})

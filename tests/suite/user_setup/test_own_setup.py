@@ -324,7 +324,7 @@ def test_the_cost_of_a_remedy_is_that_of_an_update_with_its_retries(tmp_path):
     only = ["yours.leader", "yours.cas"]
     results, _ = run_main_table(tmp_path, "conflicts", text, only, controls=True)
     table = main_tables(results)[COSTS]
-    put = table["No fault, your setup", "Raft, plain put"]
+    put = table["No fault, your setup", "Raft, unconditional put"]
     cas = table["No fault, with a remedy", "Raft, compare-and-set"]
     failed, requested = map(int, cas["", "updates failed"].split(" of "))
     assert 0 < failed < requested < int(put["", "updates failed"].removeprefix("0 of "))

@@ -39,7 +39,7 @@ def database_problems(plan: Plan, families: Sequence[Family]) -> Iterator[str]:
     if len({backend.engine.site is None for backend in backends.values() if backend.engine}) > 1:
         yield (
             "an attached cluster cannot share a run with a database that the run starts; run each "
-            "side separately"
+            "cluster separately"
         )
     for family, backend in backends.items():
         if backend.engine is not None:

@@ -43,6 +43,8 @@ SETTINGS: dict[str, Any] = {
     "extensions": "myst_parser",
     "myst_enable_extensions": ["html_image"],
     "myst_heading_anchors": 4,  # heading anchors as on GitHub
+    # On GitHub, a line that begins with "%" or "+++" is ordinary text.
+    "myst_disable_syntax": ["myst_line_comment", "myst_block_break"],
     "highlight_language": "none",
     "html_theme": "furo",
     "html_static_path": "_static",

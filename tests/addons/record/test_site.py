@@ -28,6 +28,11 @@ def test_site_has_no_broken_links_or_external_resources(
     assert menu[menu.index("reports/mine/report.html") - 1].startswith("docs/guide/")
     assert 'href="labs.html"' in front_page
     assert "Lab 10: Choosing a design" in front_page
+    for page in (ROOT / "docs/guide").glob("*.md"):
+        html = (site / "docs/guide" / f"{page.stem}.html").read_text(encoding="utf-8")
+        article = re.sub(r"<[^>]*>", "", html.partition("<article")[2].partition("</article>")[0])
+        # A wrapped line can begin with a percent sign, which MyST would take for a comment.
+        assert article.count("%") == page.read_text(encoding="utf-8").count("%"), page.name
     assert "It is never down." in (site / "reports/mine/report.html").read_text(encoding="utf-8")
     published = {path.name for path in (site / "reports").rglob("*") if path.is_file()}
     assert published == {"report.html", "failover.html", "conflicts.html"}

@@ -71,7 +71,7 @@ FAULTS = [
     (FAULT + 'side = "follower"', '.side: "follower" is unknown, expected "leader" or'),
     (
         FAULT.replace('"n1"', '{ leader = "n1", leaderless = "n2" }') + 'side = "leader"',
-        ".target: expected one target, since the fault applies only to the leader side",
+        ".target: expected one target, since the fault applies only to the leader-based cluster",
     ),
     (
         '[[fault]]\nkind = "transfer"\nat = "2s"\nside = "leaderless"',

@@ -20,6 +20,8 @@ _SIMILAR_LATENCY_FACTOR = 1.25
 # Two fractions of requests are similar if they differ by at most the first of these, or by at most
 # the second while neither is more than twice the other.
 _NEGLIGIBLE_DIFFERENCE, _SIMILAR_DIFFERENCE = 0.05, 0.15
+# Zones are a few milliseconds apart, which would separate their clients in every phase of a run.
+_NEGLIGIBLE_BETWEEN_ZONES_MS = 10
 _PREFIXES = "clients in ", "clients of ", "clients on "
 
 
@@ -32,13 +34,15 @@ class ClientGroup:
     changed: Collection[str] = ()  # the kinds of request whose latency is not as before the faults
 
 
-def have_similar_latency(first: RequestRows, second: RequestRows, statistic: str) -> bool:
+def have_similar_latency(
+    first: RequestRows, second: RequestRows, statistic: str, negligible_ms: float = 0
+) -> bool:
     """Return whether each column that has a latency in ``first`` has it in ``second`` too."""
     latencies = (requests.latencies_ms(f"{statistic}_ms") for requests in (first, second))
     for first_ms, second_ms in zip(*latencies, strict=True):
         if first_ms:
             low_ms, high_ms = sorted([max(first_ms), max(second_ms, default=0)])
-            if high_ms > _SIMILAR_LATENCY_FACTOR * low_ms:
+            if high_ms > max(_SIMILAR_LATENCY_FACTOR * low_ms, low_ms + negligible_ms):
                 return False
     return True
 
@@ -52,13 +56,22 @@ def has_changed_latency(now: RequestRows, before: RequestRows | None, statistic:
 
 
 def merge_groups(
-    groups: Sequence[ClientGroup], all_clients: Sequence[RequestRows], statistic: str
+    groups: Sequence[ClientGroup],
+    all_clients: Sequence[RequestRows],
+    statistic: str,
+    *,
+    between_zones: bool,
 ) -> list[ClientGroup]:
-    """Return one group in place of those that fared alike."""
+    """Return one group in place of those that fared alike.
+
+    Zones are compared by their medians. Their latencies are so low that the few requests which wait
+    for a failover would decide the means, and the counts of slow requests cover those.
+    """
+    latency = ("median", _NEGLIGIBLE_BETWEEN_ZONES_MS) if between_zones else (statistic, 0)
     clusters: list[list[ClientGroup]] = []
     for group in groups:
         for cluster in clusters:
-            if all(_fared_alike(group, other, statistic) for other in cluster):
+            if all(_fared_alike(group, other, *latency) for other in cluster):
                 cluster.append(group)
                 break
         else:
@@ -84,7 +97,9 @@ def _join_group_names(names: Sequence[str]) -> str:
     return ", and ".join(names)
 
 
-def _fared_alike(first: ClientGroup, second: ClientGroup, statistic: str) -> bool:
+def _fared_alike(
+    first: ClientGroup, second: ClientGroup, statistic: str, negligible_ms: float
+) -> bool:
     if [each.kind for each in first.requests] != [each.kind for each in second.requests]:
         return False
     for ours, theirs in zip(first.requests, second.requests, strict=True):
@@ -92,7 +107,7 @@ def _fared_alike(first: ClientGroup, second: ClientGroup, statistic: str) -> boo
             return False
         if ours.kind in (*first.changed, *second.changed):
             pairs = (ours, theirs), (theirs, ours)
-            if not all(have_similar_latency(*pair, statistic) for pair in pairs):
+            if not all(have_similar_latency(*pair, statistic, negligible_ms) for pair in pairs):
                 return False
     return True
 

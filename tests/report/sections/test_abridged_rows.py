@@ -113,6 +113,26 @@ def test_only_groups_that_fared_alike_share_their_rows():
 
 
 @pytest.mark.long
+def test_zones_have_their_own_rows_only_if_a_fault_separates_them_or_there_is_no_fault():
+    def zone_groups(fault):
+        tables = {"cluster": {"zones": 3}, "leader": {"raft": {"priority": "n1"}}}
+        abridged, whole = both_forms(run_fault(fault, **tables))
+        assert any("zone-3 / mean write" in path for path in whole)
+        return {path.rpartition(" / ")[0] for path in abridged if "clients in" in path}
+
+    assert not zone_groups({"kind": "kill", "target": "n3"})
+    slow_zone = zone_groups({"kind": "delay", "target": "zone-3", "delay": "10ms"})
+    assert slow_zone == {"Fault 1 / clients in zone-1 and zone-2", "Fault 1 / clients in zone-3"}
+    without_fault = {
+        "run": {"side": "leader", "duration": "2s"},
+        "cluster": {"zones": 3},
+        "workload": {"arrival": {"kind": "open", "rate": "60/s"}},
+    }
+    abridged, _ = both_forms(run_tables(without_fault))
+    assert any("clients in zone-" in path for path in abridged)
+
+
+@pytest.mark.long
 @pytest.mark.parametrize(("target", "has_row"), [("follower", False), ("all", True)])
 def test_a_phase_has_a_latency_only_if_it_changed(target, has_row):
     delay = "20ms" if has_row else "10us"

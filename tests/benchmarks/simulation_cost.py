@@ -2,9 +2,10 @@
 
     uv run python -m tests.benchmarks.simulation_cost d32b3604 [--rounds 3]
 
-"small" is the README's ``mine.toml``. "large" restarts its leader after 3 s, and has 10,000
-preloaded keys. Both commits run at the same time, which cancels the drift of the machine's speed.
-The CPU time is that of all processes, and the memory the peak of the largest.
+"small" is the README's ``mine.toml`` without its zones, which earlier commits don't accept. "large"
+restarts its leader after 3 s, and has 10,000 preloaded keys. Both commits run at the same time,
+which cancels the drift of the machine's speed. The CPU time is that of all processes, and the
+memory the peak of the largest.
 """
 
 import argparse
@@ -31,6 +32,7 @@ def measure_pair(earlier: Path, overrides: tuple[str, ...]) -> list[tuple[float,
     """Return the CPU seconds and the megabytes of the earlier commit, and of the checkout."""
     readme = (ROOT / "README.md").read_text(encoding="utf-8")
     [scenario, *_] = re.findall(r"```toml\n(.*?)```", readme, re.DOTALL)
+    scenario = re.sub(r"^zones = .*\n", "", scenario, flags=re.MULTILINE)
     with TemporaryDirectory() as folder:
         Path(folder, "mine.toml").write_text(scenario, encoding="utf-8")
         command = [sys.executable, "-m", "replication", "simulate", "mine.toml", "--quiet"]

@@ -64,6 +64,7 @@ def test_the_scenario_shows_its_outage_in_the_simulator() -> None:
     Path("mine.toml").write_text(example("toml"), encoding="utf-8")
     result = run(command("simulate mine.toml") + " --workers 1")
     assert result.exit_code == 0, result.output
+    assert result.output.startswith("Cluster  5 nodes in 3 zones"), "a warning comes first"
     assert "write outage" in result.stdout
     assert Path("runs/latest/report.html").is_file()
 

@@ -33,7 +33,8 @@ def describe_zero(metric: str, case: StoredCase, sides: Sequence[SideFindings]) 
         condition = _CONDITIONS_OF_METHODS.get(method, condition)
         reason = _REASONS_OF_METHODS.get(method, reason)
         if method == "compare-and-set" and case.setup.get("conflicts") == "last-write-wins":
-            reason = "in a store that keeps the latest timestamp"
+            # Consensus orders the compare-and-sets of a key, but a put wins by its timestamp.
+            reason = "if a disk is lost or any writer uses unconditional puts"
     if is_guaranteed:
         return f"guaranteed {condition}".rstrip()
     return f"not guaranteed {reason}".rstrip()

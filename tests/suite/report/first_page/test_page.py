@@ -16,7 +16,6 @@ from replication.suite.report.first_page.page import first_page_blocks
 from replication.suite.report.first_page.warnings import first_page_warnings
 from replication.suite.results import read_results
 from replication.version import VERSION
-from tests.support.harness.imitated_drivers import imitate_drivers
 from tests.support.harness.own_setup import (
     first_page_text,
     printed_page,
@@ -232,6 +231,9 @@ def test_an_interrupted_report_keeps_its_first_page(tmp_path, monkeypatch):
 @pytest.mark.long
 @pytest.mark.needs("linux")
 def test_a_measured_page_does_not_wait_for_the_other_measurements(tmp_path, monkeypatch):
+    # This module imports uvloop, which Windows does not have.
+    from tests.support.harness.imitated_drivers import imitate_drivers
+
     imitate_drivers(monkeypatch)
     seen = []
     monkeypatch.setattr(execute, "write_first_page", lambda _, r: seen.append({*r.findings}))

@@ -108,14 +108,19 @@ def test_connection_stays_reserved_until_abandoned_work_finishes() -> None:
         )
         host, answer = Host("n1", "", "", Path()), asyncio.Event()
         served: list[FakeConnection] = []
+        started = asyncio.Semaphore(0)
 
         async def work(connection: FakeConnection) -> None:
+            started.release()
             await answer.wait()
             served.append(connection)
 
         for _ in range(2):
-            with pytest.raises(TimeoutError):
-                await asyncio.wait_for(connections.use(host, work), 0.01)
+            request = asyncio.create_task(connections.use(host, work))
+            await started.acquire()
+            request.cancel()
+            with pytest.raises(asyncio.CancelledError):
+                await request
         with pytest.raises(Unreachable):
             await connections.use(host, work)
         assert not served

@@ -196,7 +196,9 @@ def test_transaction_is_rolled_back_if_its_client_stops_waiting_for_a_lock() -> 
         with pytest.raises(TimeoutError):
             await asyncio.wait_for(transactions.transact(HOST, reads), 0.01)
         unlocked.set()
-        await asyncio.sleep(0.01)
+        async with asyncio.timeout(10):
+            while not account.ended:
+                await asyncio.sleep(0)
         assert account.ended == ["rolled back"]
 
     asyncio.run(run())

@@ -182,13 +182,18 @@ def test_a_run_without_a_fault_has_its_regions_as_rows():
     ]
 
 
+# With zones, Raft loses updates to races, and the summary has to report and explain them.
 @pytest.mark.long
-def test_the_summary_of_the_readmes_scenario_has_at_most_39_lines():
+@pytest.mark.parametrize(("has_zones", "lines_max"), [(False, 39), (True, 44)])
+def test_the_summary_of_the_readmes_scenario_is_short(has_zones, lines_max):
     readme = (Path(__file__).parents[3] / "README.md").read_text(encoding="utf-8")
     (text,) = re.findall(r"```toml\n(.*?)```", readme, re.S)
-    run, _ = run_plan(read_scenario(tomllib.loads(text), "mine", "mine.toml").plan)
+    scenario = tomllib.loads(text)
+    if not has_zones:
+        del scenario["cluster"]["zones"]
+    run, _ = run_plan(read_scenario(scenario, "mine", "mine.toml").plan)
     blocks = outputs.summary_blocks([replace(run, folder="runs/mine")], width=80)
-    assert len(blocks_to_text(blocks, 80).splitlines()) <= 39
+    assert len(blocks_to_text(blocks, 80).splitlines()) <= lines_max
 
 
 @pytest.mark.parametrize(("bounds", "cell"), [([], "123 ms"), (["p50_ms"], "unknown")])

@@ -186,19 +186,20 @@ def test_transaction_is_rolled_back_if_its_client_stops_waiting_for_a_lock() -> 
     account = FakeAccount()
 
     async def run() -> None:
-        unlocked = asyncio.Event()
+        unlocked, ended = asyncio.Event(), asyncio.Event()
 
         async def perform(host: Host, asked: Transaction, decide: ComputeWrites) -> ReadResults:
             await unlocked.wait()
-            return await account.perform(host, asked, decide)
+            try:
+                return await account.perform(host, asked, decide)
+            finally:
+                ended.set()
 
         transactions, reads = OpenTransactions(perform), Transaction(["a"], client="c1")
         with pytest.raises(TimeoutError):
             await asyncio.wait_for(transactions.transact(HOST, reads), 0.01)
         unlocked.set()
-        async with asyncio.timeout(10):
-            while not account.ended:
-                await asyncio.sleep(0)
+        await asyncio.wait_for(ended.wait(), 10)
         assert account.ended == ["rolled back"]
 
     asyncio.run(run())

@@ -210,8 +210,8 @@ def throughput_results(stored):
         for system in ("leader", "leaderless")
     )
     return [
-        f"On three nodes with {share} of a core each, our Raft served {raft} writes/s and our "
-        f"Dynamo {dynamo}.",
+        f"In one run on three nodes with {share} of a core each, our Raft served {raft} writes/s "
+        f"and our Dynamo {dynamo}.",
         f"With {SCALING_SHARE} of a core each and many keys, seven Dynamo nodes had {dynamo_gain} "
         f"the [throughput](docs/guide/throughput.md) of three, whereas seven Raft nodes had "
         f"{raft_gain}.",

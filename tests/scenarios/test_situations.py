@@ -15,7 +15,7 @@ from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
 from replication.report.pages.summary import main_table
-from replication.simulation import simulate
+from replication.simulation.execute import simulate
 from tests.support.harness import shipped_runs
 
 pytestmark = pytest.mark.long

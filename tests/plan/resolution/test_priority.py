@@ -18,7 +18,7 @@ from replication.plan.validation.model_coverage import uncovered_parts
 from replication.plan.validation.support import check_support
 from replication.protocol import MILLISECOND_NS, Family
 from replication.report.notes.collect import collect_notes
-from replication.simulation import simulate
+from replication.simulation.execute import simulate
 
 REGIONS = ["Stockholm", "London", "Mumbai"]
 

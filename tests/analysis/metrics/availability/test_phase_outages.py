@@ -6,7 +6,7 @@ from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import metric_value
 from replication.plan.scenario import make_plan, read_scenario
 from replication.protocol import Family
-from replication.simulation import simulate
+from replication.simulation.execute import simulate
 
 SECOND_NS = 1_000_000_000
 

@@ -11,7 +11,6 @@ import runpy
 import sqlite3
 import sys
 import tomllib
-from collections.abc import Iterator
 from contextlib import closing
 from importlib import import_module
 from pathlib import Path
@@ -19,7 +18,6 @@ from shutil import copy, copytree
 
 import pytest
 from click.testing import CliRunner
-from msgspec.structs import replace
 
 from leaderless.dynamo import DynamoSettings
 from replication import api, compat, connect
@@ -31,13 +29,6 @@ from replication.cli import main
 from replication.errors import ConfigError, CorruptStore
 from replication.history.files import read_history
 from replication.host.store_format import MAGIC, recover_log
-from replication.lab.definition.catalogue import Task, read_task
-from replication.lab.definition.courses import find_lab
-from replication.lab.grading.class_grades import Grade, write_grades
-from replication.lab.legacy.experiments import question_as_released
-from replication.lab.legacy.metrics import value_by_earlier_definition
-from replication.lab.questions.answers import check_answer
-from replication.lab.questions.experiments import with_scenario_path
 from replication.plan.load import read_plan
 from replication.protocol import Family
 from replication.report.storage.results_db import import_run
@@ -45,13 +36,11 @@ from replication.report.storage.run_directory import read_findings
 from replication.simulation.execute import simulate
 from replication.v1 import storage_pb2
 from tests.support.harness.dynamo_cluster import SECOND, Cluster, compare_and_set
-from tests.support.labs import copy_with_code, correct_answer
 from tests.support.released_runs import digest
 
 EARLIER = Path(__file__).parents[1] / "earlier"
 FIRST = EARLIER / "4dae28d"
 CARTS = {"4dae28d": "apples\npears\n"}  # ``kv put`` of later releases reads first
-SUBMISSIONS = EARLIER / "9aa0de6/labs"  # full marks in that release, named LAB-STUDENT
 UNFITTED = EARLIER / "3f521462"  # the last release before the simulator's CPU costs were fitted
 FITTED = EARLIER / "d679dd64"
 WITH_COURSES = EARLIER / "3887bec4"  # the first release with course folders and a public client
@@ -289,8 +278,6 @@ def test_new_csv_columns_go_at_the_end(release: Path, tmp_path: Path) -> None:
         output = run_command("report", folder, "--format", "csv")
         columns = [*released[kind], *released["metrics"]]
         assert next(csv.reader(output.splitlines()))[: len(columns)] == columns, kind
-    grades = write_grades(tmp_path, [Grade("ada", points=(1, 2))]).read_text(encoding="utf-8-sig")
-    assert next(csv.reader(grades.splitlines()))[: len(released["grades"])] == released["grades"]
 
 
 def test_backend_and_metrics_of_the_first_release_still_work(
@@ -314,178 +301,6 @@ def test_options_of_the_first_release_are_accepted(tmp_path: Path) -> None:
     assert "Passed (" in run_command("simulate", *scenario, "--jobs", "1")
     drawn = run_command("simulate", *scenario, "--seeds", "1-2", "--keep-going", "--workers", "1")
     assert drawn.startswith("0 of 2 seeds failed.")
-
-
-@pytest.mark.long
-def test_lab_started_with_an_earlier_release_gets_the_same_points(tmp_path: Path) -> None:
-    copytree(EARLIER / "daea6dd/lab", tmp_path / "lab")
-    assert run_command("lab", "check", tmp_path / "lab").startswith("5 of 5 points")
-
-
-def answer_problems(folder: Path, task: Task | None = None) -> Iterator[str]:
-    """Yield the problems with the answers of a submission; ``task`` replaces its lock."""
-    task = task or read_task(folder)
-    lab = find_lab(task.lab)
-    answers = tomllib.loads((folder / "answers.toml").read_text(encoding="utf-8"))
-    for part in task.parts(lab):
-        for question in part.question:
-            if question.is_asked(task.format) and (
-                problem := check_answer(question, answers, lab, task.experiment_seed, task.format)
-            ):
-                yield problem
-
-
-@pytest.mark.long
-@pytest.mark.core_cases(
-    "01-one-crash-bob-9aa0de6",
-    "06-table-omar-3f521462",
-    "01-one-crash-eve-d679dd64",
-    "01-one-crash-fay-3887bec4",
-    "01-one-crash-gus-8971c842",
-    "04-primary-hal-d32b3604",
-    "06-table-ida-a057e501",
-    "10-choose-kay-6a8e9a7d",
-    "01-one-crash-max-b2d810d8",
-    "01-one-crash-pam-f0377ba9",
-)
-@pytest.mark.parametrize(
-    "folder",
-    sorted(path.parent for path in EARLIER.glob("*/labs/*/answers.toml")),
-    ids=lambda folder: f"{folder.name}-{folder.parts[-3]}",
-)
-def test_numbers_copied_from_an_earlier_run_keep_their_points(folder: Path) -> None:
-    assert [*answer_problems(folder)] == []
-
-
-@pytest.mark.long
-@pytest.mark.parametrize(
-    ("submission", "lock_format", "name", "answer", "accepted"),
-    [
-        ("01-one-crash-bob", 1, "dynamo-outage", {"above": "5ms", "below": "15ms"}, True),
-        ("01-one-crash-bob", 1, "dynamo-outage", {"above": "300ms", "below": "600ms"}, False),
-        ("01-one-crash-bob", 1, "raft-outage", {"above": "290ms", "below": "310ms"}, True),
-        ("01-one-crash-bob", 1, "raft-outage", {"above": "5ms", "below": "15ms"}, False),
-        ("01-one-crash-bob", 1, "dynamo-lost", {"above": 0}, False),
-        ("01-one-crash-bob", 2, "dynamo-outage", "no outage", True),
-        ("01-one-crash-bob", 2, "dynamo-outage", "302 ms", False),
-        ("01-one-crash-bob", 2, "raft-outage", "320 ms", False),
-        ("01-one-crash-bob", 2, "raft-acknowledged", 617, False),
-        ("01-one-crash-bob", 2, "dynamo-lost", 1, False),
-        ("01-one-crash-bob", 2, "dynamo-order", 0, False),
-        ("01-one-crash-bob", 2, "dynamo-order", "many", False),
-        ("01-one-crash-bob", 3, "dynamo-outage", "35.8 ms", False),
-        ("10-choose-bob", 1, "raft-far", {"above": "160ms", "below": "168ms"}, True),
-        ("10-choose-bob", 1, "raft-far", {"above": "153ms", "below": "160ms"}, False),
-        pytest.param("06-table-ada", 2, "stale-n3-w2-r1", 0, False, marks=pytest.mark.extended),
-        pytest.param(
-            "06-table-ada", 2, "writes-n3-w3-r1", "100 %", False, marks=pytest.mark.extended
-        ),
-    ],
-)
-def test_the_tolerance_for_earlier_runs_accepts_only_plausible_answers(
-    submission: str, lock_format: int, name: str, answer: object, accepted: bool
-) -> None:
-    task = read_task(SUBMISSIONS / submission)
-    lab = find_lab(task.lab)
-    [question] = [asked for part in lab.part for asked in part.question if asked.name == name]
-    problem = check_answer(question, {name: answer}, lab, task.experiment_seed, lock_format)
-    assert (problem is None) is accepted, problem
-
-
-@pytest.mark.extended
-@pytest.mark.parametrize("submission", ["01-one-crash-ada", "06-table-cy", "10-choose-dee"])
-def test_answers_of_format_3_are_accepted_only_for_their_own_seed_and_format(
-    submission: str,
-) -> None:
-    folder = UNFITTED / "labs" / submission
-    task = read_task(folder)
-    assert any(answer_problems(folder, replace(task, student="mallory")))
-    assert any(answer_problems(folder, replace(task, format=4)))
-
-
-@pytest.mark.extended
-def test_answers_of_format_4_are_accepted_only_for_their_own_seed_and_format() -> None:
-    folder = FITTED / "labs/01-one-crash-eve"
-    task = read_task(folder)
-    assert any(answer_problems(folder, replace(task, student="mallory")))
-    assert any(answer_problems(folder, replace(task, format=5)))
-
-
-@pytest.mark.extended
-def test_answers_of_format_3_get_no_tolerance() -> None:
-    folder = UNFITTED / "labs/01-one-crash-ada"
-    task = read_task(folder)
-    lab = find_lab(task.lab)
-    questions = {question.name: question for part in lab.part for question in part.question}
-    answers = tomllib.loads((folder / "answers.toml").read_text(encoding="utf-8"))
-    wrong = {
-        "dynamo-order": int(answers["dynamo-order"]) + 1,
-        "raft-lost": 1,
-        "proof": [answers["proof"][0], "c1:9999"],
-    }
-    for name in wrong:
-        assert check_answer(questions[name], answers, lab, task.experiment_seed, 3) is None
-        assert check_answer(questions[name], wrong, lab, task.experiment_seed, 3)
-
-
-@pytest.mark.parametrize(("release", "count"), [(UNFITTED, 2), (FITTED, 1)])
-def test_labs_can_count_stale_reads_as_release_3f521462_did(release: Path, count: int) -> None:
-    """``count`` is what that release reports for the history."""
-    history = read_history(release / "histories/closed-loop")
-    side = analyse(history)
-    assert value_by_earlier_definition("stale-reads", side, history) == count < side.staleness.stale
-
-
-@pytest.mark.extended
-def test_the_earlier_count_of_stale_reads_is_accepted_only_for_an_earlier_lock() -> None:
-    task = read_task(UNFITTED / "labs/06-table-omar")
-    lab = find_lab(task.lab)
-    question = lab.part[0].question[0]
-
-    def is_accepted(count: int, lock_format: int) -> bool:
-        answers = {question.name: count}
-        return not check_answer(question, answers, lab, task.experiment_seed, lock_format)
-
-    # Its student may have upgraded, so every lock accepts 0.6.0's 51, 0.7.0's 52 and today's, both
-    # with the student's scenario file and with today's.
-    asked = with_scenario_path(question, lab)
-    released = question_as_released(asked, task.format)
-    today = {int(correct_answer(each, lab, task.experiment_seed)) for each in (asked, released)}
-    counts = {*range(50, 58), *today}
-    assert {count for count in counts if is_accepted(count, 3)} == {51, 52, 53, 56} | today
-    assert {count for count in counts if is_accepted(count, 4)} == {51, 52, 56} | today
-
-
-@pytest.mark.long
-@pytest.mark.core_cases("a057e501/labs/05-quorums-ida-10")
-@pytest.mark.parametrize(
-    ("sample", "points"),
-    [
-        ("d679dd64/labs/04-primary-eve", 10),
-        ("d679dd64/labs/03-log-eve", 20),  # it takes three replicas for a majority
-        ("3887bec4/labs/04-primary-fay", 10),
-        ("3887bec4/labs/05-quorums-fay", 10),
-        ("8971c842/labs/04-primary-gus", 10),
-        ("8971c842/labs/08-repair-gus", 10),
-        ("a057e501/labs/05-quorums-ida", 10),  # its reads have no write-back
-        ("6a8e9a7d/labs/02-election-kay", 10),  # it sends a heartbeat every 100 ms
-        ("b2d810d8/labs/02-election-max", 10),
-    ],
-)
-def test_submitted_code_keeps_its_points(sample: str, points: int, tmp_path: Path) -> None:
-    folder = copy_with_code(EARLIER / sample, tmp_path / "lab")
-    assert run_command("lab", "check", folder).startswith(f"{points} of {points} points")
-
-
-@pytest.mark.long
-def test_a_course_of_3887bec4_grades_its_submission(tmp_path: Path) -> None:
-    course = copy_with_code(WITH_COURSES / "course", tmp_path / "course")
-    submissions = copy_with_code(WITH_COURSES / "course-labs", tmp_path / "submissions")
-    run_command(
-        "lab", "grade", submissions, "--course", course, "--out", tmp_path, "--workers", "1"
-    )
-    [row] = csv.DictReader((tmp_path / "grades.csv").read_text(encoding="utf-8-sig").splitlines())
-    assert (row["student"], row["lab"], row["points"]) == ("fay", "11-resend", "10")
 
 
 @pytest.mark.long

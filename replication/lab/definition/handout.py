@@ -15,7 +15,6 @@ from replication.lab.definition.catalogue import (
     ANSWERS,
     FORMAT,
     LOCK,
-    LOCK_COPY_KEY,
     SHEET,
     Lab,
     LabDefinition,
@@ -29,6 +28,7 @@ from replication.lab.definition.courses import (
     STUDENT_COPY,
     Course,
 )
+from replication.lab.definition.locks import LOCK_COMMENT, lock_copy_line, lock_text
 from replication.plan.units import to_toml, toml_value
 from replication.util.ownership import is_real_file, require_own, walk, write_atomically
 
@@ -105,13 +105,12 @@ def student_files(course: Course, task: Task) -> dict[str, bytes]:
     for part in (part for part in lab.part if not part.private):
         for name in filter(None, (part.scenario, *_question_files(lab, part))):
             files[Path(name).name] = lab.path(name).read_bytes()
-    comment = "Identifies the lab and the student. Submit it unchanged."
     for name in lab.files:
         text = lab.starter_text(name)
         if name == ANSWERS:
-            text += f"\n# {comment}\n{LOCK_COPY_KEY} = {toml_value(task.to_table())}\n"
+            text += f"\n# {LOCK_COMMENT}\n{lock_copy_line(task)}\n"
         files[name] = text.encode()
-    files[LOCK] = to_toml(task.to_table(), comment).encode()
+    files[LOCK] = lock_text(task).encode()
     if not course.is_built_in:
         public = course_files(course, [course.find(task.lab)])
         files |= {f"{STUDENT_COPY}/{name}": content for name, content in public.items()}

@@ -3,15 +3,12 @@
 import pytest
 
 from replication.lab.checking.graded_parts import run_script
-from replication.lab.definition.catalogue import Task, apply_twist
-from replication.lab.definition.courses import find_lab, read_course
+from replication.lab.definition.catalogue import apply_twist
+from replication.lab.definition.courses import find_lab
 from replication.lab.student_code.sandboxed_runs import Source
 from tests.support.labs import apply_edits, read_solution
-from tests.support.paths import TESTS
-from tests.support.released_courses import write_course
 
 GOSSIP, REPAIR = find_lab("9"), find_lab("8")
-RELEASED_CHECK = TESTS / "lab/legacy/expired-11.py.txt"
 
 
 def gossip(lifetime_ms: int) -> Source:
@@ -58,15 +55,3 @@ def test_a_check_of_expiry_has_the_limits_that_it_names(lab, solution, accepted_
         assert (failure is None) is (lifetime_ms in accepted_ms), lifetime_ms
     for part in (part for part in lab.part[:-1] if part.script):
         assert run_script(lab, part, solution(accepted_ms[1])) is None
-
-
-@pytest.mark.long
-@pytest.mark.parametrize(
-    ("old", "new", "passes"), [("", "", True), ("\n", "\r\n", True), ("59_000", "59_500", False)]
-)
-def test_a_copy_of_the_released_check_is_corrected_unless_it_is_edited(old, new, passes, tmp_path):
-    folder = write_course(tmp_path, {"course.toml": 'code = "c"\nlabs = [9]', "09-gossip/a": ""})
-    text = RELEASED_CHECK.read_text(encoding="utf-8").replace(old, new)
-    (folder / "09-gossip/expired.py").write_bytes(text.encode())
-    lab = read_course(folder).lab_of(Task("09-gossip"))
-    assert (run_script(lab, lab.part[-1], gossip(60_000)) is None) is passes

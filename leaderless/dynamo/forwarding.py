@@ -110,16 +110,16 @@ class RequestForwarder:
         sent_ns, _ = operation.sent.pop(sender)
         node.coordinator_times.record(now.monotonic_ns, sender, sent_ns)
         result = unpack_result(message)
-        if not (isinstance(result, OperationError) and self._should_reroute(result)):
+        # These errors are definite, and another replica might not return them. After load shedding
+        # only the client retries, since it has a budget for that.
+        if not isinstance(result, TryAgain | QuorumUnreachable):
             node.pending.remove(message.number)
             node.outbox.reply(operation.request_id, result)
         elif was_asked_last:  # otherwise the read has moved on already
             node.pending.remove(message.number)
             self._route(now, replace(operation, sent={}, refusal=result))
 
-    def on_forwarded_request(
-        self, now: Instant, sender: NodeId, message: dynamo_pb2.Forward
-    ) -> None:
+    def on_forwarded_request(self, sender: NodeId, message: dynamo_pb2.Forward) -> None:
         """Accept an operation forwarded by ``sender``; a write runs at most once.
 
         A message addressed to this node before its last restart is ignored: the earlier process may
@@ -143,7 +143,12 @@ class RequestForwarder:
             return
         kind = message.WhichOneof("request")
         assert kind is not None, "a forwarded message always contains a request"
-        self._accept(now, ForwardedRequest(origin, getattr(message, kind), message.budget_ns))
+        if message.budget_ns <= 0:
+            # Admission control would take this late retransmission for a sign of overload.
+            error = TryAgain(f"the request reached {self._node.name} after its deadline")
+            self._node.reply_with_error(origin, error)
+            return
+        self._received.append(ForwardedRequest(origin, getattr(message, kind), message.budget_ns))
 
     def take_received(self) -> list[ForwardedRequest]:
         """Return the forwarded operations that were accepted since the last call."""
@@ -160,25 +165,7 @@ class RequestForwarder:
             return
         self._coordinator.start_operation(now, origin, body, deadline_ns)
 
-    def _accept(self, now: Instant, request: ForwardedRequest) -> None:
-        if request.timeout_ns > 0:
-            self._received.append(request)
-        else:  # a late retransmission, which admission control would take for a sign of overload
-            error = TryAgain(f"the request reached {self._node.name} after its deadline")
-            self._node.reply_with_error(request.origin, error)
-
-    # When to use another replica.
-
-    def _should_await_contact(self, now_ns: int, operation: PendingForward) -> bool:
-        """Return whether to wait for a primary; a fallback or a retry needs the remaining time."""
-        return now_ns < operation.halfway_ns
-
-    def _should_reroute(self, error: OperationError) -> bool:
-        """Return whether ``error`` is definite, and another replica might not return it.
-
-        After load shedding only the client retries, since it has a budget for that.
-        """
-        return isinstance(error, TryAgain | QuorumUnreachable)
+    # Routing.
 
     def _should_hedge(self, now_ns: int, operation: PendingForward) -> bool:
         """Return whether to send a late operation to one more coordinator.
@@ -192,15 +179,14 @@ class RequestForwarder:
         is_silent = all(self._node.heard_ns[peer] <= silent_since_ns for peer in operation.sent)
         return is_silent or now_ns >= operation.halfway_ns
 
-    # Routing.
-
     def _route(self, now: Instant, operation: PendingForward) -> None:
         """Find a coordinator for an operation that is not pending and has had no effect."""
         node, now_ns = self._node, now.monotonic_ns
         primaries = self._live_primaries(operation)
+        # Wait for a primary for only half of the time, since a fallback or retry needs the rest.
         if (
             operation.tried.issuperset(self._connected(primaries))
-            and self._should_await_contact(now_ns, operation)
+            and now_ns < operation.halfway_ns
             and self._contact_unknown_primaries(operation)
         ):
             number = node.pending.add(operation, operation.halfway_ns, self._route)

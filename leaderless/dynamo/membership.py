@@ -73,7 +73,6 @@ class RingManager:
         acceptors: Acceptors,
         rng: Random,
         on_ring_changed: Callable[[Instant], None],
-        transfers_type: type[PartitionTransfers] = PartitionTransfers,
     ) -> None:
         self._node = node
         self._rng = rng
@@ -81,7 +80,7 @@ class RingManager:
         self.state = dynamo_pb2.RingState()
         self._writes: list[Put] = []
         self._ring_acceptors = Acceptors(lambda epoch: b"", VOTE_SPACE)
-        self._transfers = transfers_type(
+        self._transfers = PartitionTransfers(
             node, acceptors, self._send_pull, self._on_transfer_finished
         )
         self._ring_proposal: _RingProposal | None = None

@@ -6,7 +6,7 @@ the nodes, ``retries`` the attempts, and ``recording`` writes the history.
 """
 
 from dataclasses import dataclass
-from typing import ClassVar, TypeAlias
+from typing import TypeAlias
 
 from replication.client.attempts import Attempt, Wait
 from replication.client.recording import Recorder
@@ -58,9 +58,6 @@ class Session:
     It does no I/O. All times are nanoseconds on one clock, which the caller chooses.
     """
 
-    call_type: ClassVar[type[Call]] = Call
-    router_type: ClassVar[type[Router]] = Router
-
     def __init__(
         self,
         client: PlannedClient,
@@ -71,7 +68,7 @@ class Session:
         """``shared`` has what this client learns together with the others at its location."""
         self.client = client
         self.recorder = Recorder(topology.family)
-        self._router = self.router_type(client, topology, shared)
+        self._router = Router(client, topology, shared)
         self._resends = allowed_resends(client, topology)
         self._timeout_ns = operation_timeout_ns
         self._last_latency_ns = 0  # of the last successful attempt
@@ -106,7 +103,7 @@ class Session:
             request = Expired()
         if isinstance(request, OperationError):
             return self._fail(now_ns, operation, request, may_have_applied=False)
-        call = self.call_type(self._router, request, deadline_ns, self._resends)
+        call = Call(self._router, request, deadline_ns, self._resends)
         if planned.stays_open:
             call.keep_transaction_open(self.client.name, self._last_node)
         attempt = call.begin(now_ns)

@@ -1,8 +1,7 @@
 """Tells the files that this tool wrote from the user's, before one is overwritten or deleted.
 
-A file is ours if the manifest of its output folder records it. Earlier releases wrote some files
-without recording them; see ``OutputFolder.inherit``. A link is never followed: it belongs to the
-user, and so does its target.
+A file is ours if the manifest of its output folder records it. A link is never followed: it belongs
+to the user, and so does its target.
 """
 
 import hashlib

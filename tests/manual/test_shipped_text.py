@@ -13,12 +13,11 @@ from tests.support.paths import ROOT
 
 SHIPPED = ("replication", "leader", "leaderless", "scenarios")
 TEXT_SUFFIXES = (".py", ".toml", ".md", ".html", ".js", ".txt")
-# `publish` builds the manual if it runs in a clone, and removes the pages of an earlier site.
+# `publish` builds the manual if it runs in a clone.
 PUBLISHERS = (
     "replication/addons/cli/publish.py",
     "replication/addons/record/site.py",
     "replication/addons/record/manual/",
-    "replication/addons/browser/earlier_sites.toml",
 )
 GENERATED = re.compile(r"docs/add-ons/record|.*README")  # commands write pages of these names
 PAGE_NAMES = {

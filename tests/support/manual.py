@@ -286,6 +286,7 @@ def rewrite(page: Path, after: str) -> None:
 def write_database_results() -> None:
     """Write ``record.md``, and remove the other files that ``replication record`` put there."""
     folder = DOCS / "add-ons"
+    (folder / record_files.PAGE).unlink(missing_ok=True)  # no manifest lists the committed page
     record_files.write_pages(folder, load_databases(), subpages=False)
     (folder / record_files.MANIFEST).unlink()
 

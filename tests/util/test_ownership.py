@@ -353,7 +353,7 @@ def test_a_command_refuses_to_overwrite_a_file_of_the_user(
         ("grades/ada/results.json", ("lab", "grade", "submissions", "--workers", 1)),
     ],
 )
-def test_a_lab_file_of_an_earlier_release_is_replaced_but_an_edited_one_is_not(
+def test_a_lab_file_that_is_edited_or_in_no_manifest_is_not_replaced(
     name, command, outputs, tmp_path, monkeypatch
 ):
     def check_nothing(*_, on_results, **__):
@@ -366,12 +366,15 @@ def test_a_lab_file_of_an_earlier_release_is_replaced_but_an_edited_one_is_not(
     ignored = shutil.ignore_patterns("runs")
     monkeypatch.chdir(shutil.copytree(outputs, tmp_path / "work", ignore=ignored))
     invoke(*command)
-    Path(name).with_name(".replication-lab.json").unlink()
     Path("submissions/ada/quorum.py").write_text("# submitted again\n")
     assert invoke(*command).exit_code in (0, 1)
-    edited = Path(name).read_bytes() + b"\n"
-    Path(name).write_bytes(edited)
-    assert (invoke(*command).exit_code, Path(name).read_bytes()) == (2, edited)
+    written = Path(name).read_bytes()
+    Path(name).write_bytes(written + b"\n")
+    assert (invoke(*command).exit_code, Path(name).read_bytes()) == (2, written + b"\n")
+    Path(name).write_bytes(written)
+    Path(name).with_name(".replication-lab.json").unlink()
+    Path("lab/quorum.py").write_text("# edited\n")
+    assert (invoke(*command).exit_code, Path(name).read_bytes()) == (2, written)
 
 
 def test_a_lab_can_start_in_a_repository_with_a_readme(tmp_path):
@@ -381,17 +384,16 @@ def test_a_lab_can_start_in_a_repository_with_a_readme(tmp_path):
     assert (tmp_path / "README-2.md").read_text(encoding="utf-8").startswith("# Quorums")
 
 
-def test_grades_of_an_earlier_release_are_replaced_but_edited_ones_are_not(
-    outputs, tmp_path, monkeypatch
-):
+def test_grades_that_are_edited_or_in_no_manifest_are_not_replaced(outputs, tmp_path, monkeypatch):
     monkeypatch.setattr(class_grades, "check_lab", lambda *_, **__: [])
     grade = "lab", "grade", outputs / "submissions", "--out", tmp_path, "--workers", 1
-    (tmp_path / "ada").mkdir()
-    (tmp_path / "ada/quorum.py").write_text("an earlier submission")
-    (tmp_path / "seeds.key").write_text("key")
-    (tmp_path / "grades.csv").write_text("submission,student,lab,points,why\n")
+    for name in ("grades.csv", "ada/quorum.py"):
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text("submission,student,lab,points,why\n")
+        assert invoke(*grade).exit_code == 2
+        assert (tmp_path / name).read_text() == "submission,student,lab,points,why\n"
+        (tmp_path / name).unlink()
     succeed(*grade)
-    assert (tmp_path / "ada/quorum.py").read_bytes() == (outputs / "lab/quorum.py").read_bytes()
     with (tmp_path / "grades.csv").open("a") as table:
         table.write("bob,bob,05-quorums,10\n")
     assert invoke(*grade).exit_code == 2

@@ -2,18 +2,9 @@
 
 from pathlib import Path
 
-from replication.addons.browser.earlier_sites import earlier_names
 from replication.util.ownership import OutputFolder, is_real_file, walk
 
 INDEX = "index.html"
-
-
-def open_site(folder: Path) -> OutputFolder:
-    """Return the site in ``folder``, which need not exist."""
-    site = OutputFolder(folder)
-    if not site.had_manifest:
-        site.inherit(earlier_names(folder))
-    return site
 
 
 def read_files(built: Path) -> dict[str, bytes]:
@@ -24,7 +15,7 @@ def read_files(built: Path) -> dict[str, bytes]:
 
 def install_site(built: Path, folder: Path) -> None:
     """Copy the site ``built`` into ``folder``; raise ConfigError if a user's file is in the way."""
-    open_site(folder).write(read_files(built))
+    OutputFolder(folder).write(read_files(built))
 
 
 def replace_site(built: Path, folder: Path, reports: str) -> None:
@@ -38,4 +29,4 @@ def replace_site(built: Path, folder: Path, reports: str) -> None:
         top, *below = path.relative_to(folder).parts
         return top != reports or (bool(below) and (built / top / below[0]).is_dir())
 
-    open_site(folder).write(read_files(built), filter(is_outdated, walk(folder)))
+    OutputFolder(folder).write(read_files(built), filter(is_outdated, walk(folder)))

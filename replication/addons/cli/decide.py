@@ -12,7 +12,7 @@ import click
 
 from replication.cli.browser import open_if_requested, open_option
 from replication.cli.options import SEED_MAX, runs_option, workers_option
-from replication.util.ownership import OutputFolder, contains, writable_path
+from replication.util.ownership import OutputFolder, writable_path
 from replication.util.portability import is_terminal, require_linux
 
 ANSWERS_FILE = "needs.toml"  # in the folder of the runs
@@ -125,24 +125,17 @@ def _prompt_for_requirements(answers_path: Path) -> Path:
 
     # A file that the user wrote supplies the defaults until there are saved answers.
     output = OutputFolder(answers_path.parent)
-    if not output.had_manifest:
-        output.inherit([answers_path.name], contains(_ANSWERS_HEADING))
     own_path = writable_path(answers_path, output.owns)
     answers = next((read_toml(path) for path in (own_path, answers_path) if path.is_file()), {})
     answers_path = own_path
     for key in QUESTIONS:
         before = _format_answer(answers.get(key.name, key.value))
-        try:
-            answers[key.name] = click.prompt(
-                key.description,
-                default=before,
-                show_default=bool(before),
-                value_proc=partial(parse_answer, key),
-            )
-        except click.Abort:
-            # Piped answers written for an earlier release end before the last question.
-            if key is not QUESTIONS[-1] or is_terminal(sys.stdin):
-                raise
+        answers[key.name] = click.prompt(
+            key.description,
+            default=before,
+            show_default=bool(before),
+            value_proc=partial(parse_answer, key),
+        )
         text = to_toml(answers, _ANSWERS_HEADING)
         output.write({answers_path.name: text.encode(errors="backslashreplace")})
     click.echo(f"Answers saved. To reuse them: replication decide {answers_path}", err=True)

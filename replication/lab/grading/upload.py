@@ -13,9 +13,9 @@ from replication.errors import ConfigError
 from replication.lab.definition.courses import Course, short_name
 from replication.lab.grading.class_grades import Grade
 from replication.lab.grading.grade_sheets import GradeSheet, Row, parse_number
-from replication.lab.grading.outputs import UPLOAD, open_grades
+from replication.lab.grading.outputs import UPLOAD
 from replication.lab.grading.platforms import parse_person, split_words
-from replication.util.ownership import require_own
+from replication.util.ownership import OutputFolder, require_own
 
 _PRECISION = Decimal("0.01")  # both platforms show two decimals
 
@@ -37,7 +37,7 @@ def require_uploadable(sheet: GradeSheet, submissions: Path, out: Path) -> None:
     if (out / UPLOAD).exists() and sheet.path.samefile(out / UPLOAD):
         problem = "is where the filled-in copy goes; pass the exported sheet from another place"
         raise ConfigError([f"{sheet.path} {problem}"])
-    require_own(out, [UPLOAD], open_grades(out).owns)
+    require_own(out, [UPLOAD], OutputFolder(out).owns)
     for path in submissions.iterdir():
         if (person := parse_person(path.name)) and sheet.find_row(person):
             return
@@ -122,7 +122,7 @@ def write_upload(sheet: GradeSheet, grades: Sequence[Grade], out: Path, lab: str
     with io.StringIO(newline="") as stream:
         csv.writer(stream).writerows(table)
         encoding = "utf-8-sig" if sheet.platform == "Moodle" else "utf-8"
-        open_grades(out).write({UPLOAD: stream.getvalue().encode(encoding)})
+        OutputFolder(out).write({UPLOAD: stream.getvalue().encode(encoding)})
     return upload
 
 

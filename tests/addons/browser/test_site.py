@@ -138,7 +138,7 @@ def test_an_exported_lesson_has_its_scenario_settings_and_protocol(
     lab = find_lab("5")
     Path("exported_quorum.py").write_text(read_solution(lab))
     chosen = lab.folder / "slow.toml", "--leaderless", "exported_quorum:backend", "--seed", "4"
-    result = invoke("live", *chosen, "--export", "site", "--pyodide", "node_modules/pyodide")
+    result = invoke("live", *chosen, "--export", "site")
     assert result.exit_code == 0, result.output
 
     begin = "scenario=slow&amp;seed=4&amp;set=cluster.leaderless%3Dexported_quorum%3Abackend"

@@ -500,7 +500,7 @@ def test_invalid_answer_is_asked_again_and_valid_ones_are_saved(tmp_path: Path) 
         decide._prompt_for_requirements(saved)
 
     typed = ["Atlantis", "Frankfurt, Virginia", "2,000", "400", "", "", "1", "1 minute"]
-    answer = CliRunner().invoke(ask, input="\n".join([*typed, "no", "yes", "y", "n", ""]))
+    answer = CliRunner().invoke(ask, input="\n".join([*typed, "no", "yes", "y", "n", "n", ""]))
     assert answer.exit_code == 0, answer.output
     assert "unknown region Atlantis" in answer.output
     assert 'expected "1 s" or "1 minutes"' in answer.output

@@ -25,21 +25,13 @@ def test_pages_show_the_finding_its_control_and_its_command(tmp_path):
     assert "--set 'fault[2].at=4118ms' --seed 2" in page
 
 
-@pytest.mark.parametrize("has_manifest", [True, False])
-def test_only_generated_pages_are_deleted(has_manifest, tmp_path):
+def test_only_generated_pages_are_deleted(tmp_path):
     runs.write_runs(tmp_path, failures(LOSSY, 1, 1, 1))
-    summary = files.write_pages(tmp_path, [REDIS])
+    files.write_pages(tmp_path, [REDIS])
     (tmp_path / "record" / "my-notes.md").write_text("# Notes\n\n[Back](../record.md)\n")
-    anomaly = "# Redis lost 3\n\n| seed | release |\n|---|---|\n\n[The record](../record.md)\n"
-    (tmp_path / "record" / "my-copy.md").write_text(anomaly)
-    if not has_manifest:
-        (tmp_path / files.MANIFEST).unlink()
-        (tmp_path / "record" / "redis-cut.md").write_text(anomaly)
-        links = b"[3](record/redis-cut.md) [Notes](record/my-notes.md)\n"
-        summary.write_bytes(links + summary.read_bytes())
     runs.write_runs(tmp_path, [])
     files.write_pages(tmp_path, [REDIS])
-    assert {path.name for path in (tmp_path / "record").iterdir()} == {"my-notes.md", "my-copy.md"}
+    assert {path.name for path in (tmp_path / "record").iterdir()} == {"my-notes.md"}
 
 
 def test_an_edited_page_is_not_overwritten(tmp_path):
@@ -50,18 +42,19 @@ def test_an_edited_page_is_not_overwritten(tmp_path):
     assert page.read_bytes().startswith(b"Our remarks")
 
 
-def test_the_published_pages_are_taken_over(tmp_path):
-    shutil.copy(ROOT / "docs/add-ons/record.md", tmp_path)
+def test_a_page_without_its_manifest_is_kept_and_its_runs_still_open(tmp_path):
     runs.write_runs(tmp_path, failures(LOSSY, 1, 1, 1))
+    page = files.write_pages(tmp_path, [REDIS], subpages=False)
+    (tmp_path / files.MANIFEST).unlink()
+    with pytest.raises(ConfigError, match="move it away"):
+        files.write_pages(tmp_path, [REDIS])
+    page.rename(tmp_path / "earlier.md")
     assert "(record/redis.md)" in files.write_pages(tmp_path, [REDIS]).read_text(encoding="utf-8")
 
 
-@pytest.mark.parametrize("has_manifest", [True, False])
-def test_the_form_for_the_repository_has_no_subpages(has_manifest, tmp_path):
+def test_the_form_for_the_repository_has_no_subpages(tmp_path):
     runs.write_runs(tmp_path, failures(LOSSY, 1, 1, 1))
     files.write_pages(tmp_path, [REDIS])
-    if not has_manifest:
-        (tmp_path / files.MANIFEST).unlink()
     page = files.write_pages(tmp_path, [REDIS], subpages=False)
     assert "](record/" not in page.read_text(encoding="utf-8")
     assert list((tmp_path / "record").iterdir()) == []

@@ -348,3 +348,11 @@ def test_hostile_values_are_stored_as_they_are(path: Path) -> None:
     results_db.import_run(path, RUN, sample.hostile())
     (row,) = query(path, "SELECT DISTINCT key FROM conflicts_vanished")
     assert row["key"] == sample.HOSTILE.replace("\ud800", "\\ud800")
+
+
+def test_the_views_need_no_aggregate_filter_which_sqlite_3_26_lacks(tmp_path: Path) -> None:
+    path = tmp_path / "results.db"
+    results_db.import_run(path, RUN, sample.leader_crash())
+    views = query(path, "SELECT name, sql FROM sqlite_master WHERE type = 'view'")
+    assert "comparison" in [view["name"] for view in views]
+    assert [view["name"] for view in views if "FILTER" in view["sql"].upper()] == []

@@ -3,7 +3,6 @@
 import pytest
 
 from replication.history import Outcome
-from replication.lab.legacy.releases import EARLY_HEALING_RELEASE, as_in_release
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.simulation.execute import simulate
@@ -38,9 +37,4 @@ def test_a_crash_fails_requests_only_if_no_other_zone_is_near(to_b, to_c, nodes)
 
 def test_a_local_level_keeps_the_client_in_the_region_whose_replicas_it_counts():
     plan = make_plan("1ms", "1ms", {"n": 1}, consistency={"leaderless": {"put": "local-quorum"}})
-    assert nodes_of_first_client(plan) == "n1"
-
-
-def test_an_earlier_hand_in_keeps_its_clients():
-    plan = as_in_release(make_plan("1ms", "1ms"), EARLY_HEALING_RELEASE)
     assert nodes_of_first_client(plan) == "n1"

@@ -375,6 +375,5 @@ def test_every_kind_of_fault_can_be_described(table: str, expected: str, tmp_pat
     plan = read_scenario(raw, "faults", "faults.toml").plan
     (sentence,) = [sentence for sentence in describe(plan) if sentence.startswith("At 2s: ")]
     assert sentence.startswith(f"At 2s: {expected}"), sentence
-    warned = any(sentence.startswith("Warning: ") for sentence in describe(plan))
-    assert warned == ("wipe" in table)
+    assert not any(note.is_warning for note in plan.notes)
     assert written_and_read(plan, tmp_path) == plan

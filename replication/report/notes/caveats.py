@@ -22,21 +22,9 @@ UNSENT_SHARE_MAX = 0.01
 QUEUED_SHARE_MAX = 0.01  # fewer waiting requests do not reach the 99th percentile
 _QUEUEING_NAMES_MAX = 4
 _QUEUE_EFFECT = "Latencies and failures include that wait."
-SEED_NOTE = (
-    "The seed fixes the operations, their scheduled times and the faults, but not the operating "
-    "system's scheduling, so results vary slightly between runs."
-)
-SIMULATED_SEED_NOTE = (
-    "Simulated: virtual time, network and disk. The same seed reproduces the run exactly. "
-    "Durations come from the simulator's model, not from real hardware."
-)
 NO_SCHEDSTAT_NOTE = (
     "CPU contention could not be measured: this kernel does not report how long processes wait "
     "for a core (/proc/PID/schedstat)."
-)
-SINGLE_RUN_NOTE = (
-    "Each cluster ran once, so small differences are noise. "
-    "Repeat with other seeds before deciding."
 )
 
 
@@ -69,18 +57,10 @@ def method_notes(run: RunFindings) -> Iterator[Note]:
     for side in run.sides.values():
         for text in _describe_method(side):
             yield _side_note("method", side, text, is_warning=False)
-    simulated = [side.simulated for side in run.sides.values()]
-    texts = [SIMULATED_SEED_NOTE] if any(simulated) else []
-    if not all(simulated):
-        texts.append(SEED_NOTE)
-        loaded = [side for side in run.sides.values() if any(side.operations.values())]
-        watched = [side for side in loaded if not (side.simulated or side.slices)]
-        known = [side.machine.driver_waited_share is not None for side in watched]
-        if not all(known):
-            texts.append(NO_SCHEDSTAT_NOTE)
-    if len(run.sides) > 1:
-        texts.append(SINGLE_RUN_NOTE)
-    yield from (Note("method", text, Priority.DETAIL) for text in texts)
+    loaded = [side for side in run.sides.values() if any(side.operations.values())]
+    watched = [side for side in loaded if not (side.simulated or side.slices)]
+    if any(side.machine.driver_waited_share is None for side in watched):
+        yield Note("method", NO_SCHEDSTAT_NOTE, Priority.DETAIL)
 
 
 def _side_note(kind: str, side: SideFindings, text: str, *, is_warning: bool = True) -> Note:

@@ -166,7 +166,6 @@ def test_stored_plans_are_stretched_as_they_were_run(tmp_path: Path) -> None:
         assert stored_and_read(plan.to_json(), tmp_path).faults == plan.faults
     record = load_scenario(write(tmp_path, PAUSE), [SLOW]).plan.to_json()
     assert stored_and_read(record, tmp_path).stretch == 1
-    assert stored_and_read({**record, "format": 1}, tmp_path).stretch > 1
 
 
 @pytest.mark.parametrize("system", [SLOW, "cluster.leader=patroni"])

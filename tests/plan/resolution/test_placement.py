@@ -70,7 +70,6 @@ def test_dynamo_has_a_replica_of_every_key_in_each_of_three_regions(nodes: int) 
         (["cluster.leaderless=like:cassandra"], False),
         (["cluster.leaderless=like:riak"], False),
         (["leaderless.dynamo.spread_replicas=false"], False),
-        (["run.lab_format=5"], False),
     ],
 )
 def test_models_and_files_keep_their_own_placement(overrides: list[str], is_spread: bool) -> None:

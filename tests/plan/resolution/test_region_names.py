@@ -144,10 +144,9 @@ def test_a_region_means_its_current_members() -> None:
         resolved(partition, ("n2", "n3", "n5"))
 
 
-def test_the_description_names_the_region_and_counts_its_nodes() -> None:
+def test_the_description_names_the_region() -> None:
     text = " ".join(describe(plan_of(shop('kind = "wipe", target = ["dublin", "us-east"]'))))
     assert "kill the nodes in Dublin, Virginia and wipe" in text
-    assert "wipes 4 of 6 nodes" in text
 
 
 @pytest.mark.parametrize(

@@ -4,11 +4,6 @@ import pytest
 
 from replication.analysis.metrics.lookup import metric_value
 from replication.errors import ConfigError
-from replication.lab.legacy.releases import (
-    INFERRED_LOSSES_RELEASE,
-    UNFITTED_RELEASE,
-    overrides_of_release,
-)
 from replication.plan.load import load_scenario
 from replication.plan.metrics import metric_label
 from replication.plan.scenario import read_scenario
@@ -33,7 +28,6 @@ FAR_UPDATES = {"cluster": {"regions": FAR}, "workload": {"read_before_write": Tr
         ({**FAR_UPDATES, "run": {"operation_timeout": "2s"}}, 1_000),
         (FAR_UPDATES, 500),  # half of the timeout
         ({"cluster": {"regions": FAR}, "run": {"slow_request": "120ms"}}, 120),
-        ({"cluster": {"regions": FAR}, "run": {"lab_format": 5}}, 50),
         ({"simulation": {"network": {"delay": "20ms"}}}, 150),
         ({"simulation": {"network": {"client_delay": "30ms"}}}, 200),
     ],
@@ -58,12 +52,6 @@ def test_a_single_side_a_control_run_and_a_stretched_run_have_the_same_threshold
 def test_a_threshold_must_be_a_positive_duration(value):
     with pytest.raises(ConfigError, match=r"run\.slow_request"):
         load_scenario("single-fault", [f"run.slow_request={value}"])
-
-
-def test_the_labs_of_earlier_releases_keep_their_threshold():
-    for release in range(UNFITTED_RELEASE, INFERRED_LOSSES_RELEASE + 1):
-        overrides = overrides_of_release("wan-three-regions", release)
-        assert load_scenario("wan-three-regions", overrides).plan.timing.slow_request_ns == 50 * MS
 
 
 def test_a_label_states_a_threshold_only_if_all_runs_have_it():

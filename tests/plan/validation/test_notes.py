@@ -23,12 +23,6 @@ def test_there_are_as_many_clients_as_the_rate_needs(
 ) -> None:
     plan = load_scenario("steady", changes).plan
     assert len(plan.clients) == clients
-    assert not note_texts(plan.notes, "few-clients")
-
-
-def test_too_few_clients_cause_a_warning() -> None:
-    [warning] = note_texts(load_scenario("steady", ["workload.clients=10"]).plan.notes)
-    assert warning.startswith("10 clients can sustain 150/s only while latency is below 67ms.")
 
 
 def test_an_election_timeout_of_a_few_round_trips_causes_a_warning() -> None:

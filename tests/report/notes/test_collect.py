@@ -1,13 +1,12 @@
 """Every output filters one list of notes by priority, and has no note twice."""
 
-import json
 from dataclasses import replace
 from io import StringIO
 
 import pytest
 from rich.console import Console
 
-from replication.analysis.findings import RunFindings, findings_from_json, findings_to_json
+from replication.analysis.findings import RunFindings
 from replication.analysis.records.service import Leadership
 from replication.checker.findings import Verdict
 from replication.history import MachineReport
@@ -73,12 +72,6 @@ def test_a_fault_that_failed_with_one_seed_is_in_the_summary_of_all() -> None:
     runs = [replace(sample.leader_crash(), seed=seed) for seed in range(3)]
     runs[1].sides["leader"].faults[0].problem = "marker"
     assert printed(runs).count("marker") == 1
-
-
-def test_findings_that_have_only_a_remark_keep_it() -> None:
-    record = json.loads(findings_to_json(replace(sample.leader_crash(), remark="Marker.")))
-    del record["scenario_notes"]
-    assert printed([findings_from_json(json.dumps(record))]).count("Marker.") == 1
 
 
 @pytest.mark.parametrize("answer", ["A headline in other words.", ""])

@@ -22,6 +22,7 @@ from replication.report.documents.model import Command, Table, lines_of, plain_t
 from replication.report.documents.terminal import blocks_to_text
 from replication.report.pages.topic_reports import reports_of_run
 from replication.report.sections.metric_rows import OUTAGE_LABELS, WRONG_DATA
+from replication.wording.notes import Note, Priority
 from tests.support import findings_sample as sample
 from tests.support import reports
 from tests.support.histories import Script
@@ -194,11 +195,12 @@ def test_long_notes_give_way_to_short_ones_and_are_counted() -> None:
 @pytest.mark.long
 def test_quiet_prints_no_notes_but_keeps_the_warnings() -> None:
     [run] = variants(1)
-    run.remark, run.sides["leader"].faults[0].problem = "A remark.", "the node was already down"
+    run.scenario_notes = [Note("marker", "A remark.", Priority.EXPLANATION)]
+    run.sides["leader"].faults[0].problem = "the node was already down"
     stream = StringIO()
     outputs.print_runs([run], Console(file=stream, width=100), quiet=True)
-    assert run.remark in reports.terminal(run)
-    assert run.remark not in stream.getvalue()
+    assert "A remark." in reports.terminal(run)
+    assert "A remark." not in stream.getvalue()
     assert "the node was already down" in words(stream.getvalue())
 
 

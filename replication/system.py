@@ -29,7 +29,6 @@ from replication.client.attempts import Attempt, AttemptSink
 from replication.errors import NodeFailed as NodeFailed
 from replication.errors import ReplicationError
 from replication.history import LinkTotals, MachineReport, NodeEvent
-from replication.history.delays import Spans
 from replication.node.arrivals import Arrival
 from replication.node.progress import ProgressReport
 from replication.node.version_changes import VersionReport
@@ -86,7 +85,6 @@ class SystemObservations:
     link_bytes: dict[tuple[NodeId, NodeId], int] = field(default_factory=dict)  # by link
     cpu_seconds: dict[NodeId, float] = field(default_factory=dict)
     counters: dict[NodeId, dict[str, int]] = field(default_factory=dict)
-    delays: Spans = field(default_factory=dict)  # one way, by leg (``replication.history.delays``)
     progress: Sequence[ProgressReport] = ()  # of replication, in order of time for each node
     machine: MachineReport = field(default_factory=MachineReport)  # CPU contention during the load
     conditions: str = ""  # real databases: the failover mechanism and non-default settings

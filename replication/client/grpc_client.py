@@ -72,7 +72,6 @@ if TYPE_CHECKING:
     ]
 
 RECONNECT_S = 0.02  # between connection attempts; a refused one costs 0.1 ms
-DELAYS_MAX = 10_000  # most recent delay samples kept per direction
 BATCH_BYTES_MAX = 1024 * 1024  # of requests joined in one message; a larger one goes alone
 BURST_MESSAGES = 2  # may be sent ahead of the node's send interval
 
@@ -98,9 +97,6 @@ class Pipeline:
         self._queue: deque[tuple[AttemptSink, Attempt, int]] = deque()
         self._send_interval_ns = 0
         self._next_send_ns = 0  # by that interval, without the burst
-        # Message delays, as (begin, end) on the machine's monotonic clock.
-        self.requests: deque[tuple[int, int]] = deque(maxlen=DELAYS_MAX)
-        self.replies: deque[tuple[int, int]] = deque(maxlen=DELAYS_MAX)
         self._unanswered: dict[int, tuple[AttemptSink, Attempt, int]] = {}  # by number
         self._writable: asyncio.Future[None] | None = None  # the writer waits for work
         self._task = asyncio.get_running_loop().create_task(self._maintain_stream())
@@ -181,12 +177,10 @@ class Pipeline:
                     continue
                 if wait_ms := self._pacing_delay_ns() // MILLISECOND_NS:
                     await asyncio.sleep(wait_ms / 1000)
-                _, _, queued_ns = self._queue[0]
                 message = self._next_message()
                 if message.operations:
                     now_ns = time.monotonic_ns()
                     self._next_send_ns = max(self._next_send_ns, now_ns) + self._send_interval_ns
-                    self.requests.append((queued_ns, now_ns))
                     message.sent_ns = now_ns if self._shares_clock else 0
                     await call.write(message)
         except (grpc.RpcError, asyncio.InvalidStateError):
@@ -225,7 +219,6 @@ class Pipeline:
         return message
 
     def _on_response(self, response: storage_pb2.PipelineResponse) -> None:
-        self.replies.append((response.left_ns, time.monotonic_ns()))
         self._send_interval_ns = response.send_interval_ns
         if response.stopping:
             # The node stays until this side has ended the stream, so no attempt is left in doubt.
@@ -289,21 +282,6 @@ class Pipelines:
     def submit(self, attempt: Attempt, sink: AttemptSink) -> bool:
         """Queue ``attempt`` for its node; return False, and send nothing, if not connected."""
         return self._pipelines[attempt.node].submit(attempt, sink)
-
-    def delays(self, zero_ns: int) -> dict[str, list[tuple[int, int]]]:
-        """Return the sampled delays of client messages, under the keys "request" and "reply".
-
-        Each delay is a pair of begin and end time, in nanoseconds since ``zero_ns``.
-        """
-        links = self._pipelines.values()
-        by_leg = {
-            "request": [span for link in links for span in link.requests],
-            "reply": [span for link in links for span in link.replies],
-        }
-        return {
-            leg: [(begin_ns - zero_ns, end_ns - zero_ns) for begin_ns, end_ns in sorted(spans)]
-            for leg, spans in by_leg.items()
-        }
 
     async def close(self) -> None:
         """Close all streams; the outcome of outstanding attempts is unknown."""

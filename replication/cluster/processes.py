@@ -1,6 +1,6 @@
 """Runs a built-in protocol's nodes as processes, behind the ``System`` interface.
 
-It also collects the nodes' counters, events and delays for the history, and measures the machine:
+It also collects the nodes' counters and events for the history, and measures the machine:
 disk sync latency, and how long processes waited for a core.
 """
 
@@ -16,7 +16,6 @@ from copy import deepcopy
 from dataclasses import replace
 from pathlib import Path
 
-from replication.backends.registry import load_backend
 from replication.client.attempts import AttemptSink
 from replication.client.grpc_client import Pipelines
 from replication.cluster.control import ControlCallFailed, ControlClient
@@ -28,7 +27,6 @@ from replication.cluster.machine import LocalMachine, Machine
 from replication.cluster.node_faults import EnforcedFaults
 from replication.errors import ConfigError
 from replication.history import LinkTotals, NodeEvent
-from replication.history.delays import Spans, probe_spans_by_leg
 from replication.host.arrivals import decode_arrivals
 from replication.host.config import ARRIVALS_FILE, EVENTS_FILE, PROGRESS_FILE, SYNC_ALWAYS
 from replication.host.timers import TimerfdClock
@@ -53,7 +51,7 @@ from replication.system import (
     not_serving_reason,
 )
 from replication.util.portability import require_linux, usable_cores
-from replication.v1 import control_pb2, peer_pb2
+from replication.v1 import control_pb2
 
 SYNC_COUNT = 100
 SYNC_BYTES = 200
@@ -149,20 +147,6 @@ def _counts_since(
                 link = links[before.peer]
                 setattr(link, counter.name, getattr(link, counter.name) - count)
     return result
-
-
-async def read_latency_probes(
-    control: ControlClient, nodes: Iterable[NodeId]
-) -> list[peer_pb2.Probe]:
-    """Return the latency probes that these nodes received.
-
-    Probes that a node received before it was killed are lost; enough others remain.
-    """
-    probes: list[peer_pb2.Probe] = []
-    for node in nodes:
-        with suppress(ControlCallFailed):
-            probes += (await control.call(node, control_pb2.ListProbesRequest())).probes
-    return probes
 
 
 def measure_fdatasync(folder: Path) -> tuple[int, int]:
@@ -291,7 +275,6 @@ class ProcessSystem:
         self._clients: ClientLinks | None = None  # likewise
         self._may_exit: set[NodeId] = set()  # because a full disk may have refused a write
         self._counters = NodeCounters()
-        self._delays: Spans = {}
         self._sync_ns: tuple[int, int] | None = None
         self._contention = self._create_contention_monitor()
         self._resources = AsyncExitStack()
@@ -332,7 +315,7 @@ class ProcessSystem:
         return not_serving_reason(members, await self.statuses(members))
 
     async def stop(self) -> None:
-        """Collect the final counters and latency probes from the nodes, then stop the nodes."""
+        """Collect the final counters from the nodes, then stop the nodes."""
         try:
             await self._collect_measurements()
         finally:
@@ -343,13 +326,6 @@ class ProcessSystem:
             return
         up = [node for node in self._spec.all_nodes if self.is_up(node)]
         await self.statuses(up)
-        if self._spec.probes:
-            zero_ns = self.clock.zero_ns
-            probes = await read_latency_probes(self._control, up)
-            self._delays = {
-                **probe_spans_by_leg(probes, zero_ns),
-                **self._pipelines.delays(zero_ns),
-            }
 
     async def _stop_nodes(self) -> None:
         try:
@@ -513,7 +489,6 @@ class ProcessSystem:
             arrivals=read_arrivals(self._spec.folder, self._zeros_ns()),
             cpu_seconds=self._counters.cpu_seconds(),
             counters=self._counters.counters(),
-            delays=self._delays,
             progress=read_progress(self._spec.folder, self._zeros_ns()),
             versions=read_versions(self._spec.folder, self._zeros_ns()),
             machine=self._contention.report(),
@@ -550,7 +525,6 @@ def planned_spec(
     Without ``cores``, it is taken to be the only cluster on this machine.
     """
     choice = plan.backends[family]
-    promises = load_backend(choice.path).promises(choice.settings, len(plan.nodes))
     return ClusterSpec(
         plan.nodes,
         choice,
@@ -559,7 +533,6 @@ def planned_spec(
         plan.sync,
         plan.seed,
         plan.spares,
-        probes=promises.partial_quorums,
         progress=True,
         cpu_share=plan.cpu_share,
         key_stride=progress_key_stride(plan),

@@ -4,7 +4,6 @@ record      operations, node events and faults on one clock
 files       the on-disk format
 load_steps  the steps of a search for the capacity
 load_slices the slices of a paired measurement of the throughput
-delays      one-way message delays
 steps       optional trace of a simulated run: which message caused which
 """
 

@@ -18,7 +18,7 @@ thread.
     log_files    bounds the size of a long-running cluster's logs
     contents     lists the replica's keys without blocking the node
     store        the append-only log on disk and the ordered maps in memory
-    links        connections to the peers (``framing``), and probes that measure message latency
+    links        connections to the peers (``framing``)
     server       the gRPC server, which accepts waiting calls in batches
     services     the gRPC storage and control services
     forwarding   passes clients' operations from a follower to the leader (``forwarding_queue``)

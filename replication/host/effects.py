@@ -58,8 +58,6 @@ class EffectExecutor:
         # Queued effects, each with the number of the batch it waits for.
         self._queued_effects: deque[tuple[int, QueuedEffect]] = deque()
         self._syncing = False
-        self._sync_begin_ns = 0
-        self.last_sync = (0, 0)  # when it began and ended, on the monotonic clock
         self.persists = 0
 
     def perform(self, effects: Sequence[Effect]) -> None:
@@ -94,7 +92,6 @@ class EffectExecutor:
             return
         # The peers write in parallel with this node.
         self._node.flush_links()
-        self._sync_begin_ns = monotonic_ns()
         disk = self._disk_thread
         if disk is None:
             self.on_synced(self._store.sync())
@@ -108,7 +105,6 @@ class EffectExecutor:
         """Perform the effects that waited for the batches up to ``sequence``; sync the rest."""
         self._syncing = False
         self._durable_batch = sequence
-        self.last_sync = self._sync_begin_ns, monotonic_ns()
         waiting = self._queued_effects
         while waiting and waiting[0][0] <= sequence:
             self._dispatch(waiting.popleft()[1])

@@ -22,8 +22,7 @@ import logging
 import secrets
 import socket
 import time
-from collections import deque
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from random import Random
 from typing import TypeVar
@@ -33,7 +32,6 @@ from google.protobuf.message import Message
 
 from replication.host.authentication import CHALLENGE_BYTES, matches, peer_proof
 from replication.host.config import MESSAGE_BYTES_MAX, split_address
-from replication.host.effects import EffectExecutor
 from replication.host.forwarding_queue import ForwardingQueue
 from replication.host.framing import FramedConnection, OutboundConnection
 from replication.node.connections import ConnectionReporter
@@ -44,8 +42,6 @@ log = logging.getLogger("replication.host")
 
 FRAME_BYTES = 1024 * 1024  # size limit of a frame; a larger message is sent alone
 HELLO_SECONDS = 5.0  # a connection that sends no hello within this time is closed
-PROBES_MAX = 10_000
-PROBE_INTERVAL_S = 0.02  # mean interval between a node's probes
 RETRY_SECONDS = 0.08  # between attempts to connect
 CONNECT_TIMEOUT_SECONDS = 1.0
 SILENCE_SECONDS = 0.25  # after this long without a frame, the peer is asked to acknowledge one
@@ -96,7 +92,7 @@ class InboundConnection(FramedConnection):
 
     def _on_batch(self, frame: bytes) -> None:
         batch = peer_pb2.Batch.FromString(frame)
-        self._link.deliver_inbound(batch.messages, batch.probes)
+        self._link.deliver_inbound(batch.messages)
         if batch.HasField("forwarded"):
             self._link.deliver_forwarded(batch.forwarded)
         if batch.wants_ack:
@@ -159,7 +155,6 @@ class Link:
         self._address = address
         self._parse = parse
         self._receive: MessageHandler = lambda _sender, _message: None
-        self.probes: deque[peer_pb2.Probe] = deque(maxlen=PROBES_MAX)  # the latest received
         self.outbound = LinkFaultInjector(rng)
         self.inbound = LinkFaultInjector(rng)
         self._outbound_queue = SendQueue(self.outbound, time.monotonic_ns, _call_at)
@@ -168,7 +163,6 @@ class Link:
         self._tickets = itertools.count()
         self._queue: list[bytes] = []
         self._queued_bytes = 0
-        self._queued_probes: list[peer_pb2.Probe] = []  # go with the next frame
         self._has_output = asyncio.Event()  # set once there is something to send
         self._incoming: InboundConnection | None = None
         self._outgoing: OutboundConnection | None = None
@@ -238,7 +232,7 @@ class Link:
     def flush(self) -> None:
         """Write the queued messages to the connection now, as far as it accepts them."""
         outgoing = self._outgoing
-        while (self._queue or self._queued_probes) and self.connected:
+        while self._queue and self.connected:
             assert outgoing is not None, "a connected link has a connection"
             if not outgoing.is_writable:
                 return
@@ -248,14 +242,6 @@ class Link:
             if frame is None:
                 return
             outgoing.write(frame)
-
-    def send_probe(self, probe: peer_pb2.Probe) -> None:
-        """Queue a latency probe for the peer, after the link's simulated delay, if any."""
-        distance_ns = 0 if self.outbound.fault is None else self.outbound.fault.delay_ns
-        if distance_ns:
-            asyncio.get_running_loop().call_later(distance_ns / 1e9, self._enqueue_probe, probe)
-        else:
-            self._enqueue_probe(probe)
 
     def send_forwarded(self, forwarded: peer_pb2.Forwarded) -> int:
         """Queue a forwarded operation or its result; return its ticket in ``forwarding``.
@@ -272,9 +258,7 @@ class Link:
     def deliver_forwarded(self, forwarded: peer_pb2.Forwarded) -> None:
         _apply_loss_and_delay(self.inbound, self.on_forwarded, forwarded)
 
-    def deliver_inbound(
-        self, messages: Iterable[bytes], probes: Iterable[peer_pb2.Probe] = ()
-    ) -> None:
+    def deliver_inbound(self, messages: Iterable[bytes]) -> None:
         """Parse the peer's messages and deliver them to the node, applying any link fault.
 
         Raises DecodeError for a message that the backend cannot parse. The messages before it have
@@ -283,9 +267,6 @@ class Link:
         self.update_faults()
         self._heard_at_s = time.monotonic()
         self._resume_queueing()
-        for probe in probes:
-            # Timestamp the probe after the callbacks already queued on the event loop.
-            asyncio.get_running_loop().call_soon(self._record_probe, probe)
         for data in messages:
             message = self._parse(data)
             self.messages_received += 1
@@ -338,11 +319,6 @@ class Link:
         self.forwarding.add(ticket, frame)
         self._schedule_frame()
 
-    def _enqueue_probe(self, probe: peer_pb2.Probe) -> None:
-        if not self._unreachable:
-            self._queued_probes.append(probe)
-            self._schedule_frame()
-
     def _schedule_frame(self) -> None:
         self._has_output.set()
         if not self._is_frame_scheduled:
@@ -355,11 +331,10 @@ class Link:
 
     def _clear_queues(self) -> None:
         self._queue.clear()
-        self._queued_probes.clear()
         self._queued_bytes = 0
 
     def _dequeue_frame(self) -> list[bytes]:
-        """Dequeue the messages of the next frame; empty if the frame carries only probes."""
+        """Dequeue the messages of the next frame."""
         if self._queued_bytes <= FRAME_BYTES:
             frame = self._queue
             self._queue = []
@@ -426,14 +401,10 @@ class Link:
     def _write_frame(self, outgoing: OutboundConnection) -> None:
         queued_bytes = self._queued_bytes
         messages = self._dequeue_frame()
-        self.frames_sent += bool(messages)
+        self.frames_sent += 1
         self.messages_sent += len(messages)
         self.bytes_sent += queued_bytes - self._queued_bytes
         batch = peer_pb2.Batch(messages=messages)
-        for probe in self._queued_probes:
-            probe.sent_ns = time.monotonic_ns()
-            batch.probes.append(probe)
-        self._queued_probes.clear()
         if self._ack_timer is None and time.monotonic() >= self._heard_at_s + SILENCE_SECONDS:
             batch.wants_ack = True
             self.forwarding.expect_ack()
@@ -464,10 +435,6 @@ class Link:
             self._ack_timer.cancel()
             self._ack_timer = None
 
-    def _record_probe(self, probe: peer_pb2.Probe) -> None:
-        probe.taken_ns = time.monotonic_ns()
-        self.probes.append(probe)
-
     def _on_connection_lost(self, reason: str) -> None:
         self._cancel_ack_timer()
         if self._peer_connected.is_set():
@@ -494,29 +461,6 @@ class Link:
         # Queued messages would be stale by then.
         self.queue_dropped += len(self._queue) + self._outbound_queue.clear()
         self._clear_queues()
-
-
-async def send_probes(executor: EffectExecutor, links: Sequence[Link], cpu_share: float) -> None:
-    """Send latency probes to random peers until cancelled (``replication.history.delays``).
-
-    A probe waits wherever a core's message would: for unsynced writes, for its frame, on the
-    connection, and for the receiver's event loop. So measuring these delays costs nothing per
-    message or operation. Probes use the machine's clock and ignore clock faults. They are less
-    frequent with a ``cpu_share``, so that they take the same small part of it.
-    """
-    rng = Random()
-    while links:
-        await asyncio.sleep(rng.uniform(0, 2 * PROBE_INTERVAL_S / cpu_share))
-        begin_ns, end_ns = executor.last_sync
-        probe = peer_pb2.Probe(
-            decided_ns=time.monotonic_ns(), sync_begin_ns=begin_ns, sync_end_ns=end_ns
-        )
-        executor.call_when_durable(partial(_send_probe, rng.choice(links), probe))
-
-
-def _send_probe(link: Link, probe: peer_pb2.Probe) -> None:
-    probe.left_ns = time.monotonic_ns()
-    link.send_probe(probe)
 
 
 def _call_at(when_ns: int, call: Callable[[], None]) -> None:

@@ -476,12 +476,6 @@ class ControlService(control_pb2_grpc.ControlServiceServicer):
         self._node.turns.cpu_limit = None
         return control_pb2.LiftCpuLimitResponse()
 
-    async def ListProbes(
-        self, _request: control_pb2.ListProbesRequest, _context: _Context
-    ) -> control_pb2.ListProbesResponse:
-        probes = (probe for link in self._node.links.values() for probe in link.probes)
-        return control_pb2.ListProbesResponse(probes=probes)
-
     async def LosePower(
         self, request: control_pb2.LosePowerRequest, _context: _Context
     ) -> control_pb2.LosePowerResponse:

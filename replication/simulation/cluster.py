@@ -18,7 +18,6 @@ from replication.protocol import MILLISECOND_NS, NodeId
 from replication.simulation.invariants import ClientCall, CoreFailed, Result
 from replication.simulation.loop import VirtualClock, result_setter
 from replication.simulation.node import WALL_START_NS
-from replication.simulation.probes import LatencyProbes
 from replication.simulation.triggers import Release
 from replication.simulation.world import ResultCallback, World
 from replication.system import (
@@ -48,9 +47,8 @@ class VirtualCluster:
 
     simulated = True
 
-    def __init__(self, world: World, probes: LatencyProbes | None = None) -> None:
+    def __init__(self, world: World) -> None:
         self.world = world
-        self._probes = probes
         self.clock = VirtualClock(world.timeline, WALL_START_NS)
         self.failures: list[NodeFailed] = []
         self.failed = asyncio.Event()
@@ -265,7 +263,6 @@ class VirtualCluster:
                 name: {key: status.counters[key] for key in sorted(status.counters)}
                 for name, status in world.statuses(world.nodes).items()
             },
-            delays={} if self._probes is None else self._probes.delays(),
             progress=world.progress or (),
             versions=world.version_reports or (),
             sync_ns_p50=durations[len(durations) // 2] if durations else None,

@@ -44,8 +44,6 @@ class VirtualEffectQueue:
         self._after_next_sync: list[QueuedEffect] = []
         self._after_current_sync: list[QueuedEffect] = []  # waits for the sync in flight
         self.syncing = False
-        self._sync_begin_ns = 0
-        self.last_sync = (0, 0)  # (begin, end)
         self.frozen = False  # the process is paused: syncs complete, but effects wait
         self._synced_while_paused = False  # the sync in flight completed during the pause
         self._stalled = False  # the sync in flight is overdue because the disk is stalled
@@ -117,7 +115,6 @@ class VirtualEffectQueue:
         self.syncing = True
         persists, self._unwritten = self._unwritten, []
         self._after_current_sync, self._after_next_sync = self._after_next_sync, []
-        self._sync_begin_ns = when_ns
         try:
             duration_ns = self._disk.begin_sync(persists)
         except DiskFull:
@@ -148,7 +145,6 @@ class VirtualEffectQueue:
         self.syncing = False
         released = self._after_current_sync
         now_ns = self._timeline.now_ns
-        self.last_sync = self._sync_begin_ns, now_ns
         if self._unwritten:
             self._begin_sync(now_ns)
         else:

@@ -167,15 +167,6 @@ class VirtualLink(NetworkRoute):
         """Return until when the frame that was just sent holds up the next; 0 if it does not."""
         return leave_ns + transmission_ns if transmission_ns else 0
 
-    def arrival_ns(self, leave_ns: int, trip_ns: int) -> int:
-        """Return when a message sent at ``leave_ns`` would arrive if its trip takes ``trip_ns``.
-
-        Queueing and a fixed injected delay are included. Other faults are ignored.
-        """
-        fault = None if self.gate is None else self.gate.fault
-        distance_ns = 0 if fault is None else fault.delay_ns
-        return max(max(leave_ns, self._free_ns) + trip_ns, self._last_arrival_ns) + distance_ns
-
     def flush(self) -> None:
         """Send the waiting messages now, even if the link is busy."""
         if self.waiting:

@@ -10,7 +10,6 @@ from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
 from google.protobuf.internal import containers as _containers
 from replication.v1 import event_pb2 as _event_pb2
-from replication.v1 import peer_pb2 as _peer_pb2
 from replication.v1 import storage_pb2 as _storage_pb2
 import builtins as _builtins
 import sys
@@ -785,41 +784,6 @@ class LiftCpuLimitResponse(_message.Message):
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
 Global___LiftCpuLimitResponse: _TypeAlias = LiftCpuLimitResponse  # noqa: Y015
-
-@_typing.final
-class ListProbesRequest(_message.Message):
-    DESCRIPTOR: _descriptor.Descriptor
-
-    def __init__(
-        self,
-    ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
-    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _Never  # noqa: Y015
-    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    def WhichOneof(self, oneof_group: _Never) -> None: ...
-
-Global___ListProbesRequest: _TypeAlias = ListProbesRequest  # noqa: Y015
-
-@_typing.final
-class ListProbesResponse(_message.Message):
-    DESCRIPTOR: _descriptor.Descriptor
-
-    PROBES_FIELD_NUMBER: _builtins.int
-    @_builtins.property
-    def probes(self) -> _containers.RepeatedCompositeFieldContainer[_peer_pb2.Probe]: ...
-    def __init__(
-        self,
-        *,
-        probes: _abc.Iterable[_peer_pb2.Probe] | None = ...,
-    ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
-    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["probes", b"probes"]  # noqa: Y015
-    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    def WhichOneof(self, oneof_group: _Never) -> None: ...
-
-Global___ListProbesResponse: _TypeAlias = ListProbesResponse  # noqa: Y015
 
 @_typing.final
 class LosePowerRequest(_message.Message):

@@ -74,11 +74,6 @@ class ControlServiceStub(object):
                 request_serializer=replication_dot_v1_dot_control__pb2.LiftCpuLimitRequest.SerializeToString,
                 response_deserializer=replication_dot_v1_dot_control__pb2.LiftCpuLimitResponse.FromString,
                 _registered_method=True)
-        self.ListProbes = channel.unary_unary(
-                '/replication.v1.ControlService/ListProbes',
-                request_serializer=replication_dot_v1_dot_control__pb2.ListProbesRequest.SerializeToString,
-                response_deserializer=replication_dot_v1_dot_control__pb2.ListProbesResponse.FromString,
-                _registered_method=True)
         self.LosePower = channel.unary_unary(
                 '/replication.v1.ControlService/LosePower',
                 request_serializer=replication_dot_v1_dot_control__pb2.LosePowerRequest.SerializeToString,
@@ -145,13 +140,6 @@ class ControlServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
-    def ListProbes(self, request, context):
-        """Lists the latest latency probes that this node received, if probes are enabled.
-        """
-        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
-        context.set_details('Method not implemented!')
-        raise NotImplementedError('Method not implemented!')
-
     def LosePower(self, request, context):
         """Simulates power loss: discards unsynced writes and halts until the process is killed.
         """
@@ -201,11 +189,6 @@ def add_ControlServiceServicer_to_server(servicer, server):
                     servicer.LiftCpuLimit,
                     request_deserializer=replication_dot_v1_dot_control__pb2.LiftCpuLimitRequest.FromString,
                     response_serializer=replication_dot_v1_dot_control__pb2.LiftCpuLimitResponse.SerializeToString,
-            ),
-            'ListProbes': grpc.unary_unary_rpc_method_handler(
-                    servicer.ListProbes,
-                    request_deserializer=replication_dot_v1_dot_control__pb2.ListProbesRequest.FromString,
-                    response_serializer=replication_dot_v1_dot_control__pb2.ListProbesResponse.SerializeToString,
             ),
             'LosePower': grpc.unary_unary_rpc_method_handler(
                     servicer.LosePower,
@@ -429,33 +412,6 @@ class ControlService(object):
             '/replication.v1.ControlService/LiftCpuLimit',
             replication_dot_v1_dot_control__pb2.LiftCpuLimitRequest.SerializeToString,
             replication_dot_v1_dot_control__pb2.LiftCpuLimitResponse.FromString,
-            options,
-            channel_credentials,
-            insecure,
-            call_credentials,
-            compression,
-            wait_for_ready,
-            timeout,
-            metadata,
-            _registered_method=True)
-
-    @staticmethod
-    def ListProbes(request,
-            target,
-            options=(),
-            channel_credentials=None,
-            call_credentials=None,
-            insecure=False,
-            compression=None,
-            wait_for_ready=None,
-            timeout=None,
-            metadata=None):
-        return grpc.experimental.unary_unary(
-            request,
-            target,
-            '/replication.v1.ControlService/ListProbes',
-            replication_dot_v1_dot_control__pb2.ListProbesRequest.SerializeToString,
-            replication_dot_v1_dot_control__pb2.ListProbesResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -50,8 +50,6 @@ class ControlServiceStub:
     """Makes the disk slow, stalled or full; an empty request heals it."""
     LiftCpuLimit: _grpc.UnaryUnaryMultiCallable[_control_pb2.LiftCpuLimitRequest, _control_pb2.LiftCpuLimitResponse]
     """Ends the limit of `cluster.cpu_share`, until the node restarts."""
-    ListProbes: _grpc.UnaryUnaryMultiCallable[_control_pb2.ListProbesRequest, _control_pb2.ListProbesResponse]
-    """Lists the latest latency probes that this node received, if probes are enabled."""
     LosePower: _grpc.UnaryUnaryMultiCallable[_control_pb2.LosePowerRequest, _control_pb2.LosePowerResponse]
     """Simulates power loss: discards unsynced writes and halts until the process is killed."""
 
@@ -75,8 +73,6 @@ class ControlServiceAsyncStub(ControlServiceStub):
     """Makes the disk slow, stalled or full; an empty request heals it."""
     LiftCpuLimit: _aio.UnaryUnaryMultiCallable[_control_pb2.LiftCpuLimitRequest, _control_pb2.LiftCpuLimitResponse]  # type: ignore[assignment]
     """Ends the limit of `cluster.cpu_share`, until the node restarts."""
-    ListProbes: _aio.UnaryUnaryMultiCallable[_control_pb2.ListProbesRequest, _control_pb2.ListProbesResponse]  # type: ignore[assignment]
-    """Lists the latest latency probes that this node received, if probes are enabled."""
     LosePower: _aio.UnaryUnaryMultiCallable[_control_pb2.LosePowerRequest, _control_pb2.LosePowerResponse]  # type: ignore[assignment]
     """Simulates power loss: discards unsynced writes and halts until the process is killed."""
 
@@ -145,14 +141,6 @@ class ControlServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_control_pb2.LiftCpuLimitResponse, _abc.Awaitable[_control_pb2.LiftCpuLimitResponse]]:
         """Ends the limit of `cluster.cpu_share`, until the node restarts."""
-
-    @_abc_1.abstractmethod
-    def ListProbes(
-        self,
-        request: _control_pb2.ListProbesRequest,
-        context: _ServicerContext,
-    ) -> _typing.Union[_control_pb2.ListProbesResponse, _abc.Awaitable[_control_pb2.ListProbesResponse]]:
-        """Lists the latest latency probes that this node received, if probes are enabled."""
 
     @_abc_1.abstractmethod
     def LosePower(

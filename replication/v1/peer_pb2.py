@@ -25,7 +25,7 @@ _sym_db = _symbol_database.Default()
 from replication.v1 import storage_pb2 as replication_dot_v1_dot_storage__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x19replication/v1/peer.proto\x12\x0ereplication.v1\x1a\x1creplication/v1/storage.proto\"4\n\x05Hello\x12\x0e\n\x06sender\x18\x01 \x01(\t\x12\r\n\x05proof\x18\x03 \x01(\x0cJ\x04\x08\x02\x10\x03R\x06secret\"\x81\x01\n\x05\x42\x61tch\x12\x10\n\x08messages\x18\x01 \x03(\x0c\x12%\n\x06probes\x18\x02 \x03(\x0b\x32\x15.replication.v1.Probe\x12\x11\n\twants_ack\x18\x03 \x01(\x08\x12,\n\tforwarded\x18\x04 \x01(\x0b\x32\x19.replication.v1.Forwarded\"}\n\tForwarded\x12\x36\n\toperation\x18\x01 \x01(\x0b\x32!.replication.v1.PipelineOperationH\x00\x12\x30\n\x06result\x18\x02 \x01(\x0b\x32\x1e.replication.v1.PipelineResultH\x00\x42\x06\n\x04kind\"{\n\x05Probe\x12\x12\n\ndecided_ns\x18\x01 \x01(\x03\x12\x0f\n\x07left_ns\x18\x02 \x01(\x03\x12\x0f\n\x07sent_ns\x18\x03 \x01(\x03\x12\x10\n\x08taken_ns\x18\x04 \x01(\x03\x12\x15\n\rsync_begin_ns\x18\x05 \x01(\x03\x12\x13\n\x0bsync_end_ns\x18\x06 \x01(\x03\x42\x30\n\x0ereplication.v1P\x01Z\x1creplication/v1;replicationv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x19replication/v1/peer.proto\x12\x0ereplication.v1\x1a\x1creplication/v1/storage.proto\"4\n\x05Hello\x12\x0e\n\x06sender\x18\x01 \x01(\t\x12\r\n\x05proof\x18\x03 \x01(\x0cJ\x04\x08\x02\x10\x03R\x06secret\"h\n\x05\x42\x61tch\x12\x10\n\x08messages\x18\x01 \x03(\x0c\x12\x11\n\twants_ack\x18\x03 \x01(\x08\x12,\n\tforwarded\x18\x04 \x01(\x0b\x32\x19.replication.v1.ForwardedJ\x04\x08\x02\x10\x03R\x06probes\"}\n\tForwarded\x12\x36\n\toperation\x18\x01 \x01(\x0b\x32!.replication.v1.PipelineOperationH\x00\x12\x30\n\x06result\x18\x02 \x01(\x0b\x32\x1e.replication.v1.PipelineResultH\x00\x42\x06\n\x04kindB0\n\x0ereplication.v1P\x01Z\x1creplication/v1;replicationv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -35,10 +35,8 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['DESCRIPTOR']._serialized_options = b'\n\016replication.v1P\001Z\034replication/v1;replicationv1'
   _globals['_HELLO']._serialized_start=75
   _globals['_HELLO']._serialized_end=127
-  _globals['_BATCH']._serialized_start=130
-  _globals['_BATCH']._serialized_end=259
-  _globals['_FORWARDED']._serialized_start=261
-  _globals['_FORWARDED']._serialized_end=386
-  _globals['_PROBE']._serialized_start=388
-  _globals['_PROBE']._serialized_end=511
+  _globals['_BATCH']._serialized_start=129
+  _globals['_BATCH']._serialized_end=233
+  _globals['_FORWARDED']._serialized_start=235
+  _globals['_FORWARDED']._serialized_end=360
 # @@protoc_insertion_point(module_scope)

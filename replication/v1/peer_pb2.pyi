@@ -52,7 +52,6 @@ class Batch(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 
     MESSAGES_FIELD_NUMBER: _builtins.int
-    PROBES_FIELD_NUMBER: _builtins.int
     WANTS_ACK_FIELD_NUMBER: _builtins.int
     FORWARDED_FIELD_NUMBER: _builtins.int
     wants_ack: _builtins.bool
@@ -61,22 +60,17 @@ class Batch(_message.Message):
         """each one message of the backend's type"""
 
     @_builtins.property
-    def probes(self) -> _containers.RepeatedCompositeFieldContainer[Global___Probe]:
-        """only if probes are enabled"""
-
-    @_builtins.property
     def forwarded(self) -> Global___Forwarded: ...
     def __init__(
         self,
         *,
         messages: _abc.Iterable[_builtins.bytes] | None = ...,
-        probes: _abc.Iterable[Global___Probe] | None = ...,
         wants_ack: _builtins.bool = ...,
         forwarded: Global___Forwarded | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["forwarded", b"forwarded"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["forwarded", b"forwarded", "messages", b"messages", "probes", b"probes", "wants_ack", b"wants_ack"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["forwarded", b"forwarded", "messages", b"messages", "wants_ack", b"wants_ack"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -109,46 +103,3 @@ class Forwarded(_message.Message):
     def WhichOneof(self, oneof_group: _WhichOneofArgType_kind) -> _WhichOneofReturnType_kind | None: ...
 
 Global___Forwarded: _TypeAlias = Forwarded  # noqa: Y015
-
-@_typing.final
-class Probe(_message.Message):
-    """A message that only measures the current latency (replication/history/delays.py). Times are on
-    the monotonic clock that the processes of one machine share.
-    """
-
-    DESCRIPTOR: _descriptor.Descriptor
-
-    DECIDED_NS_FIELD_NUMBER: _builtins.int
-    LEFT_NS_FIELD_NUMBER: _builtins.int
-    SENT_NS_FIELD_NUMBER: _builtins.int
-    TAKEN_NS_FIELD_NUMBER: _builtins.int
-    SYNC_BEGIN_NS_FIELD_NUMBER: _builtins.int
-    SYNC_END_NS_FIELD_NUMBER: _builtins.int
-    decided_ns: _builtins.int
-    """when the probe was created, like a Send effect of the core"""
-    left_ns: _builtins.int
-    """when the preceding writes were durable"""
-    sent_ns: _builtins.int
-    """when its frame was written to the connection"""
-    taken_ns: _builtins.int
-    """when the receiver's core could have processed it"""
-    sync_begin_ns: _builtins.int
-    """start of the sender's last disk sync before the probe"""
-    sync_end_ns: _builtins.int
-    def __init__(
-        self,
-        *,
-        decided_ns: _builtins.int = ...,
-        left_ns: _builtins.int = ...,
-        sent_ns: _builtins.int = ...,
-        taken_ns: _builtins.int = ...,
-        sync_begin_ns: _builtins.int = ...,
-        sync_end_ns: _builtins.int = ...,
-    ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
-    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["decided_ns", b"decided_ns", "left_ns", b"left_ns", "sent_ns", b"sent_ns", "sync_begin_ns", b"sync_begin_ns", "sync_end_ns", b"sync_end_ns", "taken_ns", b"taken_ns"]  # noqa: Y015
-    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-    def WhichOneof(self, oneof_group: _Never) -> None: ...
-
-Global___Probe: _TypeAlias = Probe  # noqa: Y015

@@ -12,7 +12,6 @@ from typing import Any
 
 import pytest
 
-from replication.analysis.metrics.data.staleness import analyse_pbs
 from replication.checker.verdicts import acknowledged_by_fault, inconclusive_reasons
 from replication.checker.view import View
 from replication.history import History, Outcome, Phase
@@ -32,10 +31,6 @@ from tests.support.harness.short_runs import (
 from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.processes
-LEGS = [
-    *("write", "acknowledgement", "read", "response", "forward", "backward"),
-    *("own", "queue", "request", "reply"),
-]
 
 
 def by_phase(history: History) -> dict[Phase, Counter[Outcome]]:
@@ -93,29 +88,9 @@ def test_both_sides_get_the_same_operations_and_the_same_faults(tmp_path: Path) 
     ]
     both = min(map(len, planned))
     assert planned[0][:both] == planned[1][:both]
-    assert leader.delays == leaderless.delays == {}, "quorums overlap: there is nothing to predict"
     assert read_history(tmp_path / "leaderless") == leaderless
     stages = [report.stage for report in reports if report.family is Family.LEADER]
     assert list(dict.fromkeys(stages)) == [stage for stage in Stage if stage != Stage.PRELOADING]
-
-
-@pytest.mark.long
-def test_a_run_with_partial_quorums_measures_the_delay_of_each_leg(tmp_path: Path) -> None:
-    # Probes are sent on a timer; this is long enough even with a tenth of a CPU.
-    the_plan = short_plan(duration="2s", dynamo={"r": 1, "w": 1})
-    history = asyncio.run(execute(the_plan, Family.LEADERLESS, tmp_path)).history
-    assert history.problems == []
-    assert list(history.delays) == LEGS
-    assert min(map(len, history.delays.values())) > 10
-    lasted_ns = history.settle_end_ns + 10**10
-    assert all(
-        0 <= delay_ns <= lasted_ns for found in history.delays.values() for delay_ns in found
-    )
-    assert all(min(found) > 0 for found in history.delays.values())
-    result = analyse_pbs(View(history))
-    assert result is not None
-    assert result.drawn_from == {leg: len(found) for leg, found in history.delays.items()}
-    assert not result.note
 
 
 def _operations_of_c1(history: History) -> list[Any]:

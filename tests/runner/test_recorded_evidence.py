@@ -5,27 +5,24 @@ import json
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any
 
 import grpc
 import grpc.aio
 import pytest
 
-from replication.cluster.control import ControlCallFailed
 from replication.cluster.node_faults import faults_by_node
 from replication.cluster.processes import (
     NodeCounters,
     measure_fdatasync,
     read_events,
-    read_latency_probes,
 )
 from replication.plan.model import LinkRule
 from replication.runner.convergence import compare_replicas, replica_contents, wait_for_convergence
 from replication.runner.faults import FaultHandler, LinkRuleSet
 from replication.runner.operator import Operator
 from replication.system import Evidence, Link
-from replication.v1 import control_pb2, peer_pb2, storage_pb2
+from replication.v1 import control_pb2, storage_pb2
 
 NODES = ("n1", "n2", "n3")
 
@@ -254,18 +251,6 @@ def test_events_of_all_nodes_are_put_on_the_clock_of_the_run(tmp_path: Path) -> 
         (150, "n1", "role_changed"),
     ]
     assert events[0].fields == {"term": 3}
-
-
-def test_probes_are_read_from_the_nodes_that_answer() -> None:
-    probe = peer_pb2.Probe(taken_ns=7)
-
-    async def call(node: str, _request: Any) -> control_pb2.ListProbesResponse:
-        if node != "n1":
-            raise ControlCallFailed(node, "ListProbes", _refusal())
-        return control_pb2.ListProbesResponse(probes=[probe])
-
-    control: Any = SimpleNamespace(call=call)
-    assert asyncio.run(read_latency_probes(control, NODES)) == [probe]
 
 
 @pytest.mark.needs("linux")

@@ -7,11 +7,8 @@ from replication.analysis.records.data import (
     ConcurrentPair,
     ConflictingKey,
     PairedWrite,
-    PbsReport,
-    VisibilityBin,
 )
 from replication.analysis.records.diagrams import (
-    FailoverDiagram,
     NodeMark,
     OperationMark,
     SpaceTimeDiagram,
@@ -31,10 +28,7 @@ def operation(
         outcome=outcome,
         start_ns=FAULT_AT + round(start_ms * MS),
         end_ns=FAULT_AT + round(end_ms * MS),
-        turned_ns=None,
         node="n1",
-        attempts=1,
-        redirects=0,
         words=f"{client}: put k7 by n1: {outcome}",
     )
     return replace(created, **changes)  # type: ignore[arg-type]
@@ -47,33 +41,10 @@ def mark(kind: str, node: str, at_ms: float, **changes: object) -> NodeMark:
 
 
 def leader_crash(words: str = "put k7 by n1") -> RunFindings:
-    """Return the leader crash with a failover diagram on the leader side, and a split brain."""
+    """Return the leader crash with a predicted failover, a lagging standby and a split brain."""
     run = sample.leader_crash()
     side = run.sides["leader"]
     failover = side.failovers[0]
-    asked_ns = FAULT_AT + 171 * MS
-    failover.picture = FailoverDiagram(
-        FAULT_AT - 50 * MS,
-        FAULT_AT + 800 * MS,
-        asked_ns,
-        FAULT_AT + 201 * MS,
-        nodes=[
-            mark("pre-vote", "n1", 171),
-            mark("pre-granted", "n2", 174, sender="n1", sent_ns=asked_ns),
-            mark("stood", "n1", 180),
-            mark("granted", "n2", 184, sender="n1", sent_ns=FAULT_AT + 180 * MS, words=words),
-            mark("refused", "n4", 185, sender="n1", sent_ns=FAULT_AT + 180 * MS),
-            mark("leads", "n1", 198),
-            mark("unknown-kind", "n5", 300),
-        ],
-        operations=[
-            operation("c1", -20, 347, attempts=2, redirects=1, turned_ns=FAULT_AT + 340 * MS),
-            operation("c2", 10, 190, "unknown", words=words),
-            operation("c3", 30, 190, "fail", kind="get"),
-            *(operation(f"c{number}", 400, 402) for number in range(4, 30)),
-        ],
-        left_out="the first 29 of 900 operations",
-    )
     failover.prediction = FailoverPrediction(
         335 * MS, 270 * MS, 435 * MS, 354 * MS, 4, 300 * MS, 600 * MS, 50 * MS, 2, 9 * MS, 25 * MS
     )
@@ -113,26 +84,5 @@ def conflicting_key(value: str = "v1") -> RunFindings:
             operation("c1", 60, 61, kind="get", versions=["c1:1", "c2:1"]),
         ],
         "3 operations on this key",
-    )
-    return run
-
-
-def partial_quorums() -> RunFindings:
-    """Return the split writers with reads of one replica, measured and predicted."""
-    run = sample.split_writers()
-    run.sides["leaderless"].pbs = PbsReport(
-        3,
-        1,
-        1,
-        [1 / 3, 5 / 9, *[1.0] * 8],
-        [0.9, 0.97, *[1.0] * 8],
-        [
-            VisibilityBin(0, 4, 400, 280, 0.69),
-            VisibilityBin(4, 8, 400, 360, 0.88),
-            VisibilityBin(8, 900, 700, 700, 1.0),
-        ],
-        0.0084,
-        0.006,
-        {"write": 4_000},
     )
     return run

@@ -15,6 +15,7 @@ from replication.report.labels.run_setup import setup_facts
 from replication.report.pages.junit import junit_xml
 from replication.report.pages.run_report import for_display, run_report
 from replication.report.pages.sweep_report import sweep_report
+from replication.report.pages.topic_reports import reports_of_run
 from replication.report.sections.metric_rows import metric_rows, named_values
 
 
@@ -24,6 +25,11 @@ def html(*runs):
 
 def markdown(run):
     return to_markdown(run_report(for_display(run)))
+
+
+def topic_page(run, stem):
+    """Return the run's report "failover" or "conflicts"."""
+    return dict(reports_of_run(for_display(run), "report.html"))[stem]
 
 
 def junit(run):

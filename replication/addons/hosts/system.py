@@ -25,8 +25,6 @@ class HostsSystem(ProcessSystem):
     def __init__(self, workers: Sequence[str], plan: Plan, family: Family, folder: Path) -> None:
         spec = replace(
             planned_spec(plan, family, folder / family.value),
-            # A one-way delay is shorter than the uncertainty of the clocks at its two ends.
-            probes=False,
             access=ClientAccess(token=secrets.token_hex(16)),
         )
         self._pool = open_connections()

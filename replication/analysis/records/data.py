@@ -153,41 +153,6 @@ class ConflictReport:
 
 
 @dataclass(slots=True)
-class VisibilityBin:
-    """A histogram bin that counts how many reads saw the newest write of their key.
-
-    It covers the reads that began ``from_ms`` to ``to_ms`` after that write was acknowledged.
-    """
-
-    from_ms: float  # start of the bin, in ms after the write's acknowledgement
-    to_ms: float  # end of the bin, in ms after the write's acknowledgement
-    reads: int  # number of reads that began within the bin
-    fresh: int  # reads in the bin that returned the newest write
-    predicted: float | None  # predicted fraction of fresh reads; None: no prediction
-
-    @property
-    def fresh_fraction(self) -> float:
-        return self.fresh / self.reads
-
-
-@dataclass(slots=True)
-class PbsReport:
-    """Measured staleness and its prediction by probabilistically bounded staleness (PBS)."""
-
-    n: int
-    r: int
-    w: int
-    # Fraction of the reads outside faults that returned one of the k newest versions, by k - 1.
-    within_predicted: list[float]  # lower bounds on P(read is within k versions), for k = 1, 2, ...
-    within_measured: list[float]  # measured fraction of reads within k versions, for k = 1, 2, ...
-    bins: list[VisibilityBin] = field(default_factory=list)
-    rmse: float | None = None  # RMS error of the predicted fraction of fresh reads, over large bins
-    rmse_by_chance: float | None = None  # RMS error expected from sampling noise alone
-    drawn_from: dict[str, int] = field(default_factory=dict)  # delay samples used, by message leg
-    note: str = ""  # reason why there is no staleness prediction
-
-
-@dataclass(slots=True)
 class StaleRead:
     operation: int  # index of the read in the history
     client: str
@@ -196,15 +161,6 @@ class StaleRead:
     at_ns: int  # invocation time of the read, in ns since the run began
     age_ns: int  # time from the missed write's acknowledgement to the read, in ns
     returned: list[str]  # ids of the writes that the read returned
-
-
-@dataclass(slots=True)
-class KeyAtomicity:
-    """How far one key was from linearizability (``metrics.data.atomicity``)."""
-
-    key: str
-    delta_ns: int | None  # least Delta for which the key is Delta-atomic; None: none was found
-    k_at_least: int  # the key is k-atomic for no smaller k
 
 
 @dataclass(slots=True)
@@ -223,10 +179,6 @@ class Staleness:
     max_age_ms: float | None = None  # age of the stalest read, in ms
     worst: list[StaleRead] = field(default_factory=list)  # the ten stalest reads
     oldest_read: int | None = None  # history index of the stalest read
-    inconsistent_keys: int = 0  # number of keys with a stale read or without a linearization
-    max_delta_ms: float | None = None  # largest Delta of Delta-atomicity that a key needs, in ms
-    k_at_least: int = 1  # lower bound on the k for which all keys are k-atomic
-    keys: list[KeyAtomicity] = field(default_factory=list)  # the ten worst keys
     lower_bounds: list[str] = field(default_factory=list, kw_only=True)  # counts that may be higher
 
 

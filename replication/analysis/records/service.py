@@ -3,7 +3,6 @@
 from dataclasses import dataclass, field
 from enum import StrEnum
 
-from replication.analysis.records.diagrams import FailoverDiagram
 from replication.analysis.records.requests import CONFLICT
 
 
@@ -331,7 +330,6 @@ class Failover:
     prediction: FailoverPrediction | None = None
     took_the_majority: bool = False  # the leader stayed healthy but lost its majority
     handed_over: bool = False  # leadership was transferred, without waiting for a timeout
-    picture: FailoverDiagram | None = None
     lower_bounds: list[str] = field(default_factory=list)  # durations that the run's end cut off
     # The longest write outage that the run does not rule out for this fault, in ns.
     write_longest_possible_ns: int | None = field(default=None, kw_only=True)

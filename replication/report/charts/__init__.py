@@ -20,7 +20,6 @@ Charts of one run:
 
     run_timelines     outcomes, latency, node roles and divergence over time
     run_requests      both sides' requests over time
-    failover_chart    the nodes and the clients during each failover
     space_time        the writes, reads and versions of one conflicting key
     witness_chart     the operations that prove a violation
     trace             the messages that led to a violation, as a sequence diagram

@@ -85,10 +85,8 @@ def _version_label(event: OperationMark | NodeMark, short: dict[str, str]) -> st
     return "{" + shown + "}"
 
 
-def space_time_diagram(side: SideFindings) -> Chart | None:
-    """Return the diagram of the most affected key, if the system had conflicts."""
-    if (picture := side.conflicts.space_time) is None:
-        return None
+def space_time_diagram(side: SideFindings, picture: SpaceTimeDiagram) -> Chart:
+    """Return the diagram of a system's most affected key."""
     note = (
         "Not to scale: events are evenly spaced in time order. A line joins an operation to the "
         "last node it contacted; rings mark the replicas in its quorum. The letters are explained "
@@ -113,7 +111,7 @@ class _DiagramLayout:
             moments |= {operation.start_ns, min(operation.end_ns, picture.end_ns)}
         self.ranks = {at_ns: rank for rank, at_ns in enumerate(sorted(moments), 1)}
         self.x = svg.LinearScale(0, len(self.ranks) + 1, LEFT, WIDTH - RIGHT)
-        clients, _ = lanes.select_clients(picture.operations, len(picture.operations))
+        clients = sorted({op.client for op in picture.operations}, key=lambda c: (len(c), c))
         self.clients = lanes.lane_centres(clients, TOP, CLIENT_PITCH)
         names = side.nodes
         if len(names) > lanes.NODES_SHOWN:  # show only the nodes involved

@@ -9,7 +9,8 @@ from replication.analysis.records.impacts import ConflictOutcome
 from replication.analysis.records.phases import RunPhase
 from replication.plan.quantity import LowerBound
 from replication.report.charts.series_timelines import conflicts_chart
-from replication.report.documents.model import Block, Cell, Heading, Paragraph, Table
+from replication.report.charts.space_time import space_time_diagram, timeline_table
+from replication.report.documents.model import Block, Cell, Details, Heading, Paragraph, Table
 from replication.report.documents.tables import metric_label
 from replication.report.labels.phase_names import common_phases, phase_heading
 from replication.report.labels.side_figures import (
@@ -121,6 +122,11 @@ def blocks(run: RunFindings) -> Iterator[Block]:
     costs = [_metric_row(run, *named) for named in UPDATE_METRICS if has_metric(run, named[1])]
     if costs:
         yield from (Heading("The cost of an update"), _sides_table(run, costs))
+    for family, side in run.sides.items():
+        if picture := side.conflicts.space_time:
+            table = timeline_table(picture, side.load_start_ns)
+            title = f"{side.title}: the most affected key"
+            yield Details(title, [space_time_diagram(side, picture), table], f"key-{family}")
 
 
 def _total(side: SideFindings, row: _Row) -> float | None:

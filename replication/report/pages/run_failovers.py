@@ -10,7 +10,7 @@ from replication.history import FaultRecord
 from replication.report.charts.run_requests import requests_chart
 from replication.report.charts.series_timelines import seconds
 from replication.report.documents.formats import join_units
-from replication.report.documents.model import Block, Bullets, Heading, Paragraph, Span
+from replication.report.documents.model import Block, Bullets, Details, Heading, Paragraph, Span
 from replication.report.labels.failover_steps import (
     describe_failover,
     describe_split_brain,
@@ -20,6 +20,7 @@ from replication.report.labels.fault_labels import fault_label
 from replication.report.labels.side_figures import largest_value, state_metric
 from replication.report.notes.collect import collect_notes, note_paragraphs
 from replication.report.sections import fault_tables
+from replication.report.sections.detail_tables import recovery_tables
 from replication.report.sections.failover_report import steps_chart
 from replication.report.sections.fault_tables import fault_groups, group_label, injected
 from replication.report.sections.fault_windows import fault_window_tables
@@ -60,6 +61,9 @@ def blocks(run: RunFindings) -> Iterator[Block]:
     yield from _other_losses(run)
     yield from note_paragraphs(collect_notes([run]), Priority.EXPLANATION)
     yield Paragraph(_DEFINITIONS, "small")
+    for family, side in run.sides.items():
+        title = f"{side.title}: details of the recovery"
+        yield Details(title, [*recovery_tables(side)], f"recovery-{family}")
 
 
 def _totals(run: RunFindings) -> Iterator[str]:

@@ -3,7 +3,6 @@
 import tomllib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from functools import partial
 from importlib.resources import files
 from typing import Any
 
@@ -13,7 +12,7 @@ from replication.analysis.metrics.lookup import have_mixed_disks
 from replication.checker.findings import Verdict
 from replication.history.steps import Trace
 from replication.plan.metrics import WRITE
-from replication.report.charts import failover_chart, run_timelines, space_time
+from replication.report.charts import run_timelines
 from replication.report.charts.metric_charts import latency_chart
 from replication.report.charts.run_requests import requests_chart
 from replication.report.charts.trace import trace_chart
@@ -34,7 +33,6 @@ from replication.report.documents.model import (
     Table,
 )
 from replication.report.labels import table_rows
-from replication.report.labels.fault_labels import fault_label
 from replication.report.labels.run_setup import setup_facts
 from replication.report.labels.variants import place_noun, series_of
 from replication.report.labels.verdicts import describe_verdict
@@ -43,7 +41,7 @@ from replication.report.notes.hosts import hosts_table
 from replication.report.pages import summary
 from replication.report.pages.page_header import header_blocks
 from replication.report.pages.topic_reports import topic_links
-from replication.report.sections import checks, detail_tables, visibility
+from replication.report.sections import checks, detail_tables
 from replication.report.sections.capacity import capacity_chart, steps_table
 from replication.report.sections.fault_windows import fault_window_tables
 from replication.report.sections.throughput import node_shares_chart, slices_table, throughput_chart
@@ -150,20 +148,11 @@ def _details(run: RunFindings, notes: Sequence[Note]) -> Iterator[Details]:
     timeline = run_timelines.timeline_chart(run)
     yield section("timeline", "Latency and the role of each node over time", timeline)
     yield section(
-        "failover",
-        "Failover timeline",
-        *each_side(partial(detail_tables.failover_blocks, run)),
-        *failover_chart.failover_diagrams(run, partial(fault_label, run)),
-    )
-    yield section(
-        "conflicts",
-        "Conflicts",
+        "convergence",
+        "Convergence",
         run_timelines.divergence_chart(run),
-        *each_side(detail_tables.conflict_blocks),
-        *map(space_time.space_time_diagram, run.sides.values()),
+        *each_side(detail_tables.convergence_blocks),
     )
-    yield section("freshness", "Read staleness", *each_side(visibility.staleness_blocks))
-    yield section("convergence", "Convergence", *each_side(detail_tables.convergence_blocks))
     yield section(
         "findings",
         "Guarantees and check results",

@@ -6,7 +6,8 @@ from xml.etree.ElementTree import Element, fromstring
 import pytest
 
 from replication.analysis.findings import RunFindings, Verdict
-from replication.report.documents.markdown import RECORDS_MAX
+from replication.report.documents.markdown import RECORDS_MAX, to_markdown
+from replication.report.documents.model import Document, Table
 from tests.support import findings_sample as sample
 from tests.support import reports
 
@@ -127,8 +128,6 @@ def test_markdown_escapes_markup_from_a_run() -> None:
 
 
 def test_a_long_table_is_truncated_with_a_note() -> None:
-    run = sample.split_writers()
-    report = run.sides["leaderless"].conflicts
-    report.conflicts = report.conflicts * 5  # 30 conflicts of 2 versions
-    text = reports.markdown(run)
+    table = Table(["node"], [["n1"]] * 60, content="records")
+    text = to_markdown(Document("Leases", [table]))
     assert f"report.html has {60 - RECORDS_MAX} more rows." in text

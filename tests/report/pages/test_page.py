@@ -10,6 +10,8 @@ import pytest
 from replication.analysis.findings import RunFindings
 from replication.analysis.records.service import Gossip, GossipUpdate, RolePeriod
 from replication.report.charts import run_timelines
+from replication.report.documents.html import to_html
+from replication.report.documents.markdown import to_markdown
 from replication.report.documents.model import Chart
 from tests.support import findings_sample as sample
 from tests.support import reports
@@ -201,15 +203,6 @@ def test_the_first_violation_is_linked_from_the_top_and_flagged_in_the_figure() 
     assert text.index("See the first violated") < text.index("<details")
 
 
-def test_siblings_are_listed_with_dots_writers_and_values() -> None:
-    text = render_html(sample.split_writers())
-    table = text[text.index("Concurrent versions and their resolution") :]
-    for phrase in ("n1:91", "c1:401", "left-1", "n5:72", "c4:381", "right-1", "left as siblings"):
-        assert f">{phrase}<" in table
-    assert ">c4:382 (unknown)<" in table
-    assert ">tombstone<" in table
-
-
 def test_only_headline_chart_and_main_table_are_expanded() -> None:
     answer = "Raft was unavailable for 347 ms."
     text = render_html(replace(sample.leader_crash(), answer=answer, answer_form=answer))
@@ -219,7 +212,7 @@ def test_only_headline_chart_and_main_table_are_expanded() -> None:
         head.index(phrase) for phrase in order
     )
     assert head.count("<table") == 1
-    assert len(re.findall(r'<details class="fold"', text)) >= 9
+    assert len(re.findall(r'<details class="fold"', text)) >= 8
 
 
 def test_only_the_first_nodes_of_a_large_cluster_have_a_row() -> None:
@@ -238,7 +231,8 @@ def test_gossip_rounds_are_reported_for_every_update() -> None:
     begun_ns = side.load_start_ns + 1_000_000_000
     spread = GossipUpdate("n2", 1, begun_ns, 4, 4, begun_ns + 21_000_000, "n4", 3)
     side.gossip = Gossip(5, 10_000_000, 40, 1, 2.5, 4, 2.38, 1.05, 2.32, [spread])
-    for text in (reports.html(run), reports.markdown(run)):
+    page = reports.topic_page(run, "failover")
+    for text in (to_html(page), to_markdown(page)):
         assert "A round takes 10 ms" in " ".join(text.split())
         assert "Gossip updates: suspected nodes" in text
         assert "1.021 s" in text

@@ -305,16 +305,3 @@ def test_hostile_text_reaches_no_terminal() -> None:
     assert "\u202e" not in text
     assert "\\x1b[31m" in text
     assert "k" * 41 not in text
-
-
-def test_merkle_bytes_sent_are_reported_with_the_bytes_that_differed() -> None:
-    run = sample.split_writers()
-    run.sides["leaderless"].conflicts.repairs = {
-        "merkle_ranges_compared": 64,
-        "merkle_ranges_differing": 3,
-        "merkle_bytes_sent": 2600,
-        "merkle_bytes_differing": 2000,
-    }
-    text = plain_markdown(reports.markdown(run))
-    assert "merkle ranges compared (64), merkle ranges differing (3)" in text
-    assert "merkle bytes sent (2.54 KiB), merkle bytes differing (1.95 KiB)" in text

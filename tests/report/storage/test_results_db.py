@@ -11,7 +11,7 @@ import pytest
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import ConsistencyLevelResult, RunFindings, Verdict
 from replication.analysis.records.capacity import Capacity, Limit
-from replication.analysis.records.data import KeyAtomicity, StaleRead, UnacknowledgedWrite
+from replication.analysis.records.data import StaleRead, UnacknowledgedWrite
 from replication.analysis.records.service import (
     Gossip,
     GossipUpdate,
@@ -88,7 +88,6 @@ def run_with_all_records() -> RunFindings:
     leaderless.gossip.spreads.append(GossipUpdate("n3", 2, 0, 4, 4))
     leaderless.ladder.rungs.append(ConsistencyLevelResult("causal", "Causal", Verdict.VALID))
     leaderless.staleness.worst.append(StaleRead(7, "c1", "k", "n1", 9, 3, ["c2:1"]))
-    leaderless.staleness.keys.append(KeyAtomicity("k", 3, 2))
     leaderless.conflicts.appeared.append(UnacknowledgedWrite("c1:9", "k", "fail", None, 4, 8))
     return run
 
@@ -105,7 +104,6 @@ def test_every_table_and_view_has_rows_and_each_belongs_to_a_side(path: Path) ->
         "windows",
         replace(run_with_all_records(), sides={"leader": analyse(script.history)}, expectations=[]),
     )
-    results_db.import_run(path, "quorums", diagrams_sample.partial_quorums())
     tables = names(path, "table")
     assert {"findings", "findings_witnesses", "failovers_steps", "conflicts_vanished"} < {*tables}
     for name in (*tables, *names(path, "view")):

@@ -42,7 +42,6 @@ from numpy.typing import NDArray
 
 from replication.analysis.checks.roles import RoleChange, role_history
 from replication.analysis.checks.truncations import truncated_acknowledged_writes
-from replication.analysis.metrics import diagrams
 from replication.analysis.metrics.availability.latency import nearest_rank
 from replication.analysis.metrics.availability.leadership import (
     affected_nodes,
@@ -77,7 +76,6 @@ from replication.plan.metrics import READ, WRITE
 from replication.wording.phrases import pluralize
 
 RATE_WINDOW_NS = 2_000_000_000  # interval before the fault over which the write rate is measured
-DIAGRAMS_MAX = 6  # only the first faults get a diagram; each adds 100 kB to the HTML report
 DROPPED_MAX = 1_000  # ids of dropped writes listed in a report
 _NOT_RECOVERED = "not recovered when the workload ended"
 
@@ -227,8 +225,6 @@ def failovers(view: View) -> list[Failover]:
         elected = _new_leader(view, case)
         if elected is not None or disables_nodes(case.window.fault):
             reports.append(_build_failover_report(view, case, elected))
-    for report in reports[DIAGRAMS_MAX:]:
-        report.picture = None
     return reports
 
 
@@ -305,7 +301,6 @@ def _build_failover_report(view: View, case: _FaultContext, elected: RoleChange 
             followers = [node for node in view.history.nodes if node not in affected]
             report.prediction = predict_failover(view, case.at_ns, followers, fault.deafens)
     _mark_cut_off_steps(view, case, report, recovery)
-    report.picture = diagrams.failover_diagram(view, case.at_ns, case.until_ns, report.steps)
     return report
 
 

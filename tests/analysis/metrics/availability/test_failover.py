@@ -10,7 +10,6 @@ from replication.analysis.metrics.availability.failover import (
     mean_silence_before_fault_ns,
     predict_detection_time_ns,
 )
-from replication.analysis.metrics.diagrams import OPERATIONS_MAX
 from replication.promises import Election
 from tests.support.histories import FAIL, MS, REGISTER, UNKNOWN, Script, at
 
@@ -246,38 +245,12 @@ def test_two_leaders_of_one_term_are_a_split_brain_too() -> None:
     assert (result.old_writes, result.new_writes) == (1, 1)
 
 
-def test_the_diagram_shows_election_messages_and_client_redirects() -> None:
+def test_clients_are_redirected_when_they_retry_at_the_new_leader() -> None:
     script = failover_script()
     script.write("c2", "k", 2_100, 2_380, node="n3", term=2, attempts=3, redirects=1,
                  turned_ns=at(2_370))  # fmt: skip
     (report,) = analyse(script.history).failovers
-    result = report.picture
-    assert result is not None
-    assert result.start_ns < at(2_000) < at(2_380) < result.end_ns
-    assert (result.election_start_ns, result.election_end_ns) == (at(2_350), at(2_363))
-    assert [(mark.kind, mark.node, mark.sender, mark.sent_ns) for mark in result.nodes] == [
-        ("pre-vote", "n3", None, None),
-        ("pre-granted", "n4", "n3", at(2_350)),
-        ("stood", "n3", None, None),
-        ("granted", "n4", "n3", at(2_355)),
-        ("refused", "n5", "n3", at(2_355)),
-        ("leads", "n3", None, None),
-    ]
-    turned = result.operations[-1]
-    assert (turned.client, turned.turned_ns, turned.redirects) == ("c2", at(2_370), 1)
-    assert turned.words == ("c2: put k by n3 in term 2: ok after 280 ms, 3 attempts, 1 redirect")
     assert {step.name: step.at_ns for step in report.steps}["clients redirected"] == at(2_370)
-
-
-@pytest.mark.long
-def test_a_diagram_reports_its_omissions() -> None:
-    script = failover_script()
-    for start in range(OPERATIONS_MAX + 50):
-        script.read("c3", "k", 2_100 + start / 10, 2_101 + start / 10)
-    result = analyse(script.history).failovers[0].picture
-    assert result is not None
-    assert len(result.operations) == OPERATIONS_MAX
-    assert result.left_out.startswith(f"the first {OPERATIONS_MAX} of ")
 
 
 def test_standby_events_of_the_primary_are_reported() -> None:
@@ -311,9 +284,4 @@ def test_a_lease_ends_when_its_node_reports_it_or_crashes() -> None:
         ("n1", at(100), at(900), "no majority"),
         ("n1", at(950), at(2_000), "the node stopped"),
         ("n3", at(2_400), None, ""),
-    ]
-    picture = result.failovers[0].picture
-    assert picture is not None
-    assert [mark.words for mark in picture.nodes if mark.kind == "lease"] == [
-        "holds its lease in term 2"
     ]

@@ -1,15 +1,11 @@
 """Election counts over the whole workload, and snapshots sent to lagging followers."""
 
-from dataclasses import replace
-
 import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import metric_value
 from replication.analysis.records.service import Leadership, Percentiles, SnapshotInstall
-from replication.report.documents.model import Table
-from replication.report.sections.detail_tables import failover_blocks
-from tests.support.findings_sample import leader_crash
+from replication.report.sections.detail_tables import recovery_tables
 from tests.support.histories import LOAD_START_NS, MS, Script, at
 
 
@@ -150,8 +146,7 @@ def test_the_report_has_a_row_for_a_snapshot() -> None:
     side = analyse(script_with_snapshot().history)
     names = ("snapshots", "snapshot-bytes", "snapshot-time", "snapshot-p99")
     assert [metric_value(side, name) for name in names] == [1, 2**20, 500 * MS, 20.0]
-    run = replace(leader_crash(), sides={"leader": side})
-    tables = [block for block in failover_blocks(run, side) if isinstance(block, Table)]
+    tables = recovery_tables(side)
     (row,) = next(table.rows for table in tables if "Snapshots" in table.title)
     assert row[:7] == ["n5", "n1", "40", "3.000 s", "500 ms", "1.00 MiB", "2.00 MiB"]
     assert row[-3:] == ["10", "20.0 ms", "4.00 ms"]

@@ -60,7 +60,6 @@ def assign_final_reads_to_clients(
     offered: Collection[storage_pb2.Consistency.ValueType],
     keys: Sequence[str],
     earlier_reads: int,
-    session_type: type[Session] = Session,
 ) -> ReadAssignments:
     """Divide the final reads of ``keys`` among clients that start at different nodes.
 
@@ -77,7 +76,7 @@ def assign_final_reads_to_clients(
             f"final-{number + 1}", home, Route.FOLLOW, round_trip_ns=round_trip_ns
         )
         timeout_ns = max(plan.timing.operation_timeout_ns, TIMEOUT_NS_MIN)
-        session = session_type(client, Topology(family, nodes), timeout_ns)
+        session = Session(client, Topology(family, nodes), timeout_ns)
         own_keys = keys[number::readers]
         work.append((session, plan_reads(client.name, own_keys, offered, 1 + earlier_reads)))
     return work

@@ -146,7 +146,7 @@ class VirtualLink(NetworkRoute):
             # A stream keeps its order: no frame arrives before the one sent earlier.
             arrival_ns = self._last_arrival_ns
         self._last_arrival_ns = arrival_ns
-        self._free_ns = self._busy_until_ns(leave_ns, transmission_ns, delay_ns)
+        self._free_ns = leave_ns + transmission_ns if transmission_ns else 0
         if self.kind_gates:
             messages = self._apply_kind_faults(messages, arrival_ns)
             if not messages:
@@ -162,10 +162,6 @@ class VirtualLink(NetworkRoute):
             timeline.heap,
             (arrival_ns, timeline.next_sequence(), self._deliver, (self._sender, messages)),
         )
-
-    def _busy_until_ns(self, leave_ns: int, transmission_ns: int, delay_ns: int) -> int:
-        """Return until when the frame that was just sent holds up the next; 0 if it does not."""
-        return leave_ns + transmission_ns if transmission_ns else 0
 
     def flush(self) -> None:
         """Send the waiting messages now, even if the link is busy."""
@@ -292,11 +288,9 @@ class Network:
         settings: NetworkSettings,
         seed: int,
         kinds: Callable[[], Mapping[str, MessageTest]] = dict,
-        link_type: type[VirtualLink] = VirtualLink,
     ) -> None:
         """``kinds`` returns the kinds of the protocol's messages, which rules may select."""
         self._kinds = kinds
-        self._link_type = link_type
         self._timeline = timeline
         self._settings = settings
         self._seed = seed
@@ -310,9 +304,7 @@ class Network:
     def create_link(self, sender: NodeId, receiver: NodeId, deliver: Deliver) -> VirtualLink:
         """Create the link from ``sender`` to ``receiver``. Call this only once per direction."""
         make_rng = partial(named_rng, self._seed, f"network:{sender}>{receiver}")
-        link = self._link_type(
-            sender, deliver, self._timeline, self._settings, make_rng, self._totals
-        )
+        link = VirtualLink(sender, deliver, self._timeline, self._settings, make_rng, self._totals)
         self._routes[sender, receiver] = link
         self._apply_link_fault(sender, receiver)
         return link

@@ -11,9 +11,7 @@ from typing import Any
 from google.protobuf.message import Message
 
 from replication.errors import InvalidRequest
-from replication.node.admission import RequestQueue
 from replication.node.arrivals import Arrival, data_parts
-from replication.node.clock import FaultyClock
 from replication.node.invariants import Frame, Invariants
 from replication.node.message_kinds import message_kinds
 from replication.node.progress import ProgressReport
@@ -93,12 +91,7 @@ class World:
         watcher: Invariants[Any] | None = None,
         traffic: TrafficObserver | None = None,
         auxiliary: Invariants[Any] | None = None,
-        link_type: type[VirtualLink] = VirtualLink,
-        queue_type: type[RequestQueue[int]] = RequestQueue,
-        clock_type: type[FaultyClock] = FaultyClock,
     ) -> None:
-        self.queue_type = queue_type
-        self.clock_type = clock_type
         self.spec = spec
         self.settings = settings
         self.seed = seed
@@ -109,7 +102,7 @@ class World:
         self.version_reports: list[VersionReport] | None = None
         self.costs = settings.processor.costs_of(spec.backend.cpu_costs)
         kinds = cache(partial(message_kinds, spec.backend))
-        self.network = Network(self.timeline, settings.network, seed, kinds, link_type)
+        self.network = Network(self.timeline, settings.network, seed, kinds)
         self.triggers = TriggerSet(kinds)
         self.promises = spec.backend.promises(spec.settings, len(spec.nodes))
         self._check = partial(validate_request, spec.backend, self.promises)

@@ -5,7 +5,7 @@ import pytest
 from replication.client.attempts import Attempt
 from replication.client.routing import SharedState, Topology
 from replication.client.session import FinishedOperation, Session
-from replication.errors import ConfigError, Indefinite, NotLeader, Unreachable
+from replication.errors import Indefinite, NotLeader, Unreachable
 from replication.history import OperationKind, Outcome, Phase
 from replication.plan.load import load_scenario
 from replication.plan.model import PlannedClient, PlannedOperation, Route
@@ -91,8 +91,3 @@ def test_a_redirect_affects_only_its_own_request(emulates, via):
 def test_forwarding_is_not_emulated_for_a_product_that_lacks_it(system, emulates):
     plan = make_plan(load_scenario("steady", [f"cluster.leader={system}"]), 1)
     assert plan.emulates_forwarding(Family.LEADER) == emulates
-
-
-def test_the_clients_of_an_earlier_lab_format_refuse_the_route():
-    with pytest.raises(ConfigError, match="plain"):
-        load_scenario("steady", ["run.lab_format=4", "workload.route=plain"])

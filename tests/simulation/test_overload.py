@@ -13,7 +13,6 @@ from replication.plan.scenario import make_plan, read_scenario
 from replication.protocol import MILLISECOND_NS, SECOND_NS, Family
 from replication.simulation.execute import simulate
 from tests.support.levels import sample_sizes
-from tests.support.released_runs import digest
 
 
 def take_turn(queue, now_ns, cost_ns=0):
@@ -169,6 +168,6 @@ def test_if_no_node_sheds_the_throttle_changes_no_outcome(system, size, monkeypa
         with monkeypatch.context() as patch:
             patch.setattr(Throttle, "record_refusal", lambda *_: True)
             unthrottled = run_load(family, seed, **tables)
-        assert digest(throttled) == digest(unthrottled)
+        assert throttled.operations == unthrottled.operations
         refused += sum(each.attempts > 1 + each.redirects for each in throttled.operations)
     assert refused

@@ -5,14 +5,12 @@ import pytest
 from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import metrics_row
 from replication.fuzz.seeds import plan_for_seed
-from replication.lab.legacy.releases import INFERRED_LOSSES_RELEASE, as_in_release
 from replication.plan.hardware import ProcessorSettings
-from replication.plan.load import load_scenario, read_plan
+from replication.plan.load import load_scenario
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.protocol import MILLISECOND_NS, Family
 from replication.simulation.execute import make_world, simulate
-from tests.support.paths import TESTS
 
 FAST_MS = ProcessorSettings().start_ns // MILLISECOND_NS
 SLOW_MS = 350
@@ -76,7 +74,6 @@ def test_first_hints_reach_a_node_that_returns(kind: str) -> None:
         (["simulation.processor.turn=100us"], SLOW_MS),
         (["simulation.processor.reconnect=5ms"], SLOW_MS),
         (["simulation.processor={reconnect='5ms', restart='fast'}"], FAST_MS),
-        (["run.lab_format=5"], SLOW_MS),
         (["cluster.leader=like:etcd"], FAST_MS),
         (["cluster.leader=like:etcd", "simulation.processor.restart=slow"], SLOW_MS),
         (["cluster.leader=like:etcd", "simulation.processor.start=2s"], 2000),
@@ -88,20 +85,6 @@ def test_start_time_follows_the_scenario(overrides: list[str], expected_ms: int)
     assert [start_ms(plan, family) for family in Family] == [expected_ms] * 2
 
 
-def test_a_model_keeps_its_slow_start_in_an_earlier_hand_in() -> None:
-    plan = as_in_release(load_scenario("steady", ["cluster.leader=like:etcd"]).plan, 10)
-    assert [start_ms(plan, family) for family in Family] == [SLOW_MS, FAST_MS]
-
-
-def test_hand_in_of_the_last_release_keeps_its_start() -> None:
-    assert start_ms(as_in_release(load_scenario("steady").plan, INFERRED_LOSSES_RELEASE)) == SLOW_MS
-
-
 def test_fuzz_seed_does_not_depend_on_the_fitted_start() -> None:
     tables = load_scenario("flaky-network").plan.scenario
     assert start_ms(plan_for_seed(tables, "flaky-network", 1, Family.LEADER)) == SLOW_MS
-
-
-def test_stored_plan_keeps_the_start_of_its_format() -> None:
-    assert start_ms(read_plan(TESTS / "earlier/d32b3604/run/plan.json")) == SLOW_MS
-    assert start_ms(read_plan(TESTS / "earlier/plan-3.json")) == FAST_MS

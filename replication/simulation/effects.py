@@ -63,8 +63,8 @@ class VirtualEffectQueue:
                 if self._syncs:
                     self._unwritten.append(effect)  # type: ignore[arg-type]
                     queue = self._after_next_sync
-                else:
-                    self._write_unsynced(effect)  # type: ignore[arg-type]
+                elif not self._write_unsynced(effect):  # type: ignore[arg-type]
+                    queue = self._after_current_sync
                 continue
             if kind is Observe:
                 # Timestamp the core's decision, however long the event is then queued.
@@ -105,11 +105,14 @@ class VirtualEffectQueue:
             self._disk.begin_sync(self._unwritten)
             self._disk.end_sync()
 
-    def _write_unsynced(self, persist: Persist) -> None:
+    def _write_unsynced(self, persist: Persist) -> bool:
+        """Write to the page cache, and return whether the disk has accepted the write."""
         try:
             self._disk.write_unsynced(self._timeline.now_ns, persist)
         except DiskFull:
             self._on_disk_full(self._timeline.now_ns)
+            return False
+        return True
 
     def _begin_sync(self, when_ns: int) -> None:
         self.syncing = True
@@ -184,7 +187,8 @@ class VirtualEffectQueue:
         call.answer(call, leave_ns, effect.result)
 
     def _on_disk_full(self, when_ns: int) -> None:
-        self._write_refused = True
+        # A refused write acts as a sync that never ends, so no later effect is performed.
+        self.syncing = self._write_refused = True
         self._timeline.schedule_at(when_ns, self._exit_on_disk_failure)
 
     def exit_if_write_refused(self) -> None:

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from replication.fuzz.seeds import find_failure
 from replication.history import FaultRecord, OperationKind, Outcome, Phase
 from replication.plan.model import (
     ClockFault,
@@ -13,6 +14,7 @@ from replication.plan.model import (
     PartitionShape,
     PlannedFault,
 )
+from replication.plan.scenario import read_scenario
 from replication.plan.workloads.keys import KeySpace
 from replication.plan.workloads.operations import GeneratedWorkload, OpenArrival
 from replication.protocol import Family
@@ -346,6 +348,26 @@ def test_a_node_with_a_full_disk_exits_and_acknowledges_no_more_writes() -> None
         if stops[0].time_ns < (operation.complete_ns or 0) < (full.healed_ns or 0)
     ]
     assert not during
+
+
+@pytest.mark.parametrize(
+    ("family", "nodes"), [(Family.LEADER, 1), (Family.LEADER, 3), (Family.LEADERLESS, 1)]
+)
+def test_a_refused_write_is_not_acknowledged_without_syncs(family: Family, nodes: int) -> None:
+    tables = {
+        "title": "A full disk",
+        "question": "Is a refused write acknowledged?",
+        "run": {"duration": "1s", "warmup": "0s"},
+        "cluster": {"nodes": nodes, "sync": "off"},
+        "leaderless": {"dynamo": {"n": 1, "r": 1, "w": 1}},
+        "workload": {"arrival": {"kind": "open", "rate": "40/s"}, "mix": {"put": 1.0}},
+        "fault": [
+            {"kind": "disk", "effect": "full", "target": "n1", "at": "300ms", "for": "200ms"}
+        ],
+    }
+    simulated = simulate(read_scenario(tables, "full", "full.toml").plan, family)
+    assert record(simulated).effective
+    assert find_failure(simulated) is None
 
 
 @pytest.mark.long

@@ -1,6 +1,7 @@
 """The simulated node fulfils the duties of a core's host (replication/protocol.py)."""
 
 from dataclasses import replace
+from functools import partial
 from typing import cast
 
 import pytest
@@ -17,7 +18,8 @@ from replication.plan.hardware import (
 )
 from replication.plan.model import LinkRule
 from replication.plan.regions import merge_round_trips, region_delay_rules
-from replication.protocol import RequestBody
+from replication.protocol import Persist, Put, RequestBody
+from replication.simulation.effects import VirtualEffectQueue
 from replication.simulation.invariants import Result
 from replication.simulation.node import WALL_START_NS
 from replication.simulation.world import ClusterSpec, World
@@ -161,8 +163,9 @@ def test_without_sync_a_kill_loses_nothing_and_a_power_loss_may() -> None:
     assert kept == {(False, True), (True, True), (True, False)}
 
 
-def test_a_full_disk_ends_the_process_without_an_acknowledgement() -> None:
-    world = make_world()
+@pytest.mark.parametrize("sync", [True, False])
+def test_a_full_disk_ends_the_process_without_an_acknowledgement(sync: bool) -> None:
+    world = make_world(replace(EXACT, disk=replace(EXACT.disk, sync=sync)))
     world.nodes["n1"].disk.full = True
     client = Client(world)
     client.send(put("a"))
@@ -170,9 +173,25 @@ def test_a_full_disk_ends_the_process_without_an_acknowledgement() -> None:
     assert not world.nodes["n1"].alive
     [(_, result)] = client.answers
     assert isinstance(result, Indefinite)
+    assert core(world, "n2").received == []
     world.nodes["n1"].disk.full = False
     world.nodes["n1"].start()
     assert core(world, "n1").recovered == {}
+
+
+@pytest.mark.parametrize("sync", [True, False])
+def test_only_the_effects_before_a_refused_write_are_performed(sync: bool) -> None:
+    world = make_world(replace(EXACT, disk=replace(EXACT.disk, sync=sync)))
+    world.nodes["n1"].disk.full = True
+    queue, performed = VirtualEffectQueue(world.nodes["n1"]), []
+    before, after, later = (
+        partial(performed.append, name) for name in ("before", "after", "later")
+    )
+    queue.perform([before, Persist([Put("kv", b"a", b"v")]), after], world.now_ns)
+    queue.perform([later], world.now_ns)
+    queue.after_writes(later)
+    run(world, 5 * MS)
+    assert performed == ["before"]
 
 
 def test_a_wiped_disk_is_empty() -> None:

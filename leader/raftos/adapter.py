@@ -41,6 +41,7 @@ from replication.protocol import (
     StorageResponse,
     format_exact_duration,
     setting,
+    size_problem,
 )
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 
@@ -48,6 +49,12 @@ INSTALL_COMMAND = "replication systems --get raftos"
 log = logging.getLogger("replication.raftos")
 
 PORT = 0  # raftos names nodes by host and port; here the host is the node's name
+# raftos sends each log entry in one UDP datagram, which holds 65,535 bytes less the UDP header and
+# the IPv4 header (RFC 768 and RFC 791).
+DATAGRAM_BYTES_MAX = 65_507
+# In Base64, such a value leaves about 1,100 bytes of a datagram for its key and the client's id.
+VALUE_BYTES_MAX = 48_000
+_LARGEST_NUMBER = 2**63 - 1
 _ROLES = {
     "Leader": event_pb2.ROLE_LEADER,
     "Candidate": event_pb2.ROLE_CANDIDATE,
@@ -210,6 +217,9 @@ class RaftosCore:
             return [Reply(request_id, self._read(body))]
         if not isinstance(body, storage_pb2.PutRequest | storage_pb2.DeleteRequest):
             return [Reply(request_id, InvalidRequest("raftos supports only get, put and delete"))]
+        size = self._datagram_bytes(body)
+        if problem := size_problem("UDP datagram of this write", size, DATAGRAM_BYTES_MAX):
+            return [Reply(request_id, InvalidRequest(problem))]
         if not self._is_leader():
             return [Reply(request_id, self._not_leader())]
         self._writes.append((request_id, request))
@@ -266,6 +276,17 @@ class RaftosCore:
         response.served.term = self._state.storage.term
         response.served.log_index = self._state.log.last_applied
         return response
+
+    def _datagram_bytes(self, body: storage_pb2.PutRequest | storage_pb2.DeleteRequest) -> int:
+        """Return the largest size of the AppendEntries with which any leader sends a write."""
+        numbers = ("term", "commit_index", "request_id", "prev_log_index", "prev_log_term")
+        message = {
+            "type": "append_entries",
+            "leader_id": f"{max(self._membership.members, key=len)}:{PORT}",
+            "entries": [{"term": _LARGEST_NUMBER, "command": {body.key: _encode_write(body)}}],
+            **dict.fromkeys(numbers, _LARGEST_NUMBER),
+        }
+        return len(self._serializer.pack(message))
 
     def _applied_records(self) -> dict[str, Any]:
         try:

@@ -45,6 +45,7 @@ class Cluster:
         self.events: list[tuple[NodeId, event_pb2.Event]] = []
         self._waiting: dict[int, asyncio.Future[Result]] = {}
         self._requests = 0
+        self.largest_datagram_bytes = 0
         self._loop = asyncio.get_running_loop()
         self.cores: dict[NodeId, RaftosCore] = {}
         for name in self.members:
@@ -75,6 +76,7 @@ class Cluster:
 
     def _arrive(self, sender: NodeId, to: NodeId, data: bytes) -> None:
         message = raftos_pb2.RaftosDatagram.FromString(data)
+        self.largest_datagram_bytes = max(self.largest_datagram_bytes, len(message.data))
         self._perform(to, self.cores[to].receive(self.now(), sender, message))
 
     async def ask(self, node: NodeId, body: RequestBody) -> Result:
@@ -101,6 +103,40 @@ class Cluster:
     def stop(self) -> None:
         for core in self.cores.values():
             core._state.stop()
+
+
+@pytest.mark.long
+def test_every_accepted_write_fits_into_a_udp_datagram(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        cluster = Cluster(tmp_path, 3)
+        (leader,) = await cluster.leaders(1)
+        fitting = bytes(backend.value_bytes_max)
+        # JSON needs six bytes for each character of the second key.
+        for key, value in (("k", bytes(49_100)), ("\x01" * 1000, fitting)):
+            assert isinstance(await cluster.ask(leader, put(key, value, "c")), InvalidRequest)
+        answer = await cluster.ask(leader, put("k" * 1000, fitting, "c"))
+        assert isinstance(answer, storage_pb2.PutResponse), answer
+        assert answer.served.log_index == 1
+        assert 65_000 < cluster.largest_datagram_bytes <= 65_507
+        cluster.stop()
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.parametrize(
+    "workload",
+    [
+        "workload.value_bytes=48001",
+        f'workload={{kind="explicit", operation=[{{client="c1", at="0s", kind="put", key="k", '
+        f'value="{"é" * 24_001}"}}]}}',
+    ],
+    ids=["generated", "explicit"],
+)
+def test_a_scenario_with_larger_values_is_refused(workload: str) -> None:
+    assert load_scenario("steady", ["cluster.leader=raftos", "workload.value_bytes=48000"])
+    assert load_scenario("steady", [workload, "run.side=leader"])
+    with pytest.raises(ConfigError, match="raftos can replicate at most 48,000"):
+        load_scenario("steady", ["cluster.leader=raftos", workload, "run.side=leader"])
 
 
 @pytest.mark.long

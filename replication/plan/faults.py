@@ -60,10 +60,6 @@ _ROLES_WITH_KEY = (TargetRole.FIRST_REPLICA, TargetRole.COORDINATOR)
 _ROLES_WITHOUT_KEY = tuple(
     role.value for role in TargetRole if role and role not in _ROLES_WITH_KEY
 )
-# A region of the same name wins over every keyword, except those that won in every release.
-_FIRST_KEYWORDS = ("leader", "follower", "random", "all", "minority-with-leader", "previous")
-YIELDING_KEYWORDS = tuple(word for word in _ROLES_WITHOUT_KEY if word not in _FIRST_KEYWORDS)
-NAME_PREFIX = "name:"  # marks such a name in a target expression
 _ESCAPED_COMMA = "\\,"  # in a name such as "Ashburn, VA"
 # The targets other than names.
 TARGET_EXPRESSIONS = (*_ROLES_WITHOUT_KEY, *(f"{word}:KEY" for word in _ROLES_WITH_KEY))
@@ -95,8 +91,7 @@ def parse_target(text: str) -> FaultTarget:
     if colon and word in _ROLES_WITH_KEY:
         return FaultTarget(TargetRole(word), (key,))
     parts = (part.replace(_ESCAPED_COMMA, ",") for part in re.split(r"(?<!\\),", text))
-    names = (part.strip().removeprefix(NAME_PREFIX) for part in parts)
-    return FaultTarget(TargetRole.NAMED, tuple(names))
+    return FaultTarget(TargetRole.NAMED, tuple(part.strip() for part in parts))
 
 
 def join_target_names(names: Iterable[str]) -> str:

@@ -195,11 +195,8 @@ def assign_regions(
 
 
 def is_region(name: str, placement: Mapping[str, str]) -> bool:
-    """Return whether ``name`` is a region in ``placement``, the result of ``assign_regions``.
-
-    A node or client takes precedence over a region of the same name.
-    """
-    return name not in placement and name in placement.values()
+    """Return whether ``name`` is a region in ``placement``, the result of ``assign_regions``."""
+    return name in placement.values()
 
 
 def expand_regions(

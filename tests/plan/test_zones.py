@@ -100,6 +100,22 @@ def test_labels_name_zones_only_if_the_scenario_has_them():
         assert label_fault(plan.faults[0]) == f"leader's {noun} killed"
 
 
+@pytest.mark.parametrize("name", ["leader", "Follower", "all", "majority", "n1", "c1"])
+def test_a_zone_that_is_named_like_a_role_or_a_node_is_a_target_of_its_own(name):
+    cluster = {"zones": ["a", "b", name], "round_trips": {name: {"a": "4ms"}}}
+    plan = make_plan(cluster, f"zone {name}")
+    assert plan.round_trips[f"zone {name}", "a"] == 4 * MILLISECOND_NS
+    assert label_fault(plan.faults[0]) == f"zone {name} killed"
+    [fault] = simulate(plan, Family.LEADERLESS, load_only=True).history.faults
+    assert list(fault.nodes) == ["n3", "n6"]
+
+
+@pytest.mark.parametrize("name", ["leader", "majority", "leader-region", "n1"])
+def test_such_a_zone_leaves_the_name_to_the_role_or_the_node(name):
+    plans = [make_plan({"zones": ["a", "b", last]}, name) for last in (name, "c")]
+    assert plans[0].faults == plans[1].faults
+
+
 def test_a_stored_plan_keeps_its_zones(tmp_path):
     plan = make_plan({"zones": 3}, "zone-1")
     write_json(tmp_path / "plan.json", plan.to_json())

@@ -3,19 +3,18 @@
 A region keeps the spelling that ``cluster.regions`` gives it, so reports use the author's names.
 All other mentions are rewritten to that spelling before the scenario is validated.
 Zones become the regions of the scenario here, so that all later code serves both.
+
+A place with the name of a role or a node gets its noun as a prefix, as in "zone leader" or "region
+n2". From then on, no target and no label can mean two things.
 """
 
+import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import combinations
 from typing import Any
 
-from replication.plan.faults import (
-    NAME_PREFIX,
-    YIELDING_KEYWORDS,
-    TargetRole,
-    join_target_names,
-    parse_target,
-)
+from replication.history.outline import PlaceNoun
+from replication.plan.faults import TargetRole, join_target_names, parse_target
 from replication.plan.regions import (
     REGION_ALIASES,
     ZONE_ROUND_TRIP_NS,
@@ -32,13 +31,13 @@ from replication.wording.suggestions import closest_name
 
 _TYPO_SIMILARITY_MIN = 0.8  # "Dubln" is a typing error for Dublin, and "Berlin" is not
 _LEADER_ZONE = "leader-zone"  # with zones, another name for ``TargetRole.LEADER_REGION``
+_NODE_OR_CLIENT = re.compile(r"[nc][1-9][0-9]*")
 
 
 def with_resolved_regions(document: ScenarioDocument) -> ScenarioDocument:
     """Return the scenario with one spelling per region. Unknown names stay as they are.
 
-    A target that is both a region and one of ``YIELDING_KEYWORDS`` is marked as a name. A role
-    that depends on the regions becomes a simpler one if they make no difference.
+    A role that depends on the regions becomes a simpler one if they make no difference.
     """
     cluster = document.cluster
     if cluster.zones:
@@ -47,12 +46,12 @@ def with_resolved_regions(document: ScenarioDocument) -> ScenarioDocument:
         roles = _simpler_roles([], 0)
         faults = [_map_targets(each, lambda text: roles.get(text, text)) for each in document.fault]
         return document.model_copy(update={"fault": faults})
-    regions = _unify_aliases(cluster)
+    regions = [_unambiguous_name(name, cluster.place_noun) for name in _unify_aliases(cluster)]
     trips = complete_round_trips(regions, cluster.round_trips, are_zones=bool(cluster.zones))
     cluster = cluster.model_copy(update={"regions": regions, "round_trips": trips})
     endpoints = {*member_names(document), *spare_names(document), *client_names(document)}
     roles = _simpler_roles(regions, document.cluster.nodes)
-    if cluster.zones and _LEADER_ZONE not in regions:
+    if cluster.zones:
         roles[_LEADER_ZONE] = roles.get(TargetRole.LEADER_REGION, TargetRole.LEADER_REGION.value)
     faults = [_resolve_fault_regions(fault, regions, endpoints, roles) for fault in document.fault]
     return document.model_copy(update={"cluster": cluster, "fault": faults})
@@ -61,7 +60,21 @@ def with_resolved_regions(document: ScenarioDocument) -> ScenarioDocument:
 def places_as_written(tables: Mapping[str, Any]) -> list[str]:
     """Return the regions or zones in the tables of a valid scenario, in the author's spelling."""
     cluster = subtable(tables, "cluster")
-    return zone_names(cluster.get("zones", [])) or list(cluster.get("regions", []))
+    if zones := zone_names(cluster.get("zones", [])):
+        return [_unambiguous_name(name, "zone") for name in zones]
+    return [_unambiguous_name(name, "region") for name in cluster.get("regions", [])]
+
+
+def _is_reserved(name: str) -> bool:
+    """Return whether a target or a label with this name would mean a role, a node or a client."""
+    name = name.casefold()
+    if name in (_LEADER_ZONE, "node") or _NODE_OR_CLIENT.fullmatch(name):
+        return True
+    return parse_target(name).role is not TargetRole.NAMED
+
+
+def _unambiguous_name(name: str, noun: PlaceNoun) -> str:
+    return f"{noun} {name}" if _is_reserved(name) else name
 
 
 def _simpler_roles(regions: Sequence[str], nodes: int) -> dict[str, str]:
@@ -112,6 +125,9 @@ def spell_region(name: str, regions: Sequence[str]) -> str:
 
 def _canonical_name(name: str) -> str:
     """Return the canonical name of a region, which is the same for all of its aliases."""
+    noun, _, bare = name.casefold().partition(" ")
+    if noun in ("zone", "region") and _is_reserved(bare):
+        return bare
     return find_region(name) or name.casefold()
 
 
@@ -173,8 +189,6 @@ def _resolve_fault_regions(
         return name if name in endpoints else spell_region(name, regions)
 
     def expression(text: str) -> str:
-        if text in YIELDING_KEYWORDS and spelled(text) in regions:
-            return NAME_PREFIX + spelled(text)
         target = parse_target(text)
         if target.role is not TargetRole.NAMED or text in roles:
             return roles.get(text, text)

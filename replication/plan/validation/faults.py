@@ -389,7 +389,7 @@ def _check_partition_sides(
         if not side:
             here.add(index, "this side is empty, expected at least one node or client")
         for name in side:
-            if name in regions and name not in placement and not is_region(name, placement):
+            if name in regions and not is_region(name, placement):
                 here.add(index, f'no node is in "{name}"')
         for name in (node for entry in side for node in expand_regions([entry], placement, nodes)):
             if name in groups[index]:

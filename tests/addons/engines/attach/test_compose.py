@@ -252,6 +252,24 @@ def test_patroni_nodes_are_grouped_by_their_store(convert: Convert) -> None:
     assert convert(project)["services"] == ["a", "b", "c", "d"]
 
 
+@pytest.mark.parametrize(
+    ("variable", "value"),
+    [
+        ("PATRONI_CITUS_GROUP", "{}"),
+        ("PATRONI_CONFIGURATION", "citus:\n  database: shop\n  group: {}\n"),
+        ("PATRONI_CONFIGURATION", "citus: {{ group: {}, database: shop }}"),
+    ],
+)
+def test_each_citus_group_is_a_cluster(convert: Convert, variable: str, value: str) -> None:
+    project = {
+        name: service("patroni", environment={"PATRONI_SCOPE": "x", variable: value.format(group)})
+        for name, group in zip("abcd", (0, 0, 1, 1), strict=True)
+    }
+    with pytest.raises(ConfigError, match=r"separate patroni deployments \(a,b; c,d\)"):
+        convert(project)
+    assert convert(project, services=["c", "d"])["services"] == ["c", "d"]
+
+
 def test_nodes_are_numbered_in_the_order_of_the_file(convert: Convert, tmp_path: Path) -> None:
     (tmp_path / "compose.yaml").write_text("services: { b: {}, a: {} }")
     assert convert(pair("etcd"))["services"] == ["b", "a"]

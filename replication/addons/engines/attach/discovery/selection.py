@@ -36,6 +36,8 @@ COORDINATOR_ROLES = {  # the roles that decide on the failovers of an engine
 }
 # The variables with which Patroni and Spilo name the addresses of their store.
 STORE_VARIABLE = re.compile(r"(PATRONI_)?(ETCD3?|CONSUL|ZOOKEEPER)_(HOSTS?|URL)")
+# The key ``group`` in the section ``citus`` of Patroni's configuration, in block or flow style.
+CITUS_GROUP = re.compile(r"^citus:(?:.*\n[ #])*?.*?\bgroup: *[\"']?(\d+)", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -196,18 +198,29 @@ def _linked_groups(
 
 
 def _patroni_cluster(server: Container, containers: Sequence[Container]) -> str:
-    """Return the scope, namespace and store by which a node finds the others; "" if unknown."""
+    """Return the scope, namespace and store by which a node finds the others; "" if unknown.
+
+    The groups of a Citus cluster share all three, but each group elects its own primary.
+    """
     parts = []
     for key in ("scope", "namespace"):
         found = re.search(rf"^{key}: *[\"']?([\w./-]+)", server.text, re.MULTILINE)
         variable = first_set_variable(server.environment, (f"PATRONI_{key.upper()}", key.upper()))
         parts.append(variable or (found[1] if found else ""))
+    parts.append(_citus_group(server))
     stores = [other for other in containers if roles_of(other) & COORDINATOR_ROLES["patroni"]]
     groups = _linked_groups(stores, containers, "etcd")
     used = [group[0].name for group in groups if any(map(server.refers_to, group))]
     external = [value for key, value in server.environment.items() if STORE_VARIABLE.fullmatch(key)]
     parts += used or sorted(re.findall(r"[\w.:-]+", " ".join(external)))
     return " ".join(filter(None, parts)) or server.deployment
+
+
+def _citus_group(server: Container) -> str:
+    """Return the Citus group of a Patroni node, such as "group=1"; "" if it has none."""
+    found = CITUS_GROUP.search(server.text)
+    group = server.environment.get("PATRONI_CITUS_GROUP") or (found and found[1])
+    return f"group={group}" if group else ""
 
 
 def client_port(node: Container, selection: Selection, choice: Choice) -> int:

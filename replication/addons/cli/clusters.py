@@ -12,7 +12,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypedDict, Unpack
 
 import click
-from click.core import ParameterSource
 
 from replication.cli.options import cluster_option, combine_options, format_option, runs_option
 from replication.errors import ConfigError
@@ -55,49 +54,46 @@ def chosen_name(name: str | None, cluster: str | None) -> str | None:
     return cluster if name is None else name
 
 
-def find_cluster(runs: Path, name: str | None, option: str = "") -> "ClusterState":
-    """Return the cluster called ``name``, or the only one for None; else raise ConfigError.
+def find_cluster(runs: Path, name: str | None) -> "ClusterState":
+    """Return the cluster in ``runs`` that is called ``name``, or the only one for None.
 
-    ``option`` is the one that takes the name, unless the command takes it as an argument.
-    """
-    clusters = find_clusters(runs, name)
-    if len(clusters) > 1:
-        has_several_folders = len({state.folder.parent for state in clusters}) > 1
-        choices = []
-        for state in clusters:
-            out = f" --out {state.folder.parents[1]}" if has_several_folders else ""
-            choices.append(f"{option} {state.name}{out}".lstrip())
-        raise ConfigError([f"several clusters are up; specify one: {', '.join(choices)}"])
-    return clusters[0]
-
-
-def find_clusters(runs: Path, name: str | None) -> "list[ClusterState]":
-    """Return the cluster called ``name``, or all for None; raise ConfigError if none is up."""
-    alive = visible_clusters(runs, name)
-    if not alive:
-        folder = runs / UP_FOLDER
-        raise ConfigError([f"no cluster is up in {folder}; start one: replication up raft"])
-    matching = [state for state in alive if name in (None, state.name)]
-    if not matching:
-        names = ", ".join(state.name for state in alive)
-        raise ConfigError([f"no cluster named {name!r} is up; running clusters: {names}"])
-    return matching
-
-
-def visible_clusters(runs: Path, name: str | None = None) -> "list[ClusterState]":
-    """Return the running clusters in ``runs``, or else all of the user's, in any folder.
-
-    Other folders are searched only if --out is not given, and no cluster in ``runs`` matches
-    ``name``.
+    Raises ConfigError otherwise. A cluster in another folder may belong to another project, so it
+    is never chosen, and the error only names the options that select it.
     """
     from replication.addons.service.discovery import user_clusters
 
     local = running_clusters(runs)
-    context = click.get_current_context(silent=True)
-    is_default = context and context.get_parameter_source("runs") is ParameterSource.DEFAULT
-    if not is_default or any(name in (None, state.name) for state in local):
-        return local
-    return user_clusters()
+    if clusters := clusters_named(name, local):
+        return only_cluster(clusters)
+    problem = describe_missing_cluster(runs, name)
+    if others := clusters_named(name, user_clusters()):
+        problem += f"; to use one in another folder, add its options:{_list_options(others)}"
+    elif not local:
+        problem += "; start one: replication up raft"
+    raise ConfigError([problem])
+
+
+def clusters_named(name: str | None, clusters: "Sequence[ClusterState]") -> "list[ClusterState]":
+    """Return those of ``clusters`` that are called ``name``, or all of them for None."""
+    return [state for state in clusters if name in (None, state.name)]
+
+
+def only_cluster(clusters: "Sequence[ClusterState]") -> "ClusterState":
+    """Return the first of ``clusters``; raise ConfigError if there are several."""
+    if len(clusters) > 1:
+        raise ConfigError([f"several clusters are up; specify one:{_list_options(clusters)}"])
+    return clusters[0]
+
+
+def _list_options(clusters: "Sequence[ClusterState]") -> str:
+    return "".join(f"\n    {state.command_options}" for state in clusters)
+
+
+def describe_missing_cluster(runs: Path, name: str | None) -> str:
+    """Say that ``runs`` lacks the cluster ``name``, and which clusters it has instead."""
+    wanted = "no cluster" if name is None else f"no cluster named {name!r}"
+    names = ", ".join(state.name for state in running_clusters(runs))
+    return f"{wanted} is up in {runs / UP_FOLDER}" + (f" (running: {names})" if names else "")
 
 
 def running_clusters(runs: Path) -> "list[ClusterState]":
@@ -139,7 +135,7 @@ def running_clusters(runs: Path) -> "list[ClusterState]":
     "--listen",
     metavar="IP",
     help="Serve clients on this address, such as 0.0.0.0, and require a token from them. "
-    "Default: only this machine, without a token.",
+    "Default: only your own programs and root's on this machine, without a token.",
 )
 @click.option(
     "--tls",
@@ -170,7 +166,9 @@ def up_command(
     prints how to rebuild it; the other nodes serve if there are enough of them.
 
     A real database starts empty, and `replication down` deletes its data. The first address is a
-    proxy to the current leader. It accepts only your own programs and root's.
+    proxy to the current leader.
+
+    Without --listen, a cluster accepts only your own programs and root's.
 
     \b
     $ replication up dynamo --set w=1 --set r=1
@@ -351,20 +349,14 @@ def _resolve_nodes_and_settings(
 @click.command("down")
 @name_or_cluster_option
 @click.option(
-    "--all",
-    "everything",
-    is_flag=True,
-    help="Stop all clusters that are up in the folder runs. If there is none and --out is not "
-    "given, stop your clusters in every folder of this machine.",
+    "--all", "everything", is_flag=True, help="Stop all clusters that are up in the folder runs."
 )
 @runs_option
 def down_command(name: str | None, cluster: str | None, everything: bool, runs: Path) -> None:
     """Stop a running cluster.
 
     A built-in protocol keeps its data for the next `replication up`. The data of a real database is
-    deleted. NAME can be omitted if only one cluster is up. If none is up in the folder runs and
-    --out is not given, the command applies to your clusters in all other folders. It prints each
-    cluster that it stops, with its folder if that is another one.
+    deleted. NAME can be omitted if only one cluster is up in the folder runs.
 
     \b
     $ replication down
@@ -373,20 +365,15 @@ def down_command(name: str | None, cluster: str | None, everything: bool, runs: 
     from replication.addons.service.detached import stop_cluster
     from replication.addons.service.state import list_states
 
-    if everything and cluster is not None:
-        raise ConfigError(["--all cannot be combined with --cluster"])
-    if everything:
-        stale = [state for state in list_states(runs / UP_FOLDER) if not state.is_alive]
-        states = [*visible_clusters(runs), *stale]
-    else:
-        states = [find_cluster(runs, chosen_name(name, cluster))]
+    name = chosen_name(name, cluster)
+    if everything and name is not None:
+        raise ConfigError([f"--all cannot be combined with the name of a cluster ({name})"])
+    states = list_states(runs / UP_FOLDER) if everything else [find_cluster(runs, name)]
     for state in states:
         outcome = "is down" if stop_cluster(state) else "was already down"
-        folder = state.folder.parents[1]
-        place = "" if folder.resolve() == runs.resolve() else f" (in {folder})"
-        click.echo(f"{state.name} {outcome}{place}")
+        click.echo(f"{state.name} {outcome}")
     if not states:
-        click.echo("no cluster is up")
+        click.echo(describe_missing_cluster(runs, None))
 
 
 @click.command("renew")

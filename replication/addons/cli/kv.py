@@ -323,7 +323,7 @@ def _find_cluster(options: _Options) -> "ClusterState":
     """Return the chosen cluster; raise ConfigError if the other options do not fit it."""
     from replication.addons.cli.clusters import find_cluster
 
-    state = find_cluster(options.runs, options.cluster, "--cluster")
+    state = find_cluster(options.runs, options.cluster)
     problems = []
     if options.node not in (None, *state.endpoints):
         nodes = ", ".join(state.endpoints)
@@ -387,7 +387,7 @@ def _describe_outage(state: "ClusterState") -> list[str]:
 
     try:
         cluster = query_overview(state)["cluster"]
-    except (ConfigError, NodeFailed):  # the daemon is of another release, or has just stopped
+    except (ConfigError, NodeFailed):  # the daemon speaks another protocol, or has just stopped
         return []
     lines, nodes = [], cluster["nodes"]
     responding = sum(node["state"] == "up" for node in nodes.values())
@@ -399,7 +399,7 @@ def _describe_outage(state: "ClusterState") -> list[str]:
         lines.append(line)
     if cluster["faults"]:
         lines += (f"fault: {fault}" for fault in cluster["faults"])
-        lines.append(f"To end all faults, run: replication fault heal --cluster {state.name}")
+        lines.append(f"To end all faults, run: replication fault heal {state.command_options}")
     return lines
 
 

@@ -8,15 +8,18 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
+from click.core import ParameterSource
 
 from replication.addons.cli.clusters import (
     address_lines,
     chosen_name,
+    clusters_named,
     find_cluster,
-    find_clusters,
     name_or_cluster_option,
-    visible_clusters,
+    only_cluster,
+    running_clusters,
 )
+from replication.addons.service.discovery import user_clusters
 from replication.addons.service.requests import query_overview, request
 from replication.addons.service.state import ClusterState
 from replication.cli.exit_codes import ExitCode, exit_with_error
@@ -64,7 +67,8 @@ def status_command(
 ) -> None:
     """Show each node's view of a cluster, its addresses and its faults.
 
-    Without NAME, it shows all running clusters. The exit code is 1 if no node of a cluster
+    Without NAME, it shows all running clusters. If none is up in the folder runs and --out is not
+    given, it shows your clusters in other folders. The exit code is 1 if no node of a cluster
     responds, or if --wait times out.
 
     \b
@@ -84,9 +88,11 @@ def status_command(
     if watch:
         _show_live_status(runs, name)
         return
-    needs_one = output == "json" or wait is not None
+    clusters = _visible_clusters(runs, name) or [find_cluster(runs, name)]
+    if output == "json" or wait is not None:
+        clusters = [only_cluster(clusters)]
     problems = []
-    for state in [find_cluster(runs, name)] if needs_one else find_clusters(runs, name):
+    for state in clusters:
         if wait is not None:
             timeout_s = WAIT_TIMEOUT_S if timeout is None else timeout
             if reason := request(state, "wait", condition=wait, timeout_s=timeout_s):
@@ -99,6 +105,17 @@ def status_command(
             problems.append(f"{state.name}: no node responds")
     if problems:
         exit_with_error("\n".join(problems), ExitCode.VIOLATED)
+
+
+def _visible_clusters(runs: Path, name: str | None) -> list[ClusterState]:
+    """Return the running clusters in ``runs`` that are called ``name``, or all of them for None.
+
+    If there is none and --out is not given, the user's clusters in all folders are searched.
+    """
+    local = clusters_named(name, running_clusters(runs))
+    context = click.get_current_context(silent=True)
+    is_default = context and context.get_parameter_source("runs") is ParameterSource.DEFAULT
+    return clusters_named(name, user_clusters()) if is_default and not local else local
 
 
 def _print_overview(state: ClusterState, overview: Json, output: str) -> None:
@@ -140,10 +157,9 @@ def poll_statuses(runs: Path, name: str | None) -> Iterator[list[tuple[ClusterSt
     """Yield the running clusters (only ``name``, if given) with their overviews, forever."""
     while True:
         clusters: list[tuple[ClusterState, Json]] = []
-        for state in visible_clusters(runs, name):
-            if name in (None, state.name):
-                with contextlib.suppress(DaemonGone):  # it has just been stopped
-                    clusters.append((state, query_overview(state, WATCH_TIMEOUT_S)))
+        for state in _visible_clusters(runs, name):
+            with contextlib.suppress(DaemonGone):  # it has just been stopped
+                clusters.append((state, query_overview(state, WATCH_TIMEOUT_S)))
         yield clusters
         time.sleep(WATCH_INTERVAL_S)
 

@@ -10,6 +10,7 @@ it, and stops the cluster if that process exits while there is no state file. So
 import contextlib
 import json
 import os
+import shlex
 import signal
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -159,10 +160,7 @@ def _new_cluster_state(name: str, backend: str, daemon: "DaemonHandle") -> Clust
 
 
 def stop_cluster(state: ClusterState) -> bool:
-    """Stop a cluster's daemon and wait for it to exit; return whether it was running.
-
-    Only signals are used, so this also stops clusters started by earlier releases.
-    """
+    """Stop a cluster's daemon and wait for it to exit; return whether it was running."""
     was_alive = state.is_alive
     if was_alive:
         os.kill(state.supervisor_pid, signal.SIGTERM)
@@ -194,7 +192,8 @@ def describe_corrupt_node(state: ClusterState, node: NodeId) -> str:
         f"{node} is down: its data is corrupt. The other nodes serve without it.\n"
         f"    {lines[-1] if lines else f'{folder / NODE_LOG_FILE} is empty'}\n"
         "    Once no other node is behind (`replication status`), delete its data and let it\n"
-        f"    resync from them: rm {folder}/store.* && replication fault start"
+        f"    resync from them: rm {shlex.quote(str(folder))}/store.* && "
+        f"replication fault start {state.command_options}"
     )
 
 

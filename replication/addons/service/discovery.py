@@ -32,7 +32,7 @@ def user_clusters() -> list[ClusterState]:
     """
     states = []
     for folder in {folder for _, folder in running_daemons()}:
-        with contextlib.suppress(OSError, ConfigError):  # another user's, or another release's
+        with contextlib.suppress(OSError, ConfigError):  # another user's, or with an invalid file
             is_own = (folder / STATE_FILE).stat().st_uid == os.geteuid()
             if is_own and (state := read_state(folder)) is not None and state.is_alive:
                 states.append(state)

@@ -1,8 +1,7 @@
 """Lets one cluster at a time use a folder of ``replication up``.
 
 The command takes a flock(2) on the folder before it changes anything there, and the daemon inherits
-the lock. The kernel releases it when both have exited, in whatever way. The daemons of earlier
-releases hold no lock, so they are recognized by their state file or their command line.
+the lock. The kernel releases it when both have exited, in whatever way.
 """
 
 import contextlib
@@ -40,10 +39,7 @@ def lock_for_start(name: str, folder: Path, on_wait: Callable[[], None]) -> Iter
             on_wait()
         time.sleep(POLL_INTERVAL_S)
     try:
-        if (folder / SOCKET_FILE).exists():
-            _require_down(name, folder)
         _wait_for_abandoned_daemons(name, folder)
-        _require_down(name, folder)
         (folder / STATE_FILE).unlink(missing_ok=True)
         yield lock
     except BaseException:
@@ -61,10 +57,8 @@ def remove_stale_files(folder: Path) -> None:
     if lock is None:
         return
     try:
-        state = read_state(folder)
-        if state is None or not state.is_alive:
-            for name in (STATE_FILE, SOCKET_FILE):
-                (folder / name).unlink(missing_ok=True)
+        for name in (STATE_FILE, SOCKET_FILE):
+            (folder / name).unlink(missing_ok=True)
     finally:
         os.close(lock)
 
@@ -89,15 +83,12 @@ def _try_lock(folder: Path) -> int | None:
 def _require_down(name: str, folder: Path) -> None:
     state = read_state(folder)
     if state is not None and state.is_alive:
-        hint = f"stop it first: replication down {name}"
+        hint = f"stop it first: replication down {state.command_options}"
         raise ConfigError([f"{name} is already up (backend {state.backend}); {hint}"])
 
 
 def _wait_for_abandoned_daemons(name: str, folder: Path) -> None:
-    """Wait for the exit of a daemon whose ``folder`` was deleted, since it cleans up that path.
-
-    A daemon that an interrupted command of an earlier release has left behind is reported too.
-    """
+    """Wait for the exit of a daemon whose ``folder`` was deleted, since it cleans up that path."""
     deadline = time.monotonic() + ABANDONED_TIMEOUT_S
     while pids := [pid for pid, used in running_daemons() if used == folder]:
         if time.monotonic() >= deadline:

@@ -110,4 +110,4 @@ class ProcessInfo(msgspec.Struct):
     address: str  # host:port of its gRPC server
     pid: int | None  # None if the node is down
     is_paused: bool
-    advertised_address: str = ""  # for applications; "" from the daemon of an earlier release
+    advertised_address: str  # for applications

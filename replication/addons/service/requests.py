@@ -13,7 +13,7 @@ from replication.testing.daemon import call
 def require_current_daemon(state: ClusterState) -> None:
     """Raise ConfigError if the cluster's daemon speaks another version of the protocol."""
     if state.daemon_version != DAEMON_VERSION:
-        hint = f"stop it with `replication down {state.name}` and start it again"
+        hint = f"stop it with `replication down {state.command_options}` and start it again"
         raise ConfigError([f"{state.name} was started by another release of replication; {hint}"])
 
 

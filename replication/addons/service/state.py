@@ -14,6 +14,7 @@ PID and start time, never trusted, and removed by the next ``up`` or ``down``.
 import json
 import os
 import secrets
+import shlex
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass
 from pathlib import Path
@@ -63,6 +64,13 @@ class ClusterState:
         """Whether the cluster runs a real database rather than a built-in protocol."""
         return bool(self.url)
 
+    @property
+    def command_options(self) -> str:
+        """The options with which a command in the current directory selects this cluster."""
+        runs = self.folder.parents[1]
+        out = "" if runs == Path("runs").resolve() else f" --out {shlex.quote(str(runs))}"
+        return f"--cluster {self.name}{out}"
+
     def write(self) -> None:
         """Write the state file atomically."""
         _write_atomically(self.folder / STATE_FILE, json.dumps(asdict(self), indent=2, default=str))
@@ -78,9 +86,11 @@ def _write_atomically(path: Path, text: str) -> None:
 
 
 def read_state(folder: Path) -> ClusterState | None:
-    """Read the state file of the cluster in ``folder``; return None if there is no file.
+    """Read the state file of the cluster in ``folder``; return None if it has none.
 
     The cluster may have exited since (``is_alive``). Raises ConfigError if the file is invalid.
+
+    A file that was copied along with its project describes the original's cluster, and is ignored.
     """
     path = folder / STATE_FILE
     try:
@@ -88,8 +98,8 @@ def read_state(folder: Path) -> ClusterState | None:
         record["folder"] = Path(record["folder"])
         record["family"] = Family(record["family"])
         record.pop("starts", None)  # written by earlier releases
-        return ClusterState(**record)
-    except FileNotFoundError:
+        return ClusterState(**record) if folder.samefile(record["folder"]) else None
+    except (FileNotFoundError, NotADirectoryError):
         return None
     except (ValueError, KeyError, TypeError) as error:
         raise ConfigError([f"{path}: {error}"]) from None

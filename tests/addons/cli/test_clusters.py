@@ -3,13 +3,10 @@
 import re
 import sys
 from pathlib import Path
-from types import SimpleNamespace
 
 import grpc
 import pytest
-from click.testing import CliRunner
 
-from replication.cli import main
 from replication.host.config import REDIRECT_METADATA
 from replication.v1 import storage_pb2, storage_pb2_grpc
 from tests.support.harness.shell import Shell
@@ -25,10 +22,6 @@ STORE, CLIENT, TRANSACTIONS = re.findall(
     ),
     re.DOTALL | re.MULTILINE,
 )
-RELEASED_CLIENTS = {
-    path.parent.name: path.read_text(encoding="utf-8")
-    for path in sorted(ROOT.glob("tests/earlier/*/client.py"))
-}
 
 
 @pytest.mark.long
@@ -37,12 +30,6 @@ RELEASED_CLIENTS = {
     [
         pytest.param("raft", CLIENT + TRANSACTIONS, id="raft"),
         pytest.param("dynamo", CLIENT, id="dynamo"),
-        # A released client that the manual still has is tested above.
-        *(
-            pytest.param("raft", client + TRANSACTIONS, id=f"raft-{release}")
-            for release, client in RELEASED_CLIENTS.items()
-            if client != CLIENT
-        ),
     ],
 )
 def test_the_documented_client_can_run_twice_against_a_node_that_does_not_lead(
@@ -73,29 +60,3 @@ def test_the_documented_client_can_run_twice_against_a_node_that_does_not_lead(
             assert shell.output("kv transact ada bob").split() == ["ada=45", "bob=55"]
     finally:
         shell.output("down")
-
-
-def test_clusters_in_other_folders_are_found_unless_a_folder_is_given(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    found = [
-        SimpleNamespace(name=name, folder=tmp_path / project / "runs/up" / name)
-        for project, name in (("shop", "etcd"), ("blog", "redis"))
-    ]
-    stopped: list[object] = []
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("replication.addons.service.discovery.user_clusters", lambda: found)
-    monkeypatch.setattr(
-        "replication.addons.service.detached.stop_cluster", lambda state: not stopped.append(state)
-    )
-    assert "no cluster is up" in Shell(Path("runs"))("down etcd").stderr
-    assert f"redis --out {tmp_path}/blog/runs" in CliRunner().invoke(main, ["down"]).stderr
-    assert stopped == []
-    CliRunner().invoke(main, ["down", "redis"])
-    assert stopped == [found[1]]
-    assert CliRunner().invoke(main, ["down", "--all"]).stdout.splitlines() == [
-        f"etcd is down (in {tmp_path}/shop/runs)",
-        f"redis is down (in {tmp_path}/blog/runs)",
-    ]
-    assert stopped[1:] == found
-    assert Shell(Path("runs"))("down --all").stdout == "no cluster is up\n"

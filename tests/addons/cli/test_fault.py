@@ -138,7 +138,8 @@ def test_a_cluster_serves_without_a_corrupt_node_until_it_is_rebuilt(
         assert "n2 is down: its data is corrupt" in started.stderr
         assert shell.output("kv get color --timeout 5") == "blue"
         command = started.stderr.partition("from them: ")[2]
-        assert command.strip() == f"rm {store.parent}/store.* && replication fault start"
+        start = f"replication fault start --cluster {backend} --out {shell.folder}"
+        assert command.strip() == f"rm {store.parent}/store.* && {start}"
         for path in store.parent.glob("store.*"):
             path.unlink()
         assert shell.output("fault start").startswith("n2 (pid ")
@@ -159,7 +160,7 @@ def test_faults_target_leaderless_nodes_by_name(tmp_path: Path) -> None:
         assert shell("fault kill leader").stderr.strip() == (
             "Dynamo has no leader; the nodes are n1, n2, n3"
         )
-        shell.output("fault cut n1")  # the name in earlier releases
+        shell.output("fault partition n1")
         assert "not through a proxy" in shell("fault partition clients").stderr
         assert "not through a proxy" in shell("fault kill n1 --at color").stderr
         assert shell.output("kv put color blue --node n1 --replicas 1").startswith("ok by n1")
@@ -185,14 +186,11 @@ def test_several_clusters_are_shown_together_and_selected_by_name(tmp_path: Path
         both = shell.output("status")
         assert "raft (" in both
         assert "dynamo (" in both
-        for line, choices in {
-            "fault kill n1": "--cluster dynamo, --cluster raft",
-            "kv put color blue": "--cluster dynamo, --cluster raft",
-            "status --format json": "dynamo, raft",
-        }.items():
+        choices = [f"--cluster {name} --out {shell.folder}" for name in ("dynamo", "raft")]
+        for line in "fault kill n1", "kv put color blue", "status --format json":
             which = shell(line)
             assert which.exit_code == ExitCode.USAGE
-            assert which.stderr.strip() == f"several clusters are up; specify one: {choices}"
+            assert [text.strip() for text in which.stderr.splitlines()[1:]] == choices
         assert shell.output("fault kill n1 --cluster dynamo").endswith("was killed")
         assert role_of(shell, "n1") == "not"  # responding: dynamo comes first
         assert shell.output("down dynamo") == "dynamo is down"

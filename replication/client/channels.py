@@ -18,7 +18,7 @@ from replication.host.authentication import TOKEN_METADATA, bearer
 from replication.host.config import CLUSTER_METADATA
 from replication.protocol import MILLISECOND_NS, SECOND_NS
 from replication.util.portability import call_after_fork
-from replication.v1 import storage_pb2, storage_pb2_grpc
+from replication.v1 import storage_pb2_grpc
 
 HANDSHAKE_TIMEOUT_NS = 20 * SECOND_NS  # gRPC's default
 # A connection that has worked is replaced after this long without an answer. Unlike a keepalive
@@ -213,18 +213,16 @@ class _Channels:
             case Indefinite(code="UNAUTHENTICATED"):
                 return InvalidRequest("the token is missing or wrong; pass the cluster's as token=")
             case Indefinite(code="UNIMPLEMENTED"):
-                if isinstance(rpc.request, storage_pb2.DescribeRequest):
-                    return error
-                if isinstance(rpc.request, storage_pb2.TransactRequest):
-                    problem = f"{rpc.address} does not serve this call of the storage API"
-                    return InvalidRequest(problem)
                 return Unreachable(rpc.address, "it is a gRPC server without the storage API")
         return error
 
     def _tls_hint(self, cause: str) -> str:
         """Return advice if ``cause`` is what gRPC reports when only one side uses TLS."""
         if self._credentials is None and ("Socket closed" in cause or "reset by peer" in cause):
-            return "; if the node uses TLS, pass its certificate as tls="
+            return (
+                "; if the node uses TLS, pass its certificate as tls=; if the cluster is another "
+                "user's, its owner must share it with `replication up --listen`"
+            )
         if self._credentials is not None and "WRONG_VERSION_NUMBER" in cause:
             return "; if the node does not use TLS, omit tls="
         return ""

@@ -52,7 +52,7 @@ class ClusterView:
 
     def is_described_by(self, other: storage_pb2.DescribeResponse) -> bool:
         """Return whether ``other`` comes from a node of this cluster."""
-        return _identity(other) == _identity(self.description)
+        return other.cluster_id == self.description.cluster_id
 
     def wants_redirects(self, now_ns: int) -> bool:
         """Return whether a follower should name the leader, instead of forwarding to it."""
@@ -84,18 +84,6 @@ class ClusterView:
 
 def contact_addresses(contacts: Contacts) -> list[str]:
     return [*contacts.values()] if isinstance(contacts, Mapping) else [*contacts]
-
-
-def _identity(cluster: storage_pb2.DescribeResponse) -> tuple[object, ...]:
-    # Nodes of earlier releases have no id, so only their behaviour can be compared.
-    return (
-        cluster.cluster_id,
-        cluster.leaderless,
-        cluster.multi_leader,
-        cluster.keeps_siblings,
-        cluster.deduplicates,
-        cluster.session_timeout_ms,
-    )
 
 
 def member_addresses(contact: str, cluster: storage_pb2.DescribeResponse) -> dict[NodeId, str]:

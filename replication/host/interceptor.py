@@ -11,7 +11,6 @@ from replication.errors import (
     ERROR_DOMAIN,
     InvalidRequest,
     OperationError,
-    TooManySiblings,
     encode_operation_error,
 )
 from replication.host.authentication import (
@@ -23,7 +22,6 @@ from replication.host.authentication import (
     control_proof,
     matches,
 )
-from replication.host.config import CLUSTER_METADATA
 from replication.host.message_limits import limit_request_size, parse_small_batch
 
 _CONTROL_PREFIX = "/replication.v1.ControlService/"
@@ -123,8 +121,7 @@ def _with_error_mapping(handler: _Handler) -> _Handler:
                 raise request
             return await inner(request, context)
         except OperationError as error:
-            names_cluster = CLUSTER_METADATA in dict(context.invocation_metadata() or ())
-            details = ((_DETAILS_METADATA, encode_error_details(error, names_cluster)),)
+            details = ((_DETAILS_METADATA, encode_error_details(error)),)
             await context.abort(grpc.StatusCode[error.grpc_status], error.message, details)
 
     return grpc.unary_unary_rpc_method_handler(
@@ -132,17 +129,14 @@ def _with_error_mapping(handler: _Handler) -> _Handler:
     )
 
 
-def encode_error_details(error: OperationError, names_cluster: bool = False) -> bytes:
-    """Serialise an error as a google.rpc.Status, for a request that ``names_cluster`` or not."""
+def encode_error_details(error: OperationError) -> bytes:
+    """Serialise an error as a google.rpc.Status."""
     # Imported at the first failed operation, to keep start-up fast.
     from google.rpc import error_details_pb2, status_pb2
 
     code = grpc.StatusCode[error.grpc_status].value[0]
     status = status_pb2.Status(code=code, message=error.message)
     reason, metadata = encode_operation_error(error)
-    # Clients name the cluster since 0.5.0, which expects this reason and does not read ``kind``.
-    if names_cluster and type(error) is TooManySiblings:
-        reason, metadata = error.reason, error.metadata
     status.details.add().Pack(
         error_details_pb2.ErrorInfo(reason=reason, domain=ERROR_DOMAIN, metadata=metadata)
     )

@@ -21,7 +21,7 @@ def trim_log(path: Path, markers: Sequence[bytes] = ()) -> None:
         return
     with open(os.open(path, os.O_RDWR | os.O_NOFOLLOW | os.O_CLOEXEC), "r+b") as file:
         size = file.seek(0, os.SEEK_END)
-        # An untrimmed log of an earlier release can be larger than the memory.
+        # A log that was never trimmed can be larger than the memory.
         file.seek(max(0, size - 2 * LOG_BYTES_MAX))
         data = file.read(2 * LOG_BYTES_MAX)
         start = data.find(b"\n", max(0, len(data) - LOG_BYTES_MAX // 2)) + 1 or len(data)

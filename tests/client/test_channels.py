@@ -24,15 +24,15 @@ from replication.v1 import storage_pb2_grpc
 MINUTE_NS = 60 * 10**9
 
 
-class EarlierNode(storage_pb2_grpc.StorageServiceServicer):
-    """A node of a release without ``Describe``. A put of the key "slow" waits for ``released``."""
+class FakeNode(storage_pb2_grpc.StorageServiceServicer):
+    """A cluster of one node. A put of the key "slow" waits for ``released``."""
 
     def __init__(self):
         self.write_ids, self.peers = [], []
         self.is_waiting, self.released = threading.Event(), threading.Event()
 
-    def Describe(self, _request, context):
-        context.abort(grpc.StatusCode.UNIMPLEMENTED, "")
+    def Describe(self, _request, _context):
+        return pb.DescribeResponse(cluster_id="fake")
 
     def Get(self, _request, context):
         self.peers.append(context.peer())
@@ -62,8 +62,8 @@ def serving(node):
             server.stop(None).wait()
 
 
-def test_another_grpc_server_is_no_node_but_one_of_an_earlier_release_is():
-    node = EarlierNode()
+def test_another_grpc_server_is_no_node():
+    node = FakeNode()
     with serving(None) as other, serving(node) as address:
         with pytest.raises(Unreachable, match="without the storage API"):
             replication.connect(other, timeout_s=60)
@@ -91,7 +91,7 @@ def test_the_handshake_may_take_as_long_as_grpc_allows_by_default():
 
 def test_a_silent_connection_is_replaced_and_its_calls_in_flight_go_on(monkeypatch):
     monkeypatch.setattr(channels, "SILENCE_NS_MAX", 1)
-    node = EarlierNode()
+    node = FakeNode()
 
     async def main(address):
         client = AsyncChannels()
@@ -116,7 +116,7 @@ def test_an_interrupted_channel_is_closed_and_no_other_thread_shares_it(monkeypa
     def interrupt(*_):
         raise KeyboardInterrupt
 
-    node, client = EarlierNode(), Channels()
+    node, client = FakeNode(), Channels()
     with serving(node) as address, ThreadPoolExecutor() as pool:
         get = Rpc(address, pb.GetRequest(), MINUTE_NS)
         client.call(get)
@@ -175,7 +175,7 @@ os._exit(0)
 
 @pytest.mark.needs("linux")
 def test_a_forked_process_has_its_own_write_ids_or_gets_an_error():
-    node = EarlierNode()
+    node = FakeNode()
     with serving(node) as address:
         command = [sys.executable, "-c", FORKING_PROGRAM, address]
         output = subprocess.run(command, capture_output=True, timeout=120, check=True).stdout

@@ -76,13 +76,12 @@ class Model:
         return self.run(self.client.put("k", b"v", {}), **options)
 
 
-@pytest.mark.parametrize("ids", [("first", "second"), ("", "second"), ("", "")], ids=str)
-def test_a_write_is_not_repeated_on_the_cluster_that_replaced_its_own(ids):
-    model = Model(cluster_id=ids[0])
+def test_a_write_is_not_repeated_on_the_cluster_that_replaced_its_own():
+    model = Model()
     model.put()
 
     def replace_cluster():
-        model.traits |= {"cluster_id": ids[1], "deduplicates": False}
+        model.traits |= {"cluster_id": "second", "deduplicates": False}
         return "lost"
 
     model.after_write = replace_cluster

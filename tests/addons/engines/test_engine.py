@@ -161,25 +161,3 @@ def test_connection_that_opens_too_late_is_reused() -> None:
 
     asyncio.run(use())
     assert len(opened) == 1
-
-
-def test_borrowed_connection_is_reused_unless_its_user_was_cancelled() -> None:
-    """The second release had only this form of ``use``, and no limit."""
-
-    async def connect(host: Host) -> FakeConnection:
-        return FakeConnection()
-
-    async def use() -> None:
-        pool = ConnectionPool(connect, lambda pooled: pooled.closed, FakeConnection.close)
-        host = Host("n1", "", "", Path())
-        async with pool.use(host) as first, pool.use(host) as second:
-            assert first is not second
-        with pytest.raises(TimeoutError):
-            async with asyncio.timeout(0), pool.use(host) as cancelled:
-                await asyncio.Event().wait()
-        assert cancelled is first
-        async with pool.use(host) as connection:
-            assert connection is second
-        assert (first.closed, second.closed) == (True, False)
-
-    asyncio.run(use())

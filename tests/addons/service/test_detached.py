@@ -182,9 +182,7 @@ def test_a_cluster_of_an_earlier_release_can_be_stopped_but_not_controlled(tmp_p
         state = read_state(tmp_path)
         assert state is not None
         try:
-            with pytest.raises(
-                ConfigError, match=r"`replication down --cluster old"
-            ):
+            with pytest.raises(ConfigError, match=r"`replication down --cluster old"):
                 run_fault_action(state, "heal")
             with pytest.raises(ConfigError, match="another release"):
                 query_overview(state)

@@ -1,5 +1,6 @@
 """The solutions, known bugs and mutants of the labs, in ``tests/lab/solutions``."""
 
+import json
 import multiprocessing
 import os
 import re
@@ -9,7 +10,6 @@ from dataclasses import dataclass
 from functools import cache, partial
 from importlib import import_module
 from pathlib import Path
-from shutil import copytree
 
 from replication.lab.checking import graded_parts
 from replication.lab.checking.diagnosis import PartFailure
@@ -136,11 +136,12 @@ def fork_sandboxes_directly() -> None:
         import_module(name)
 
 
-def copy_with_code(sample: Path, folder: Path) -> Path:
-    """Copy a folder whose Python files are stored as text, which the linters ignore."""
-    for code in [*copytree(sample, folder).rglob("*.py.txt")]:
-        code.rename(code.with_suffix(""))
-    return folder
+def write_sample(name: str, folder: Path) -> None:
+    """Write the files of a JSON sample in ``tests/earlier``, which has the lines of each file."""
+    sample = json.loads((TESTS / "earlier" / name).read_text(encoding="utf-8"))
+    for path, lines in sample.items():
+        (folder / path).parent.mkdir(parents=True, exist_ok=True)
+        (folder / path).write_bytes("\n".join(lines).encode())
 
 
 def cpu_seconds() -> float:

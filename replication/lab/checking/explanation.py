@@ -120,7 +120,7 @@ def _explain_schedule(
     """Shrink a failed schedule and trace it. If few steps remain, the failure lists them."""
     with open_schedule_checker(lab, part, source) as checker:
         miss = checker.shrink(miss)
-    rerun = _trace_in_sandbox(lab, rerun_schedule, source, miss.schedule, miss.message)
+    rerun = _trace_in_sandbox(rerun_schedule, source, miss.schedule, miss.message)
     trace = rerun.trace
     if trace is not None and not trace.note and len(trace.rows) <= LISTED_STEPS_MAX:
         steps = TRACE_PREFIX + ". ".join(row.words for row in trace.rows)
@@ -128,9 +128,9 @@ def _explain_schedule(
     return rerun.explain_absence(miss), trace
 
 
-def _trace_in_sandbox(lab: Lab, work: Callable[..., None], *arguments: Any) -> TraceResult:
+def _trace_in_sandbox(work: Callable[..., None], *arguments: Any) -> TraceResult:
     """Return the trace that ``work`` sends; none if the student's code crashes or hangs."""
-    with sandbox(work, *arguments, cpu_s=CPU_S, course=lab.course_folder) as process:
+    with sandbox(work, *arguments, cpu_s=CPU_S) as process:
         try:
             return process.receive(TraceResult)
         except SubmissionError as error:
@@ -160,7 +160,7 @@ def _explain_failure(
     if miss.schedule is not None:
         return _explain_schedule(lab, result.part, miss, source)
     if miss.script_steps:
-        rerun = _trace_in_sandbox(lab, rerun_script, source, miss.script_steps, miss.message)
+        rerun = _trace_in_sandbox(rerun_script, source, miss.script_steps, miss.message)
         return rerun.explain_absence(miss), rerun.trace
     candidates, history = failure_focuses(lab, result), miss.history
     if not candidates or result.seed is None:
@@ -168,7 +168,7 @@ def _explain_failure(
     tables = scenario_tables(lab, result.part, source.module, result.seed)
     write_quorum = history.promises.w if history else 0
     explanation = _trace_in_sandbox(
-        lab, rerun_seed, source, lab.side, tables, result.seed, candidates, write_quorum
+        rerun_seed, source, lab.side, tables, result.seed, candidates, write_quorum
     )
     trace = explanation.trace
     if trace is not None:

@@ -20,6 +20,7 @@ from replication.lab.definition.catalogue import (
     LabDefinition,
     Part,
     Task,
+    read_task,
 )
 from replication.lab.definition.courses import (
     COURSE_FILE,
@@ -27,10 +28,24 @@ from replication.lab.definition.courses import (
     LAB_FILE,
     STUDENT_COPY,
     Course,
+    course_of_student,
+    open_course,
 )
-from replication.lab.definition.locks import LOCK_COMMENT, lock_copy_line, lock_text
+from replication.lab.definition.locks import (
+    LOCK_COMMENT,
+    lock_copy_line,
+    lock_text,
+    move_to_this_release,
+)
+from replication.plan.files import read_text
 from replication.plan.units import to_toml, toml_value
-from replication.util.ownership import is_real_file, require_own, walk, write_atomically
+from replication.util.ownership import (
+    is_real_file,
+    require_own,
+    walk,
+    writable_path,
+    write_atomically,
+)
 
 COURSE_ZIP = "course.zip"
 TEMPLATE = Path(__file__).parents[1] / "new_course"
@@ -45,10 +60,12 @@ def course_files(
     keeps only its name and its points.
     """
     names = [lab.name for lab in labs]
-    # Students with an earlier release can read only format 1.
-    listing: dict[str, object] = {"format": 1, "title": course.title, "code": course.code or ""}
-    if lock_format := max((lab.set_in_format for lab in labs), default=0):
-        listing |= {"format": COURSE_FORMAT, "lock_format": lock_format}
+    listing = {
+        "format": COURSE_FORMAT,
+        "title": course.title,
+        "code": course.code or "",
+        "lock_format": course.lock_format,
+    }
     files = {COURSE_FILE: to_toml({**listing, "labs": names}).encode()}
     for lab in labs:
         chosen = _choose_parts(lab, course.code or "", with_private)
@@ -115,6 +132,44 @@ def student_files(course: Course, task: Task) -> dict[str, bytes]:
         public = course_files(course, [course.find(task.lab)])
         files |= {f"{STUDENT_COPY}/{name}": content for name, content in public.items()}
     return files
+
+
+def upgrade_lab(folder: Path, course_folder: str | None = None) -> list[str]:
+    """Move the student's lab in ``folder`` to the installed release; return the changed files.
+
+    The student's scenarios must be the ones that the grader runs, so each file of the course that
+    differs is replaced, after a copy with the suffix ".old" has been saved. ``course_folder`` is a
+    new handout of a lecturer's course. Raises ConfigError if it is of another course.
+    """
+    task = read_task(folder)
+    course = course_of_student(folder, task)
+    if course_folder is not None:
+        course = open_course(course_folder)
+        if course.code != task.course or course.is_built_in == task.course_folder:
+            raise ConfigError([f"{folder} was not started with the course {course_folder}"])
+    elif task.is_of_this_release:
+        return []
+    handout = student_files(course, task)
+    for name in (LOCK, *course.lab_of(task).files):
+        del handout[name]
+    if course_folder is None:  # the student's copy of the course is the source of the other files
+        handout = {name: data for name, data in handout.items() if "/" not in name}
+    own = {name: read_text(folder / name) for name in (ANSWERS, LOCK) if (folder / name).is_file()}
+    moved = move_to_this_release(own)
+    # The lock comes last, so that an interrupted upgrade can be repeated.
+    files = handout | {name: moved[name].encode() for name in own if moved[name] != own[name]}
+    require_own(folder, files, lambda _: True)
+    changed = []
+    for name, content in files.items():
+        path = folder / name
+        if path.is_file() and path.read_bytes() == content:
+            continue
+        if path.is_file() and name in handout:
+            path.rename(writable_path(path.with_name(f"{path.name}.old")))
+        path.parent.mkdir(parents=True, exist_ok=True)
+        write_atomically(path, content)
+        changed.append(name)
+    return changed[::-1]
 
 
 def write_new_course(folder: Path) -> None:

@@ -48,10 +48,6 @@ def render_sheet(lab: Lab, *, browser: bool = False) -> str:
     }
     template = read_text(path)
     missing = [name for name in SECTIONS if not re.search(rf"{{{{\s*{name}\s*}}}}", template)]
-    if "rules" in missing and "system_model" not in missing:
-        # Sheets of earlier releases got the rules as a part of the system model.
-        missing.remove("rules")
-        sections["system_model"] = f"{sections['rules']}\n\n{sections['system_model']}"
     appended = [sections[name] for name in missing]
     text = "\n\n".join([_render(template, path, names | sections), *appended])
     return re.sub(r"\n{3,}", "\n\n", text).strip() + "\n"

@@ -10,7 +10,6 @@ from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, redirect_stderr, redirect_stdout, suppress
 from multiprocessing import get_context
 from multiprocessing.connection import Connection
-from pathlib import Path
 from typing import Any, TypeVar, cast
 
 import msgspec
@@ -179,13 +178,12 @@ def sandbox(
     work: Work,
     *arguments: Any,
     cpu_s: int = CPU_S,
-    course: Path | None = None,
     on_printed: PrintedCallback | None = None,
 ) -> Iterator[Sandbox]:
     """Run ``work(connection, *arguments)`` in a subprocess for the length of a ``with`` block.
 
-    It may use ``cpu_s`` of CPU time, within the other limits of ``run_with_limits``, and cannot
-    read the folder ``course``. ``on_printed`` gets what the student's code prints.
+    It may use ``cpu_s`` of CPU time, within the other limits of ``run_with_limits``.
+    ``on_printed`` gets what the student's code prints.
 
     The subprocess is forked from a fork server, which holds no grading state.
     A fork of the grader itself would have the hidden seeds in its memory. On macOS and
@@ -200,11 +198,10 @@ def sandbox(
     else:
         context = get_context("spawn")  # a second slower
     ours, theirs = context.Pipe()
-    unreadable = "" if course is None else str(course.resolve())
     memory_bytes = sandbox_memory_bytes(cgroups.memory_limit_bytes())
     process = context.Process(
         target=run_with_limits,
-        args=(theirs, cpu_s, memory_bytes, unreadable, work, *arguments),
+        args=(theirs, cpu_s, memory_bytes, work, *arguments),
         daemon=True,
     )
     with inherited_by_children():

@@ -16,7 +16,7 @@ from replication.lab.checking.diagnosis import (
     WRONG_KEY_HINT,
 )
 from replication.lab.checking.graded_parts import check_lab, failure_reasons, read_source
-from replication.lab.definition.catalogue import COMMON_SEED, FORMAT, Lab, Part, Question, Task
+from replication.lab.definition.catalogue import COMMON_SEED, Lab, Part, Question, Task
 from replication.lab.definition.courses import find_lab
 from replication.lab.definition.sheets import render_sheet
 from replication.lab.questions.experiments import graded_runs
@@ -34,9 +34,9 @@ def edited(lab: Lab, *edits: tuple[str, str]) -> Source:
     return Source(lab.file, apply_edits(read_solution(lab), edits))
 
 
-def check(lab: Lab, source: Source, folder: Path, lock_format=FORMAT, **options):
+def check(lab: Lab, source: Source, folder: Path, **options):
     (folder / lab.file).write_text(source.text)
-    return check_lab(lab, Task(lab.name, "ada", format=lock_format), folder, **options)
+    return check_lab(lab, Task(lab.name, "ada"), folder, **options)
 
 
 def only_scripts(lab: Lab) -> Lab:
@@ -196,10 +196,9 @@ def test_failed_simulation_refers_to_the_part_that_names_the_bug(tmp_path: Path)
         ("read", ("request, {self.me}, self.values", "request, set(), self.values")),
     ],
 )
-def test_quorum_that_is_too_large_fails_only_with_a_new_lock(kind, edit, tmp_path: Path) -> None:
+def test_quorum_that_is_too_large_fails(kind, edit, tmp_path: Path) -> None:
     lab, source = only_scripts(QUORUMS), edited(QUORUMS, edit)
     assert f"n1 coordinated a {kind}" in check(lab, source, tmp_path, only=2)[1].failure.message
-    assert check(lab, source, tmp_path, lock_format=5, only=2)[1].failure is None
 
 
 def test_twist_may_say_which_replicas_form_a_quorum(tmp_path: Path) -> None:

@@ -15,8 +15,14 @@ from replication.lab.definition.courses import find_lab, open_course, read_cours
 from replication.lab.definition.handout import course_files, starter_warnings
 from replication.lab.definition.sheets import render_guide, render_sheet
 from tests.support.harness.small_suite import invoke
-from tests.support.labs import CODING_LABS, LABS, apply_edits, read_solution, skip_hidden_seeds
-from tests.support.paths import TESTS
+from tests.support.labs import (
+    CODING_LABS,
+    LABS,
+    apply_edits,
+    read_solution,
+    skip_hidden_seeds,
+    write_sample,
+)
 
 OWN = Path("mine/11-resend")
 PRIVATE_SCRIPT = '''
@@ -178,17 +184,11 @@ def test_autograder_has_the_private_checks_of_one_lab_and_no_solution(course: Pa
     assert lab.find("solution.py") is None
 
 
-def test_a_course_of_format_2_sets_the_earliest_rules(tmp_path: Path) -> None:
-    write(tmp_path, {"course.toml": (TESTS / "earlier/course-2.toml").read_text()})
-    for lab in read_course(tmp_path).labs:
-        assert Task(lab.name, format=1).within_rules_of(lab).format == 11
-
-
 @pytest.mark.long
-@pytest.mark.parametrize("folder", ["mine", "format-1"])
+@pytest.mark.parametrize("folder", ["mine", "course-1", "course-2"])
 def test_course_verifies(course: Path, folder: str) -> None:
-    sample = json.loads((TESTS / "earlier/course-1.json").read_text())
-    write(Path("format-1"), {name: "\n".join(lines) for name, lines in sample.items()})
+    if folder != "mine":
+        write_sample(f"{folder}.json", Path(folder))
     result = invoke("lab", "verify", folder)
     assert result.exit_code == 0, result.output
     assert "The solution gets 10 of 10 points, and the starter 0." in result.output

@@ -151,11 +151,7 @@ def test_ctrl_c_during_a_simulation_ends_the_check(monkeypatch: pytest.MonkeyPat
 
 @pytest.mark.long
 @pytest.mark.core_cases(str(FORMAT))
-@pytest.mark.parametrize("lock_format", [1, FORMAT])
-def test_no_message_contains_the_correct_answer(lock_format: int, monkeypatch) -> None:
-    # Each earlier release costs two simulations, and no message comes from its runs.
-    releases = [*answers.earlier_releases(lock_format)][:1]
-    monkeypatch.setattr(answers, "earlier_releases", lambda *_: releases)
+def test_no_message_contains_the_correct_answer() -> None:
     lab, seed = LABS[0], 5
     for question in (question for part in lab.part for question in part.question):
         correct = correct_answer(question, lab, seed)
@@ -169,7 +165,7 @@ def test_no_message_contains_the_correct_answer(lock_format: int, monkeypatch) -
             {"above": "70s", "below": "80s"},
             ["a", "b"],
         ):
-            message = answers.check_answer(question, {question.name: wrong}, lab, seed, lock_format)
+            message = answers.check_answer(question, {question.name: wrong}, lab, seed)
             assert message, (question.name, wrong)
             assert [text for text in secrets if text in message] == []
 

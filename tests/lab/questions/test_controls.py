@@ -92,7 +92,7 @@ def measured_questions() -> Iterator[tuple[str, tuple[Lab, Question]]]:
     for lab in LABS:
         parts = [("", part) for part in lab.part] + [(f"{t.name}-", t.part) for t in lab.twist]
         for prefix, part in parts:
-            for question in (each for each in part.question if each.is_asked() and not each.needs):
+            for question in (each for each in part.question if not each.needs):
                 yield prefix + question.name, (lab, with_scenario_path(question, lab))
 
 

@@ -17,7 +17,7 @@ from replication.wording.phrases import lower_first
 from tests.support.labs import LABS
 
 ASKING_LABS = [lab for lab in LABS if ANSWERS in lab.files]
-# It names no measures, since 0.6.0 printed the metrics of a fault anyway.
+# It names no measures.
 SCENARIO = """
 run = { duration = "900ms", warmup = "100ms", settle = "300ms" }
 workload = { arrival = { kind = "open", rate = "60/s" }, keys.count = 3 }
@@ -98,7 +98,7 @@ def test_brief_is_refused_where_it_would_have_no_effect(arguments: list[str]) ->
 def test_each_question_names_its_row(lab: Lab) -> None:
     text = lab.starter_text(ANSWERS)
     for question in (each for part in lab.all_parts() for each in part.question):
-        if question.is_asked() and not (question.needs or question.write):
+        if not (question.needs or question.write):
             above = text[: text.index(f"\n{question.name} =")]
             kind, names = re.findall(r"(Row|Column)s? (\".*)", above)[-1]
             label = row_label(row_metric(question), 1)

@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from replication.lab.checking.schedule_search import Search
-from replication.lab.definition.catalogue import FORMAT, Lab, Schedules
+from replication.lab.definition.catalogue import Lab, Schedules
 from replication.lab.definition.check_files import (
     import_course_file,
     import_starter,
@@ -167,26 +167,21 @@ def test_a_model_that_excludes_partial_writes_gets_none(lab: Lab) -> None:
     assert partial_writes(lab, 1) == []
 
 
-def test_they_are_added_to_the_schedules_of_an_earlier_lock() -> None:
-    earlier = [*Search(replace(QUORUMS, lock_format=9), OPTIONS, 1).schedules()]
-    assert len(earlier) == OPTIONS.count
-    assert [*Search(QUORUMS, OPTIONS, 1).schedules()] == earlier + partial_writes(QUORUMS, 1)
+def test_they_are_added_to_the_random_schedules() -> None:
+    schedules = [*Search(QUORUMS, OPTIONS, 1).schedules()]
+    assert schedules[OPTIONS.count :] == partial_writes(QUORUMS, 1) != []
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("lock_format", "points"), [(FORMAT, 0), (9, 12)])
-def test_lab_check_explains_the_inversion(lock_format: int, points: int, tmp_path: Path) -> None:
+def test_lab_check_explains_the_inversion(tmp_path: Path) -> None:
     course, folder = tmp_path / "course", tmp_path / "lab"
     (course / QUORUMS.name).mkdir(parents=True)
     (course / "course.toml").write_text(COURSE, encoding="utf-8")
     (course / QUORUMS.name / "lab.toml").write_text(PART, encoding="utf-8")
     invoke("lab", "start", 5, folder, "--student", "ada", "--course", course)
     copy(SOLUTIONS / QUORUMS.name / "solution.py", folder / QUORUMS.file)
-    lock = folder / "lab.lock"
-    text = lock.read_text(encoding="utf-8").replace(f"format = {FORMAT}", f"format = {lock_format}")
-    lock.write_text(text, encoding="utf-8")
     printed = " ".join(
         invoke("lab", "check", folder, "--course", course, "--part", 4).stdout.split()
     )
-    assert printed.startswith(f"{points} of 12 points")
-    assert ("read inversion" in printed) is (points == 0)
+    assert printed.startswith("0 of 12 points")
+    assert "read inversion" in printed

@@ -1,8 +1,6 @@
 """What became of the requests of a run, or of a part of it. Reports read no other counts.
 
-A request is what the application asked for (``metrics.availability.application_requests``). The
-findings of earlier releases have only the operations of the history, and the fallbacks for them are
-all in this module.
+A request is what the application asked for (``metrics.availability.application_requests``).
 """
 
 from collections.abc import Sequence
@@ -20,7 +18,7 @@ from replication.analysis.records.phases import (
     RunPhase,
     Successes,
 )
-from replication.analysis.records.service import Availability, Percentiles
+from replication.analysis.records.service import Availability
 from replication.plan.metrics import find_metric
 from replication.plan.quantity import BelowRange, LowerBound
 
@@ -39,7 +37,7 @@ _ANOMALIES_OF_SIDES = {
 class RequestCounts:
     """The reads or the writes of some clients. Each has failed, was given up or has succeeded.
 
-    None means that an earlier release did not store a figure, or that it does not apply.
+    None means that a figure is unknown, or that it does not apply.
     """
 
     count: int
@@ -48,13 +46,19 @@ class RequestCounts:
     slow: int | None  # those that succeeded, but took longer than the run's threshold
     latency: Successes | None  # of those that succeeded
     late: int = 0  # those that succeeded, but had to wait until a fault had ended
-    retried: int = 0  # those that were repeated after a conflict, whatever their outcome
+    retried: int | None = 0  # those that were repeated after a conflict, whatever their outcome
     # Every read of a key can be stale, also that of an update, so these have their own total.
     stale: float | None = None  # a ``LowerBound`` if other reads may have been stale too
     keys_read: int = 0
     is_composite: bool = False  # whether some of the requests consist of several operations
     over_time: Sequence[OutcomeInterval] = ()  # only in a phase
     lost: int | None = None  # those that succeeded, but were lost later; only with the warm-up
+    # If false, only the stale reads are known, and the other counts are 0.
+    is_known: bool = True
+
+    @property
+    def may_have_requests(self) -> bool:
+        return bool(self.count) or not self.is_known
 
     @property
     def unsuccessful(self) -> int:
@@ -95,38 +99,30 @@ def request_kinds(sides: Sequence[SideFindings]) -> list[Kind]:
 def requested_kinds(sides: Sequence[SideFindings]) -> list[Kind]:
     """Return the kinds of request that the application made. The read of an update is not one."""
     runs = [run for side in sides for run in runs_of(side)]
-    return [kind for kind in KINDS if any(counts_in_run(run, kind).count for run in runs)]
+    return [
+        kind for kind in KINDS if any(counts_in_run(run, kind).may_have_requests for run in runs)
+    ]
 
 
 def request_impact(side: SideFindings, kind: Kind) -> RequestImpact | None:
-    """Return the record of one run; None without such requests, and in earlier releases."""
+    """Return the record of one run; None without such requests, or if it is unknown."""
     return getattr(side.impact, kind, None)
 
 
 def counts_in_part(side: SideFindings, kind: Kind, part: Part) -> RequestCounts | None:
     """Return the counts of a part of a run; None if this run has no such part."""
-    if part.has_warm_up and side.requests and (stored := getattr(side.requests, kind)).with_warm_up:
+    if part.has_warm_up and (stored := getattr(side.requests, kind)).with_warm_up:
         return counts_in_phase(side, replace(stored, outcomes=stored.with_warm_up))
     if part in (WHOLE_RUN, WITH_WARM_UP):
         return counts_in_run(side, kind)
     if group := _find_group(side, part):
         return counts_in_phase(side, getattr(group, kind))
-    if part.is_isolated is not None and (earlier := _side_availability(side, kind, part)):
-        return _counts_of_availability(earlier, None)
     return None
 
 
 def counts_in_run(side: SideFindings, kind: Kind) -> RequestCounts:
     """Return the counts of all reads or writes after the warm-up."""
-    if side.requests is not None:
-        return counts_in_phase(side, getattr(side.requests, kind))
-    latency = _earlier_latency(getattr(side, kind))
-    if impact := request_impact(side, kind):
-        # These releases counted a slow refusal as slow too.
-        given_up = impact.conflicts or 0
-        slow = None if given_up else impact.slow.count
-        return RequestCounts(impact.requests, impact.failed.count, given_up, slow, latency)
-    return _counts_of_availability(side.availability.get(kind, Availability(kind)), latency)
+    return counts_in_phase(side, getattr(side.requests, kind))
 
 
 def counts_in_phase(side: SideFindings, requests: PhaseRequests) -> RequestCounts:
@@ -135,39 +131,29 @@ def counts_in_phase(side: SideFindings, requests: PhaseRequests) -> RequestCount
     if stale is not None and is_lower_bound(side, "stale-reads"):
         stale = LowerBound(stale)
     keys_read = 0 if stale is None else requests.count
-    if outcomes := requests.outcomes:
-        return RequestCounts(
-            outcomes.count,
-            outcomes.failed,
-            outcomes.given_up,
-            outcomes.successes.slow,
-            outcomes.successes,
-            outcomes.late,
-            outcomes.retried,
-            stale,
-            keys_read,
-            is_composite=outcomes.operations > outcomes.count,
-            over_time=outcomes.over_time,
-            lost=outcomes.lost,
-        )
-    # These releases stored neither the latencies of late requests nor whether those were slow.
-    successes = requests.successes
+    outcomes = requests.outcomes
+    if outcomes is None:
+        return RequestCounts(0, 0, 0, None, None, stale=stale, keys_read=keys_read, is_known=False)
     return RequestCounts(
-        requests.count,
-        requests.errors,
-        requests.conflicts,
-        successes.slow if successes else None,
-        successes or _earlier_latency(requests.latency),
-        late=requests.blocked,
-        stale=stale,
-        keys_read=keys_read,
+        outcomes.count,
+        outcomes.failed,
+        outcomes.given_up,
+        outcomes.successes.slow if outcomes.successes else None,
+        outcomes.successes,
+        outcomes.late,
+        outcomes.retried,
+        stale,
+        keys_read,
+        is_composite=outcomes.operations > outcomes.count,
+        over_time=outcomes.over_time,
+        lost=outcomes.lost,
     )
 
 
 def is_counted_differently(side: SideFindings, metric: str) -> bool:
     """Return whether a metric counts operations, of which the run has more than requests."""
     known = find_metric(metric)
-    if known is None or known.denominator is None or known.counts_anomalies or not side.requests:
+    if known is None or known.denominator is None or known.counts_anomalies:
         return False
     if not known.path.startswith(("availability.", "impact.", "operations.", "windows.")):
         return False
@@ -183,7 +169,7 @@ def outage_in_part(side: SideFindings, kind: Kind, part: Part) -> float | None:
     A group of clients within a phase has none, because an outage concerns all of them.
     """
     if part.is_isolated is not None:
-        stored = _side_availability(side, kind, part)
+        stored = side_availability(side, kind, part)
         if stored is None:
             return None
         is_open, gap_ns = "longest_outage_ns" in stored.lower_bounds, stored.longest_failed_gap_ns
@@ -206,7 +192,7 @@ def outage_ns(outage: PhaseOutage) -> float | None:
 def failure_cause(side: SideFindings, kind: Kind, part: Part) -> str:
     """Return the most frequent cause of the failures on one side of a partition, or in the run."""
     is_whole = part.is_isolated is None
-    stored = side.availability.get(kind) if is_whole else _side_availability(side, kind, part)
+    stored = side.availability.get(kind) if is_whole else side_availability(side, kind, part)
     return stored.failure_cause if stored else ""
 
 
@@ -242,7 +228,7 @@ def _side_impact(side: SideFindings, part: Part) -> PartitionSideImpact | None:
     return next((impact for impact in impacts if impact.is_isolated == part.is_isolated), None)
 
 
-def _side_availability(side: SideFindings, kind: Kind, part: Part) -> Availability | None:
+def side_availability(side: SideFindings, kind: Kind, part: Part) -> Availability | None:
     """Return the record of the side that has the partition's target, or of the other side."""
     if _side_impact(side, part) is None:
         return None
@@ -257,18 +243,3 @@ def _side_availability(side: SideFindings, kind: Kind, part: Part) -> Availabili
 def _count_operations(side: SideFindings, kind: Kind) -> int:
     stored = side.availability.get(kind)
     return stored.ok + stored.fail + stored.unknown if stored else 0
-
-
-def _counts_of_availability(stored: Availability, latency: Successes | None) -> RequestCounts:
-    """Return the counts of the releases that stored no others."""
-    failed = stored.fail + stored.unknown if stored.unserved is None else stored.unserved
-    given_up = stored.fail + stored.unknown - failed
-    count = stored.ok + stored.fail + stored.unknown + stored.late
-    return RequestCounts(count, failed, given_up, None, latency, late=stored.late)
-
-
-def _earlier_latency(latency: Percentiles) -> Successes | None:
-    """Return an earlier release's latencies, unless they include requests that timed out."""
-    if latency.lower_bounds:
-        return None
-    return Successes(0, latency.p50_ms, latency.mean_ms, latency.max_ms, latency.p99_ms)

@@ -100,5 +100,5 @@ class Finding:
 
     @property
     def is_guaranteed(self) -> bool:
-        """``guaranteed``, or ``promised`` in the findings of an earlier release."""
+        """``guaranteed`` if a check has set it, and otherwise ``promised``."""
         return self.promised if self.guaranteed is None else self.guaranteed

@@ -20,7 +20,6 @@ from replication.cli.options import (
     full_option,
     runs_option,
 )
-from replication.wording.phrases import pluralize
 
 
 @click.command("runs")
@@ -119,6 +118,7 @@ def report_command(
     $ replication report leader-crash leader-partition
     """
     from replication.cli.compare import print_findings
+    from replication.cli.stored_runs import explain_unknown_counts
     from replication.report.charts.run_timelines import outcomes_svg
     from replication.report.pages.run_report import for_display
     from replication.report.storage.run_directory import (
@@ -145,6 +145,7 @@ def report_command(
         findings = [api.analyse(find_single_run(runs, run))]
     else:
         findings = read_all_findings(folder)
+        explain_unknown_counts(folder, [side for own in findings for side in own.sides.values()])
     if svg is not None:
         one = read_findings(find_single_run(runs, run))
         svg.write_text(outcomes_svg(for_display(one)), encoding="utf-8")
@@ -182,28 +183,26 @@ def _report_side_by_side(
 
 def _report_suite(folder: Path, output: str, fresh: bool, svg: Path | None, full: bool) -> NoReturn:
     """Print a suite's results again and exit. A suite that was killed gets its report first."""
-    from replication import api
+    from replication.cli.stored_runs import analyse_suite, explain_unknown_counts
     from replication.cli.suites import print_results
-    from replication.history.files import has_history
     from replication.report.storage.run_directory import PAGE
-    from replication.suite.folder import locked, replace_findings, write_reports
+    from replication.suite.folder import locked, write_reports
     from replication.suite.results import RUNS, read_results
 
     if svg is not None:
         raise click.UsageError(f"--svg needs a single run, such as one in {folder / RUNS}")
     results = read_results(folder)
+    has_report = (folder / PAGE).is_file()
+    needs_report = bool(results.inputs) and not has_report
     if fresh:
-        runs = {folder / RUNS / name: run.side.family for name, run in results.runs().items()}
-        with_history = [run for run, side in runs.items() if has_history(run / side)]
-        with locked(folder):
-            for run in with_history:
-                replace_findings(run, api.check_run(run))
-        if unchanged := len(runs) - len(with_history):
-            note = f"{unchanged} of {pluralize(len(runs), 'run')} kept no history"
-            note += ", so their findings are unchanged"
-            click.echo(f"{note}; to repeat them: {results.command}", err=True)
+        needs_report = analyse_suite(folder, results) or not has_report
         results = read_results(folder)
-    if fresh or (results.inputs and not (folder / PAGE).is_file()):
+        if not needs_report:
+            note = "report.html and report.md are unchanged too, because they may have figures"
+            click.echo(f"{note} that only the release of those runs can show", err=True)
+    else:
+        explain_unknown_counts(folder, [run.side for run in results.runs().values()])
+    if needs_report:
         results.full_markdown |= full
         with locked(folder):
             write_reports(folder, results)

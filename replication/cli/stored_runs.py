@@ -1,13 +1,15 @@
-"""Reads the stored runs that ``report`` shows side by side."""
+"""Reads the stored runs that ``report`` shows, and analyses them again where that is needed."""
 
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
 from replication import api
-from replication.analysis.findings import METRIC_DEFINITIONS, RunFindings
+from replication.analysis.findings import METRIC_DEFINITIONS, RunFindings, SideFindings
+from replication.analysis.migration import lacks_request_counts
 from replication.errors import ConfigError
 from replication.history.files import has_history
 from replication.report.storage.run_directory import (
@@ -17,6 +19,11 @@ from replication.report.storage.run_directory import (
     find_run,
     read_findings,
 )
+from replication.version import VERSION
+from replication.wording.phrases import pluralize
+
+if TYPE_CHECKING:
+    from replication.suite.results import Results
 
 
 def read_comparable_runs(
@@ -67,3 +74,31 @@ def _analyse_again(folder: Path, run: RunFindings) -> RunFindings:
         raise ConfigError([f"{problem}; run it again: {run.again}"])
     click.echo(f"{difference}; its figures here are computed again from its history", err=True)
     return replace(api.check_run(folder), folder=str(folder))
+
+
+def analyse_suite(folder: Path, results: "Results") -> bool:
+    """Replace the findings of each run of a suite that has a history.
+
+    Returns whether the findings of all runs are now those of this release. Only then is a new
+    report sure to have every figure of the stored one.
+    """
+    from replication.suite.folder import locked, replace_findings
+
+    runs = {folder / RUNS / name: run.side.family for name, run in results.runs().items()}
+    unchanged = [run for run, family in runs.items() if not has_history(run / family)]
+    with locked(folder):
+        for run in runs:
+            if run not in unchanged:
+                replace_findings(run, api.check_run(run))
+    if unchanged:
+        note = f"{len(unchanged)} of {pluralize(len(runs), 'run')} kept no history"
+        note += ", so their findings are unchanged"
+        click.echo(f"{note}; to repeat them: {results.command}", err=True)
+    return all(read_findings(run).versions.get("replication") == VERSION for run in unchanged)
+
+
+def explain_unknown_counts(folder: Path, sides: Sequence[SideFindings]) -> None:
+    """Say why figures may be unknown, if the findings were stored before they counted requests."""
+    if any(map(lacks_request_counts, sides)):
+        note = f"an earlier release analysed {folder}, so some figures may be unknown"
+        click.echo(f"{note}; --fresh computes them for each run that kept its history", err=True)

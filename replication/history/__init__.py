@@ -2,6 +2,7 @@
 
 record      operations, node events and faults on one clock
 files       the on-disk format
+migration   reads the formats of earlier releases
 load_steps  the steps of a search for the capacity
 load_slices the slices of a paired measurement of the throughput
 steps       optional trace of a simulated run: which message caused which

@@ -18,8 +18,7 @@ import msgspec
 
 from replication.errors import ConfigError, check_format
 from replication.history import FaultRecord, History, NodeEvent, Operation
-from replication.history.old_phrases import upgrade_fault, upgrade_operation
-from replication.promises import Election, Promises
+from replication.history.migration import migrate_fault, migrate_header, migrate_operation
 from replication.util.nesting import parse_json
 
 FORMAT = 4
@@ -112,7 +111,7 @@ def read_history(folder: Path) -> History:
             case "operation":
                 history.operations.append(parse_operation(place, record))
             case "fault":
-                upgrade_fault(record)
+                migrate_fault(record)
                 history.faults.append(_convert_record(place, record, FaultRecord))
             case other:
                 raise ConfigError([f"{place}: type is {other!r}, expected operation or fault"])
@@ -157,68 +156,11 @@ def _convert_record(location: str, record: dict[str, Any], kind: type[T]) -> T:
 
 def parse_header(place: str, record: dict[str, Any]) -> History:
     """Parse the header of ``history.jsonl`` into a History without operations, faults or events."""
-    if record.get("format") == 1:
-        record["promises"] = msgspec.to_builtins(_promises_of_format_1(record))
+    migrate_header(record)
     return _convert_record(place, record, History)
 
 
 def parse_operation(place: str, record: dict[str, Any]) -> Operation:
     operation = _convert_record(place, {"complete_ns": None, **record}, Operation)
-    upgrade_operation(operation)
+    migrate_operation(operation)
     return operation
-
-
-def _promises_of_format_1(record: dict[str, Any]) -> Promises:
-    settings: dict[str, Any] = record["settings"]
-    # Format 1 does not record retries after an unknown outcome. Without sessions, any write may
-    # have been applied twice.
-    durable = record.pop("lossless", True) and settings.get("sessions", True)
-    if record.pop("single_register"):
-        return Promises(
-            record.pop("promise"),
-            one_order=True,
-            durable=durable,
-            fresh=settings.get("default_read") != "local",
-            converges=True,
-            idempotent=True,
-            has_leader=True,
-            election=_election_of_format_1(settings),
-        )
-    n, r, w = (settings.get(name, 0) for name in "nrw")
-    sloppy = settings.get("quorum") == "sloppy"
-    counted = settings["pr"] + settings["pw"] if sloppy else r + w
-    shows_all = settings.get("resolve", "siblings") in ("siblings", "union")
-    siblings = shows_all and settings.get("versions") in ("dvv", "version_vector")
-    eager = settings.get("ring_changes") == "eager"
-    return Promises(
-        record.pop("promise"),
-        keeps_siblings=siblings,
-        supersedes=settings.get("versions") == "dvv",
-        durable=durable,
-        fresh=durable and siblings and counted > n and not eager,
-        converges=settings.get("anti_entropy_ns", 0) > 0,
-        idempotent=True,
-        counters_and_sets=settings.get("versions") == "dvv",
-        n=n,
-        r=r,
-        w=w,
-        gossip_round_ns=settings.get("probe_ns", 0),
-    )
-
-
-def _election_of_format_1(settings: dict[str, Any]) -> Election | None:
-    low_ns = settings.get("election_timeout_min_ns") or settings.get("detection_timeout_ns")
-    if low_ns is None:
-        return None
-    resigns_after_ns = low_ns if settings.get("check_quorum") else None
-    if settings.get("fencing"):
-        resigns_after_ns = settings["lease_ns"]
-    priority = settings.get("priority", "").split(",")
-    return Election(
-        heartbeat_ns=settings["heartbeat_ns"],
-        timeout_min_ns=low_ns,
-        timeout_max_ns=settings.get("election_timeout_max_ns", low_ns),
-        rounds={None: 0, False: 1, True: 2}[settings.get("pre_vote")],
-        resigns_after_ns=resigns_after_ns,
-        priority=tuple(name.strip() for name in priority if name.strip()),
-    )

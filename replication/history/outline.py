@@ -11,7 +11,7 @@ PlaceNoun: TypeAlias = Literal["region", "zone"]
 class Outline:
     """The phrases that describe the cluster, the clients and the systems of a run."""
 
-    cluster: list[str]  # "5 nodes in 3 regions", "no fsync"
+    cluster: list[str] = field(default_factory=list)  # "5 nodes in 3 regions", "no fsync"
     clients: list[str] = field(default_factory=list)  # "50 operations/s", "timeout 1 s"
     routing: str = ""  # how the clients treat a faulty node; it continues "the clients"
     systems: dict[str, list[str]] = field(default_factory=dict)  # the settings of each side

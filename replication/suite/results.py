@@ -32,6 +32,7 @@ from replication.wording.phrases import pluralize
 
 FORMAT = 6
 RUNS = "runs"  # the subfolder that holds the individual runs
+_UNRECORDED = "under conditions that were not recorded"
 Role = Literal["measured", "simulated", "controls"]  # the list of a ``Series`` that a run is in
 
 
@@ -286,6 +287,8 @@ def read_results(folder: Path) -> Results:
         names = {case_id: case.runs for case_id, case in stored.items()}
         for case in stored.values():
             case.runs = {}
+            if case.setup:  # up to 0.10.0, it lacks the conditions of the guarantees
+                case.setup = dict.fromkeys(("durable-if", "fresh-if"), _UNRECORDED) | case.setup
         suite = Suite.model_validate(record["suite"])
         # Format 1 has no request and cannot be resumed. Its runs kept all their files.
         choices = record.get("request", {"real": False, "systems": {}, "keep_runs": True})

@@ -6,7 +6,10 @@ from dataclasses import replace
 from functools import cache
 from random import Random
 
+from msgspec import to_builtins
+
 from replication.analysis.findings import ExpectationResult, RunFindings, SideFindings
+from replication.analysis.migration import migrate_side, minimal_outline
 from replication.analysis.records.data import (
     Conflict,
     ConflictReport,
@@ -174,7 +177,15 @@ def side(
         "fdatasync_ms_p99": 1.87,
         "settings": dict(RAFT_SETTINGS if leader else DYNAMO_SETTINGS),
     }
-    return SideFindings(**{**fields, **changes})  # type: ignore[arg-type]
+    side = SideFindings(**{**fields, **changes})  # type: ignore[arg-type]
+    return derive(side, *({"requests", "request_charts"} - changes.keys()))
+
+
+def derive(side: SideFindings, *fields: str) -> SideFindings:
+    """Replace ``fields`` of a side with what the migration makes of findings that lack them."""
+    stored = to_builtins(side, str_keys=True)
+    migrate_side(side, {name: value for name, value in stored.items() if name not in fields})
+    return side
 
 
 RAFT_PROMISE = (
@@ -379,6 +390,7 @@ def run(
         verdict=max(verdicts, key=list(Verdict).index, default=Verdict.UNKNOWN),
         again=f"uv run replication compare {name} --seed 7",
         folder=f"runs/20261123T215503Z-{name}-7",
+        outline=minimal_outline("", sides),
     )
 
 

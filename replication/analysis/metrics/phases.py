@@ -25,7 +25,7 @@ from replication.history.schedule import ScheduledFault
 from replication.wording.phrases import join_names
 
 Groups = dict[str, list[str]]  # clients by the name of their group
-# Histories of earlier releases lack the planned ends. Ends that round alike count as simultaneous.
+# In a history without a schedule, the ends of faults that round alike count as simultaneous.
 _END_RESOLUTION_NS = 100_000_000
 
 

@@ -31,7 +31,7 @@ class RequestImpact:
     rolled_back: int = 0  # acknowledged by an isolated leader and lost, so they end no outage
     includes_read: bool = False  # whether a latency includes the read that preceded the write
     lower_bounds: list[str] = field(default_factory=list)  # latencies among the timeouts
-    slowest_answer_ms: float | None = None  # None: no request was answered, or an earlier release
+    slowest_answer_ms: float | None = None  # None: no request was answered, or it is unknown
     # Whether the worst phase served no request and has no median, because it refused them.
     has_refusing_phase: bool = False
     # Whether each of these writes is a compare-and-set, or each of these reads is linearizable.
@@ -59,8 +59,8 @@ class PartitionSideImpact:
     is_isolated: bool  # whether this side has the nodes that the fault targeted
     impact: Impact
     lost_writes: int  # those of the run's lost writes that these clients sent
-    unexplained_losses: int | None = None  # likewise; None in the findings of earlier releases
-    during: PhaseGroup | None = None  # their requests during the fault; None in earlier releases
+    unexplained_losses: int | None = None  # likewise; None: unknown
+    during: PhaseGroup | None = None  # their requests during the fault
 
 
 @dataclass(slots=True)

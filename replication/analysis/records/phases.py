@@ -9,13 +9,13 @@ from replication.wording.phrases import join_names
 
 @dataclass(slots=True)
 class Successes:
-    """Some acknowledged requests. Without any, there are no latencies."""
+    """Some acknowledged requests. A figure is None if it is unknown, or a latency of none."""
 
-    slow: int = 0  # those that took longer than the run's threshold
+    slow: int | None = 0  # those that took longer than the run's threshold
     median_ms: float | None = None
     mean_ms: float | None = None
     max_ms: float | None = None
-    p99_ms: float | None = None  # earlier releases did not store it
+    p99_ms: float | None = None
 
 
 class OutcomeInterval(NamedTuple):
@@ -38,9 +38,9 @@ class RequestOutcomes:
     count: int
     failed: int  # the client got an error or a timeout
     given_up: int  # the last attempt was refused because of a conflict
-    successes: Successes
+    successes: Successes | None  # None: their latencies are unknown
     late: int = 0  # those successes that had to wait until a fault had ended
-    retried: int = 0  # requests that were repeated after a conflict, whatever their outcome
+    retried: int | None = 0  # repeated after a conflict, whatever their outcome; None: unknown
     operations: int = 0  # the operations of the history that these requests consist of
     # The same requests in equal intervals. Only a phase that is one stretch of time has them.
     over_time: list[OutcomeInterval] = field(default_factory=list)
@@ -68,13 +68,12 @@ class PhaseRequests:
     failed: int  # those not served in it: refused, timed out, or answered only after the healing
     latency: Percentiles
     blocked: int = 0  # those of the failed ones that were answered, but only after the healing
-    longest_failure_ms: float = 0  # the longest wait of a failed request, also of a refused one
-    # The findings of earlier releases lack the following fields.
+    longest_failure_ms: float = 0.0  # the longest wait of a failed request, also of a refused one
     successes: Successes | None = None  # those that were acknowledged in their phase
     conflicts: int = 0  # those that were served, but refused because of a conflict
     stale: int | None = None  # stale reads; None for writes
     outage: PhaseOutage | None = None  # only for all clients together
-    outcomes: RequestOutcomes | None = None
+    outcomes: RequestOutcomes | None = None  # None: unknown
     with_warm_up: RequestOutcomes | None = None  # only for the writes of a whole run
 
     @property
@@ -90,6 +89,10 @@ class PhaseGroup:
     clients: str  # name of the group: "clients in Frankfurt", "minority side"
     writes: PhaseRequests
     reads: PhaseRequests
+
+
+def unknown_requests() -> PhaseGroup:
+    return PhaseGroup("", PhaseRequests(0, 0, Percentiles()), PhaseRequests(0, 0, Percentiles()))
 
 
 @dataclass(slots=True)

@@ -192,7 +192,7 @@ class Updates:
     completed_per_s: float | None = None  # acknowledged updates per second, after the warm-up
     refused_share: float | None = None  # fraction of the updates that failed without a timeout
     lower_bounds: list[str] = field(default_factory=list)  # latencies that a timeout cut off
-    completed: Percentiles | None = None  # of the acknowledged updates; None in earlier releases
+    completed: Percentiles | None = None  # of the acknowledged updates; None: unknown
 
 
 class StepName(StrEnum):

@@ -9,7 +9,6 @@ from replication.analysis.records.requests import BLOCKED, CONFLICT
 from replication.analysis.records.windows import DURING, window_name
 from replication.plan.metrics import Unit, find_metric, metric_path
 from replication.report.charts import plot, svg
-from replication.report.charts.request_data import request_data
 from replication.report.charts.svg import LinearScale
 from replication.report.documents.figure_cells import figure_link, notable_control
 from replication.report.documents.model import Chart, Table
@@ -153,11 +152,11 @@ def latency_chart(title: str, all_series: Sequence[Series], kind: str) -> Chart 
         # A report hides the latencies of a side by removing its points.
         if side is None or not side.latency_points:
             continue
-        data = request_data(side)
+        data = side.request_charts
         if quantiles := data.quantiles[f"{kind}s"]:
             curves.append((series, [(ms, 100 * quantile) for ms, quantile in quantiles]))
             results.update(data.results[f"{kind}s"])
-        elif side.thinned and side.request_charts is None:
+        elif data.is_sample:
             omitted += f"{series.full_name} has no curve, because only a sample was stored. "
     if not curves:
         return None

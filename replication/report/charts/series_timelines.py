@@ -10,7 +10,6 @@ from replication.analysis.metrics.availability.latency import BUCKET_NS
 from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.analysis.records.requests import BLOCKED, CONFLICT
 from replication.report.charts import plot
-from replication.report.charts.request_data import request_data
 from replication.report.documents.model import Cell, Chart, Span, Table
 from replication.report.documents.series import Run, Series, comparable
 from replication.report.documents.tables import source_note
@@ -35,7 +34,7 @@ def seconds(side: SideFindings, at_ns: int) -> float:
 
 def outcome_layers(side: SideFindings, kinds: Iterable[str]) -> Layers:
     """Return the outcomes of the "reads" or "writes"; in the warm-up, only the lost writes."""
-    results = request_data(side).results
+    results = side.request_charts.results
     layers = {result: Counter[int]() for result in ("ok", *RARE_MEANINGS, "fail", "unknown")}
     for kind in kinds:
         for result, layer in layers.items():
@@ -52,9 +51,6 @@ def loss_layers(side: SideFindings) -> Layers:
     report = side.conflicts
     both = _by_bucket(side, report.losses_over_time)
     writes = _by_bucket(side, report.lost_writes_over_time)
-    # The findings of earlier releases have one series for all kinds of loss.
-    if report.lost_count and not writes:
-        writes = both
     return {"loss": writes, "overwritten": both - writes if report.lost_update_count else Counter()}
 
 

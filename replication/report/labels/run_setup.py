@@ -5,14 +5,13 @@ from collections.abc import Iterator, Sequence
 
 from replication.analysis.findings import RunFindings
 from replication.history import FaultRecord
-from replication.history.outline import Outline
 from replication.history.schedule import ScheduledFault
 from replication.report.documents.formats import sanitize_prose
 from replication.report.documents.model import Facts, Span
 from replication.report.labels.fault_labels import fault_label, repetitions
 from replication.report.labels.variants import Column, columns_of, split_controls, swept_setting
 from replication.wording.amounts import SECOND_NS
-from replication.wording.phrases import join_names, pluralize
+from replication.wording.phrases import join_names
 
 _FAULTS_MAX = 4  # that are described, each with its repetitions
 _VARIANTS_MAX = 9  # of one system that get a line; the report's list of runs has all
@@ -30,7 +29,7 @@ def setup_facts(
     If ``compact``, variants that differ in only a few words share the line of their system.
     """
     runs = split_controls(all_runs)[0]
-    outlines = [*map(_outline, runs)]
+    outlines = [run.outline for run in runs]
     cluster = _common([outline.cluster for outline in outlines])
     clients = _common([outline.clients for outline in outlines])
     routing = _common([[outline.routing] for outline in outlines])
@@ -59,15 +58,6 @@ def _join_variants(entries: list[tuple[Span, str]]) -> list[tuple[Span, str]]:
     return [(system, "; ".join(filter(None, [common, *variants])))]
 
 
-def _outline(run: RunFindings) -> Outline:
-    """Earlier releases stored the cluster and the clients as one phrase."""
-    if run.outline is not None:
-        return run.outline
-    nodes = pluralize(len(next(iter(run.sides.values())).nodes), "node")
-    systems = {family: [side.configuration] for family, side in run.sides.items()}
-    return Outline([run.setup or nodes], systems=systems)
-
-
 def _common(lists: Sequence[Sequence[str]]) -> list[str]:
     return [phrase for phrase in lists[0] if phrase and all(phrase in other for other in lists)]
 
@@ -79,7 +69,7 @@ def _system_entries(
     lists = []
     for column in columns:
         run = column.runs[0]
-        outline = _outline(run)
+        outline = run.outline
         phrases = [*outline.systems.get(column.series.family, ())]
         others = [*outline.cluster, *outline.clients, *_describe_faults(run)]
         phrases += [phrase for phrase in others if phrase not in stated]
@@ -94,7 +84,7 @@ def _system_entries(
             variants.append((Span(label, indent=1), ", ".join(own)))
     if len(variants) > _VARIANTS_MAX:
         variants = []
-    basis = _outline(columns[0].runs[0]).bases.get(columns[0].series.family, "")
+    basis = columns[0].runs[0].outline.bases.get(columns[0].series.family, "")
     if common or variants or basis:
         yield Span(system), ". ".join(filter(None, [", ".join(common), basis]))
     yield from variants
@@ -120,29 +110,11 @@ def _describe_faults(run: RunFindings) -> list[str]:
     if run.control:
         return ["none, because this is a control run"]
     side = next(iter(run.sides.values()))
-    if not side.schedule:
-        return _describe_injected_faults(run)
     firsts = [fault for fault in side.schedule if fault.number == fault.first]
     load_ns = side.load_end_ns - side.load_start_ns
     clauses = [_describe_fault(run, fault, load_ns) for fault in firsts[:_FAULTS_MAX]]
     if hidden := sum(len(repetitions(run, fault.number)) for fault in firsts[_FAULTS_MAX:]):
         clauses.append(f"{hidden:,} more")
-    return clauses
-
-
-def _describe_injected_faults(run: RunFindings) -> list[str]:
-    """Earlier releases stored no schedule, and each side has its own label for a fault."""
-    systems: dict[tuple[int, str], list[str]] = {}
-    for side in run.sides.values():
-        for fault in side.faults:
-            if fault.injected_ns is not None:
-                systems.setdefault((fault.number, fault.label), []).append(side.title)
-    clauses = []
-    for (_, label), titles in sorted(systems.items()):
-        is_shared = len(titles) == len(run.sides)
-        clauses.append(label if is_shared else f"{label} with {join_names(titles, None)}")
-    if len(clauses) > _FAULTS_MAX:
-        clauses[_FAULTS_MAX:] = [f"{len(clauses) - _FAULTS_MAX:,} more"]
     return clauses
 
 

@@ -45,7 +45,7 @@ def split_controls(runs: Sequence[RunFindings]) -> tuple[list[RunFindings], list
 
 def place_noun(runs: Iterable[RunFindings]) -> PlaceNoun:
     """Return "zone" if the nodes of all ``runs`` are placed in zones, and otherwise "region"."""
-    nouns = {run.outline.place_noun if run.outline else "region" for run in runs}
+    nouns = {run.outline.place_noun for run in runs}
     return "zone" if nouns == {"zone"} else "region"
 
 

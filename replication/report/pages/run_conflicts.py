@@ -37,7 +37,7 @@ class _Row:
     outcome: ConflictOutcome
     name: str
     meaning: str
-    metric: str = ""  # that counts the same, and that the findings of earlier releases have
+    metric: str = ""  # that counts the same, and that tells a lower bound from an exact count
 
 
 _REFUSED = _Row(
@@ -93,9 +93,6 @@ def answer(run: RunFindings) -> Iterator[str]:
     is_measured = all(_total(side, loss) is not None for side in sides)
     if is_measured or not any(has_metric(run, name) for name in MISSING_DATA):
         yield _state_row(run, loss)
-    # The findings of earlier releases may have no other count of these conflicts.
-    if any(side.conflicts.lww_discarded_count and not side.conflict_outcomes for side in sides):
-        yield state_metric(run, "Discarded by last-write-wins", "conflicts.lww_discarded_count")
     for metric, label in MISSING_DATA.items():
         if has_metric(run, metric):
             yield state_metric(run, label, metric)
@@ -132,11 +129,8 @@ def blocks(run: RunFindings) -> Iterator[Block]:
 def _total(side: SideFindings, row: _Row) -> float | None:
     if row.metric:
         return metric_value(side, row.metric)
-    if count := side.conflict_outcomes.get(row.outcome):
-        return count.total
-    if row is _SIBLINGS and side.conflicts.concurrent_siblings is not None:
-        return side.conflicts.concurrent_siblings + (side.conflicts.blind_siblings or 0)
-    return None
+    count = side.conflict_outcomes.get(row.outcome)
+    return count.total if count else None
 
 
 def _format_count(count: float | None) -> str:

@@ -12,7 +12,6 @@ from replication.report.labels.verdicts import describe_verdict, variant_name
 from replication.report.notes.collect import collect_notes, note_paragraphs
 from replication.report.pages import run_conflicts, run_failovers, summary
 from replication.report.pages.page_header import header_blocks
-from replication.util.portability import shell_join
 from replication.wording.notes import Priority
 
 
@@ -52,24 +51,15 @@ def reports_of_run(run: RunFindings, run_page: str) -> Iterator[tuple[str, Docum
         if not any(topic.severity(run)):
             continue
         answer = [stretch_notice([run.stretch]), *(topic.answer(run) if topic.answer else ())]
+        has_failed = any(side.problems or side.interrupted for side in run.sides.values())
         blocks = [
             *header_blocks(run, answer, [Span("Full report", href=run_page)]),
             *note_paragraphs(collect_notes([run]), Priority.WARNING),
-            *_limits(run),
+            *([Paragraph(describe_verdict(run), "warning")] if has_failed else []),
             *topic.blocks(run),
             *summary.command_blocks([run]),
         ]
         yield topic.stem, Document(f"{topic.label}: {run.title}", blocks, topic.question)
-
-
-def _limits(run: RunFindings) -> Iterator[Block]:
-    """Yield why figures may be missing: the run failed, or an earlier release analysed it."""
-    sides = run.sides.values()
-    if any(side.problems or side.interrupted for side in sides):
-        yield Paragraph(describe_verdict(run), "warning")
-    if run.folder and not any(side.conflict_outcomes for side in sides):
-        command = shell_join(["replication", "report", run.folder, "--fresh"])
-        yield Command(command, "An earlier release analysed this run. For all figures, run")
 
 
 def topic_links(run: RunFindings) -> list[Span]:

@@ -122,7 +122,7 @@ def _have_similar_counts(first: RequestRows, second: RequestRows, field: str) ->
         if not any(both):
             continue
         # Counts are added seed by seed, which needs all seeds.
-        if any(len(own) != len(column.runs) for own in both):
+        if any(sum(each.is_known for each in own) != len(column.runs) for own in both):
             return False
         low, high = sorted(
             sum(getattr(each, field) or 0 for each in own) / max(sum(map(total_of, own)), 1)
@@ -145,6 +145,7 @@ def _add_rows(parts: Sequence[RequestRows]) -> RequestRows:
 def _add_counts(parts: Sequence[RequestCounts]) -> RequestCounts:
     slow = [part.slow for part in parts if part.slow is not None]
     stale = [part.stale for part in parts if part.stale is not None]
+    retried = [part.retried for part in parts if part.retried is not None]
     is_bound = any(isinstance(count, LowerBound) for count in stale)
     return RequestCounts(
         count=sum(part.count for part in parts),
@@ -153,7 +154,7 @@ def _add_counts(parts: Sequence[RequestCounts]) -> RequestCounts:
         slow=sum(slow) if len(slow) == len(parts) else None,
         latency=_add_latencies(parts),
         late=sum(part.late for part in parts),
-        retried=sum(part.retried for part in parts),
+        retried=sum(retried) if len(retried) == len(parts) else None,
         stale=LowerBound(sum(stale)) if is_bound else sum(stale) if stale else None,
         keys_read=sum(part.keys_read for part in parts),
     )

@@ -8,7 +8,6 @@ from collections.abc import Sequence
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.metrics.impact import connected_groups
 from replication.analysis.metrics.lookup import metric_value
-from replication.analysis.records.service import StepName
 from replication.analysis.request_counts import KINDS, Kind, counts_in_phase, request_kinds
 from replication.history import FaultRecord
 from replication.plan.quantity import LowerBound, bounded_max
@@ -23,7 +22,6 @@ from replication.report.labels.phase_names import (
     phase_heading,
 )
 from replication.report.labels.variants import series_of
-from replication.report.sections.metric_rows import OUTAGE_LABELS
 from replication.report.sections.phase_rows import phase_rows
 from replication.report.sections.run_table import explain_latency, run_table
 
@@ -84,9 +82,6 @@ def group_table(run: RunFindings, numbers: Sequence[int]) -> Table:
     rows = [FigureRow("Recovery time", [_recovery(side, numbers) for side in sides])]
     if is_measured("lost-writes", sides):
         rows.insert(0, FigureRow("Lost writes", [_lost_writes(side, numbers) for side in sides]))
-    if any(side.requests is None for side in sides):
-        outages = [_outage(side, numbers, "write") for side in sides]
-        rows.append(FigureRow(OUTAGE_LABELS["write-outage"], outages, is_outage=True))
     phases = common_phases(sides)
     for phase in around_faults(phases, numbers):
         rows += phase_rows(columns, phase, phase_heading([run], phase, phases))
@@ -119,19 +114,10 @@ def _failed(side: SideFindings, numbers: Sequence[int], kind: Kind) -> Value:
 
 
 def fault_value(side: SideFindings, number: int, field: str) -> float | None:
-    """Return a field of one fault's ``FaultImpact``, as far as the findings have it."""
+    """Return a field of one fault's ``FaultImpact``; None if it was not measured."""
     for position, impact in enumerate(side.fault_impacts):
         if impact.fault == number:
             return metric_value(side, f"fault_impacts.{position}.{field}")
-    # An earlier release has only its failovers and totals.
-    if field == "lost_writes":
-        is_attributable = len(side.faults) == 1 or not side.conflicts.lost_count
-        return metric_value(side, "lost-writes") if is_attributable else None
-    if field == "recovery_ns":
-        field = f"steps.{StepName.RECOVERED}.after_fault_ns"
-    for position, failover in enumerate(side.failovers):
-        if failover.fault == number:
-            return metric_value(side, f"failovers.{position}.{field}")
     return None
 
 

@@ -49,9 +49,13 @@ class RequestRows:
         return sum(outcome(each) or 0 for own in self.counts for each in own)
 
     @property
+    def may_have_failures(self) -> bool:
+        return bool(self.count(lambda each: each.failed or not each.is_known))
+
+    @property
     def is_eventful(self) -> bool:
         """Whether any request did not succeed promptly, or was stale."""
-        if any(self.count(outcome) for _, outcome in self._outcomes()):
+        if self.may_have_failures or any(self.count(outcome) for _, outcome in self._outcomes()):
             return True
         return self._has_slow() or bool(self.count(lambda each: each.stale))
 
@@ -76,7 +80,7 @@ class RequestRows:
     @property
     def has_requests(self) -> bool:
         """False for the reads of a workload that reads only within updates."""
-        return bool(self.count(lambda each: each.count))
+        return bool(self.count(lambda each: each.may_have_requests))
 
     def outcome_rows(self, *, with_zero_failures: bool) -> Iterator[FigureRow]:
         """Yield the count of each outcome that occurred."""
@@ -96,7 +100,8 @@ class RequestRows:
         totals: list[Value] = []
         worst: list[Value] = []
         for own in self.counts:
-            known = [(n, total_of(each)) for each in own if (n := outcome(each)) is not None]
+            counted = (each for each in own if each.is_known or total_of(each))
+            known = [(n, total_of(each)) for each in counted if (n := outcome(each)) is not None]
             if not known:
                 totals.append(Absence.UNKNOWN if own else self.absence)
                 worst.append(Absence.EMPTY)
@@ -125,7 +130,7 @@ class RequestRows:
         for column, own in zip(self.columns, self.counts, strict=True):
             if not own:
                 absences.append(self.absence)
-            elif not any(each.succeeded for each in own):
+            elif all(each.is_known and not each.succeeded for each in own):
                 absences.append(Absence.NONE_SERVED)
             elif column.runs[0].side.simulated_disks and all(each.latency for each in own):
                 absences.append(Absence.SIMULATED_DISK)
@@ -168,6 +173,9 @@ class RequestRows:
         cells: list[Value] = []
         for own, time_s in zip(self.counts, seconds, strict=True):
             succeeded = sum(each.succeeded - each.late for each in own)
-            cells.append(Amount("throughput", succeeded / time_s) if time_s else self.absence)
+            if not all(each.is_known for each in own):
+                cells.append(Absence.UNKNOWN)
+            else:
+                cells.append(Amount("throughput", succeeded / time_s) if time_s else self.absence)
         label = f"{self.kind.removesuffix('s')} throughput"
         return FigureRow(with_statistic(label, "mean of seeds", self.columns), cells, self.indent)

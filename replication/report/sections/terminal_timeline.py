@@ -21,7 +21,6 @@ from replication.analysis.findings import RunFindings
 from replication.analysis.metrics.lookup import have_mixed_disks
 from replication.analysis.records.requests import RequestInterval
 from replication.history import FaultRecord
-from replication.report.charts.request_data import request_data
 from replication.report.documents.aligned_table import GAP
 from replication.report.documents.cells import align_left
 from replication.report.documents.model import Block, Drawing, Line, Span
@@ -59,7 +58,7 @@ def timeline_blocks(runs: Sequence[RunFindings], width: int) -> Iterator[Block]:
 
 def _is_eventful(lane: Lane) -> bool:
     slow_ms = lane.side.slow_request_ns / MILLISECOND_NS
-    intervals = request_data(lane.side).intervals
+    intervals = lane.side.request_charts.intervals
     return any(interval.failed or interval.slowest_ms > slow_ms for interval in intervals)
 
 
@@ -95,7 +94,7 @@ def _draw(lanes: Sequence[Lane], width: int, prefix: str) -> Drawing:
         legend += " A number marks the start of a fault."
     if has_gaps:
         legend += " In a gap, no request was due."
-    if any(lane.side.thinned and lane.side.request_charts is None for lane in lanes):
+    if any(lane.side.request_charts.is_sample for lane in lanes):
         legend += " Only a sample of the requests was stored."
     return Drawing(lines, [Span(legend, "note")])
 
@@ -104,7 +103,7 @@ def _peak_latency_ms(lanes: Sequence[Lane]) -> float:
     """Return the latency of a full bar. It is at least that of a slow request, to hide noise."""
     peak_ms = max(lane.side.slow_request_ns for lane in lanes) / MILLISECOND_NS
     for lane in lanes:
-        for interval in request_data(lane.side).intervals:
+        for interval in lane.side.request_charts.intervals:
             peak_ms = max(peak_ms, interval.slowest_ms)
     return peak_ms
 
@@ -140,7 +139,7 @@ def _have_same_axis(first: Lane, second: Lane) -> bool:
 
 def _draw_requests(lane: Lane, length: int, peak_ms: float) -> str:
     """Return a symbol for each column. At a low rate, an interval spans several columns."""
-    parts = request_data(lane.side).intervals
+    parts = lane.side.request_charts.intervals
     requests = sum(part.served + part.failed for part in parts)
     span = ceil(length * _REQUESTS_PER_INTERVAL_MIN / max(requests, 1))
     span = max(min(span, length // _INTERVALS_MIN), 1)

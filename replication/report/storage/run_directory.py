@@ -376,6 +376,12 @@ def compared_run_names(folder: Path) -> list[str]:
     return [str(name) for name in names] if isinstance(names, list) else []
 
 
+def stored_sides(folder: Path) -> set[str]:
+    """Return the names of the sides in a run's findings; none if those are missing or damaged."""
+    sides = _read_raw_findings(folder).get("sides")
+    return {*sides} if isinstance(sides, dict) else set()
+
+
 def find_single_run(runs: Path, name: str) -> Path:
     """Like ``find_run``, but raise ConfigError for a suite or a comparison of several runs."""
     folder = find_run(runs, name)

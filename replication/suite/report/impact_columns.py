@@ -92,9 +92,9 @@ def outcome_column(
 
     def count(side: SideFindings, part: Part) -> Value:
         counts = counts_in_part(side, kind, fixed_part or part)
-        if counts is None or not counts.count:
+        if counts is None or not counts.may_have_requests:
             return Absence.NOT_APPLICABLE
-        found = getattr(counts, outcome)
+        found = getattr(counts, outcome) if counts.is_known else None
         return Absence.UNKNOWN if found is None else Fraction(found, counts.count)
 
     return ImpactColumn(title, metric, count)
@@ -105,7 +105,7 @@ def latency_column(title: str, kind: Kind, statistic: str) -> ImpactColumn:
 
     def latency(side: SideFindings, part: Part) -> Value:
         counts = counts_in_part(side, kind, part)
-        if counts is None or not counts.succeeded:
+        if counts is None or (counts.is_known and not counts.succeeded):
             return Absence.NOT_APPLICABLE
         latency_ms = getattr(counts.latency, f"{statistic}_ms", None)
         return Absence.UNKNOWN if latency_ms is None else Amount(_LATENCY, latency_ms)
@@ -191,9 +191,9 @@ def _write_noun(sides: Sequence[SideFindings]) -> str:
 
 def _unserved_isolated_writes(side: SideFindings, _: Part) -> Value:
     counts = counts_in_part(side, "writes", Part(is_isolated=True))
-    if counts is None or not counts.count:
+    if counts is None or not counts.may_have_requests:
         return Absence.EMPTY
-    return Fraction(counts.unserved, counts.count)
+    return Fraction(counts.unserved, counts.count) if counts.is_known else Absence.UNKNOWN
 
 
 UNSERVED_ISOLATED = ImpactColumn(

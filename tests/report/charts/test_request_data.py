@@ -1,6 +1,5 @@
 """Charts classify requests as the tables do, and don't depend on the sample of points."""
 
-from dataclasses import replace
 from math import ceil
 
 import pytest
@@ -15,6 +14,7 @@ from replication.report.charts.metric_charts import latency_chart
 from replication.report.charts.series_timelines import outcome_layers
 from replication.report.documents.series import Series
 from replication.simulation.execute import simulate
+from tests.support.findings_sample import derive
 
 
 def simulate_raft(fault, **workload):
@@ -64,8 +64,8 @@ def test_a_distribution_comes_from_all_requests_or_is_not_drawn(monkeypatch):
     def draw(side):
         return latency_chart("", [Series.of([side])], "read")
 
-    assert draw(thinned) == draw(whole) == draw(replace(whole, request_charts=None))
-    assert draw(replace(thinned, request_charts=None)) is None
+    assert draw(thinned) == draw(whole) == draw(derive(whole, "request_charts"))
+    assert draw(derive(thinned, "request_charts")) is None
 
 
 @pytest.mark.parametrize(("timed_out", "median", "top"), [(0, 4_000, 1), (2_000, 5_000, 0.8)])

@@ -82,10 +82,3 @@ def test_a_measured_run_is_not_called_simulated():
     assert setup_of(run)["Cluster"] == "5 nodes, measured on real processes with seed 1"
     run.sides["leader"].simulated = True
     assert "partly simulated and partly measured" in setup_of(run)["Cluster"]
-
-
-def test_the_faults_of_an_earlier_release_are_named_without_a_schedule():
-    run = leader_crash()
-    assert setup_of(run)["Faults"] == "kill n3"
-    run.sides["leaderless"].faults[0].nodes = ["n1"]
-    assert setup_of(run)["Faults"] == "kill n1 with Dynamo-style; kill n3 with Raft"

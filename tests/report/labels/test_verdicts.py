@@ -91,13 +91,6 @@ def test_the_summary_names_the_guarantees_once(answer, has_expectations):
     assert summary_text(run).count("met its guarantees (durability)") == 1
 
 
-def test_stored_findings_with_stale_reads_are_not_credited_with_fresh_ones():
-    run = run_with("freshness")
-    run.sides["leader"].staleness.stale = 13
-    assert clause(run) == "Raft met its guarantees"
-    assert [*describe_kept_guarantees([run, run])] == []
-
-
 def test_a_weaker_guarantee_is_named_in_place_of_the_property():
     full, weaker = (run_with("freshness", "durability", name=f"demo:{name}") for name in "ab")
     weaker.sides["leader"].findings["freshness"].weaker_guarantee = "fresh reads in a region"

@@ -25,6 +25,7 @@ from replication.report.sections.metric_rows import OUTAGE_LABELS, WRONG_DATA
 from replication.wording.notes import Note, Priority
 from tests.support import findings_sample as sample
 from tests.support import reports
+from tests.support.findings_sample import derive
 from tests.support.histories import Script
 
 QUORUM_METRICS = [
@@ -116,7 +117,7 @@ def test_a_split_brain_is_in_the_headline(count: int, template: str) -> None:
 def test_settings_that_differ_name_their_variants() -> None:
     runs = variants(3, ("leader",))
     for run, configuration in zip(runs, ["async", "async", "one leader per key"], strict=True):
-        run.sides["leader"].configuration = configuration
+        run.outline.systems["leader"] = [configuration]
     setup = reports.setup_of(*runs)
     assert [setup[f"v0{n}"] for n in range(3)] == ["async", "async", "one leader per key"]
 
@@ -124,6 +125,7 @@ def test_settings_that_differ_name_their_variants() -> None:
 def test_many_variants_have_the_failures_in_the_table_whatever_the_scenario_names() -> None:
     runs = [replace(run, measures=["cpu"]) for run in variants(7, ("leader",))]
     runs[4].sides["leader"].availability["writes"].unserved = 193
+    derive(runs[4].sides["leader"], "requests")
     assert reports.columns_of(*tables(runs))["writes failed, of 1,836"][1:][4] == "193"
 
 

@@ -9,7 +9,6 @@ from replication.analysis.headline.impact import impact_sentences
 from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.report.charts.run_requests import requests_chart
 from replication.report.documents.formats import join_units
-from replication.report.documents.html import to_html
 from replication.report.documents.markdown import to_markdown
 from replication.report.documents.model import (
     Bullets,
@@ -28,7 +27,6 @@ from replication.report.pages.topic_reports import reports_of_run, topic_report_
 from replication.report.storage.run_directory import read_findings
 from replication.suite.report.compose import without_details
 from tests.support.harness.small_suite import invoke
-from tests.support.paths import TESTS
 from tests.support.reports import figures_of, headings_of, rows_of, setup_of
 
 STOCK = """
@@ -333,11 +331,3 @@ def test_a_loss_counts_for_the_fault_that_erased_the_write(tmp_path):
         assert side.conflicts.lost_count > 0
         assert [each.lost_writes for each in side.fault_impacts] == [0, side.conflicts.lost_count]
     assert sweep_report(runs).title == "Mine: a test"
-
-
-@pytest.mark.parametrize("release", ["4dae28d", "3f521462"])
-def test_the_findings_of_an_earlier_release_have_a_block_for_each_fault(release):
-    run = read_findings(TESTS / "earlier" / release / "run")
-    html = to_html(pages(run)["failover"])
-    for fault in run.sides["leader"].faults:
-        assert f'id="fault-{fault.number}"' in html

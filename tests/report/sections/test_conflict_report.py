@@ -79,7 +79,7 @@ def test_lost_items_are_a_fraction_of_the_acknowledged_items(series):
     assert metric_value(side, "lost-elements-share") == counts["lost"] / counts["acknowledged"]
 
 
-@pytest.mark.parametrize("release", ["4dae28d", "daea6dd", "9aa0de6", "3f521462"])
+@pytest.mark.parametrize("release", ["4dae28d", "9aa0de6", "3f521462"])
 def test_findings_of_earlier_releases_lack_the_metrics_instead_of_showing_zero(release):
     for side in read_findings(TESTS / "earlier" / release / "run").sides.values():
         for metric in ("refused-conflicts", "other-write-failures", "updates-completed"):

@@ -196,15 +196,6 @@ def test_the_summary_of_the_readmes_scenario_is_short(has_zones, lines_max):
     assert len(blocks_to_text(blocks, 80).splitlines()) <= lines_max
 
 
-@pytest.mark.parametrize(("bounds", "cell"), [([], "123 ms"), (["p50_ms"], "unknown")])
-def test_an_earlier_releases_median_among_timeouts_is_not_shown_as_exact(bounds, cell):
-    run, _ = run_plan(make_plan(duration="500ms"))
-    (phase,) = run.sides["leader"].phases
-    phase.writes.successes = phase.writes.outcomes = None
-    phase.writes.latency.p50_ms, phase.writes.latency.lower_bounds = 123.0, bounds
-    assert figures(run)["Without a fault / median write"][0] == cell
-
-
 def test_coexisting_leaders_are_not_reported_as_a_moving_one():
     cluster = {"regions": ["London", "Dublin"], "leader": "multi_leader"}
     run, _ = run_plan(make_plan(fault("kill", "all", 400, 100), duration="1200ms", cluster=cluster))

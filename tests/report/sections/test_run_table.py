@@ -22,6 +22,7 @@ from replication.report.documents.model import Table
 from replication.report.pages import summary
 from replication.report.pages.topic_reports import topic_report_paths
 from tests.support import findings_sample, reports
+from tests.support.findings_sample import derive
 from tests.support.histories import MS, Script
 from tests.support.levels import sample_sizes
 from tests.support.oracles import recount
@@ -136,8 +137,8 @@ def test_the_slowdown_of_one_seed_is_not_hidden_by_the_median(start_ms):
 
 
 def test_the_findings_of_an_earlier_release_give_their_count_of_failures():
-    side = replace(scripted(failing=range(500, 1_000)), impact=None, requests=None, phases=[])
-    shown = rows(side)
+    side = replace(scripted(failing=range(500, 1_000)), impact=None, phases=[])
+    shown = rows(derive(side, "requests"))
     assert shown["All requests after the warm-up / writes failed"] == ["50 of 250"]
     assert shown["Longest write outage"] == ["501 ms"]
     assert not any("slower" in path for path in shown)

@@ -40,6 +40,12 @@ def crash(step_ms=10):
             raft.latency_ms = 1_400 - raft.operation
         if dynamo.operation == 1_000 or 3_000 <= dynamo.operation < 3_200:
             dynamo.result = "fail"
+    return with_charts(run)
+
+
+def with_charts(run):
+    for side in run.sides.values():
+        sample.derive(side, "request_charts")
     return run
 
 
@@ -138,7 +144,7 @@ def test_a_run_that_ended_a_little_earlier_shares_the_axis(end_ms, axes):
     short = run.sides["leader"]
     short.load_end_ns = end_ms * MS
     short.latency_points = [point for point in short.latency_points if point.at_ns < end_ms * MS]
-    lines = draw(run, width=88)
+    lines = draw(with_charts(run), width=88)
     assert sum("fault 1" in line for line in lines) == axes
     if axes == 1:
         assert lines[0].endswith("4 s")
@@ -150,14 +156,14 @@ def test_a_run_without_a_failed_or_slow_request_has_no_timeline():
     for side in run.sides.values():
         for point in side.latency_points:
             point.latency_ms, point.result = 2, "ok"
-    assert draw(run) == []
+    assert draw(with_charts(run)) == []
 
 
 def test_a_run_without_an_injected_fault_has_no_timeline():
     run = crash()
     for side in run.sides.values():
         side.faults[0].injected_ns = None
-    assert draw(run) == []
+    assert draw(with_charts(run)) == []
 
 
 @pytest.mark.long

@@ -25,7 +25,7 @@ from replication.report.pages.spreadsheet import as_csv
 from replication.report.pages.terminal_summary import short_summary
 from replication.report.sections.variant_table import variant_tables
 from tests.support import reports
-from tests.support.findings_sample import leader_crash
+from tests.support.findings_sample import derive, leader_crash
 from tests.support.recount import recount_requests
 
 BASE = """
@@ -187,6 +187,7 @@ def sample_runs(names, sides=("leader",), seeds=(1,), measures=("write-outage",)
             for side in run.sides.values():
                 for group in side.availability.values():
                     group.unserved = 0
+                derive(side, "requests")
             runs.append(run)
     return runs
 
@@ -215,6 +216,7 @@ def test_a_sweep_names_its_setting_once_and_is_one_table():
 def test_only_the_kinds_of_request_that_failed_have_a_column():
     runs = sample_runs("abcde")
     runs[3].sides["leader"].availability["reads"].unserved = 12
+    derive(runs[3].sides["leader"], "requests")
     table = summary.variant_table(runs)
     assert table.columns[1:] == ["longest write outage", "reads failed, of 1,904"]
     assert reports.figures_of(table)["Raft / d"] == ["347 ms", "12"]
@@ -225,6 +227,7 @@ def test_one_bad_seed_of_a_variant_has_a_row():
     runs = sample_runs("abcde", seeds=(1, 2, 3))
     bad = runs[4].sides["leader"]
     bad.availability["writes"].unserved = 40
+    derive(bad, "requests")
     bad.availability["writes"].longest_outage_ns = 2_000_000_000
     shown = reports.figures_of(summary.variant_table(runs))
     assert shown["Raft / a (median and worst seed)"] == ["347 ms", "0"]
@@ -266,6 +269,7 @@ def test_requests_that_waited_out_a_fault_are_not_passed_over_as_successes():
 def test_the_narrowest_form_has_a_sentence_for_a_column_that_is_mostly_zero():
     runs = sample_runs("abcde")
     runs[3].sides["leader"].availability["reads"].unserved = 12
+    derive(runs[3].sides["leader"], "requests")
     *_, narrowest, _ = variant_tables(summary.compared_columns(runs), runs[0].measures)
     assert narrowest.columns[1:] == ["longest write outage"]
     assert narrowest.note.startswith("Reads failed, of 1,904: 12 with Raft (d), and otherwise 0.")

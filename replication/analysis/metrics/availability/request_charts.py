@@ -16,7 +16,7 @@ _PERMILLES = (*range(0, 990, 5), *range(990, 1001))
 def request_charts(view: View) -> RequestCharts:
     """Return the application's requests over time, and the latencies that the metrics cover."""
     requests, columns = view.cached(application_requests), view.columns
-    charts = RequestCharts(_intervals(view), {}, {})
+    charts = RequestCharts(_intervals(view))
     for name, is_write in (("reads", False), ("writes", True)):
         chosen = requests.measured & (requests.write == is_write)
         charts.results[name] = _results_over_time(view, chosen)

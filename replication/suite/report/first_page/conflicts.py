@@ -16,8 +16,8 @@ from replication.report.charts.outcomes import (
     outcome_chart,
 )
 from replication.report.documents.figure_cells import run_link
-from replication.report.documents.figures import Amount
-from replication.report.documents.model import Block, Paragraph
+from replication.report.documents.figures import Absence, Amount
+from replication.report.documents.model import Block, Paragraph, Span
 from replication.report.documents.series import Run
 from replication.report.documents.tables import source_note
 from replication.report.labels.wrong_data import WRONG_DATA
@@ -60,13 +60,15 @@ _SIBLINGS = (
 
 @dataclass(frozen=True, slots=True)
 class WriteFates:
-    """What became of all writes of one run, including those of its warm-up."""
+    """What became of all writes of one run, including those of its warm-up if they are known."""
 
     run: Run
     total: int
     lost: float  # a ``LowerBound`` if the reads cannot show every loss
     given_up: int
     failed: int
+    is_known: bool  # if false, only ``lost`` is
+    has_warm_up: bool  # ``lost`` always includes the warm-up
 
     @classmethod
     def of(cls, run: Run) -> "WriteFates":
@@ -85,10 +87,14 @@ class WriteFates:
             lost if is_exact else LowerBound(lost),
             counts.given_up,
             counts.failed,
+            counts.is_known,
+            has_warm_up=counts.lost is not None,
         )
 
     @property
-    def picture(self) -> Picture:
+    def picture(self) -> Picture | None:
+        if not self.is_known:
+            return None
         lost = round(self.lost)
         kept = max(self.total - lost - self.given_up - self.failed, 0)
         fates = {Fate.LOST: lost, Fate.FAILED: self.failed, Fate.GIVEN_UP: self.given_up}
@@ -149,6 +155,9 @@ def bar_table(rows: Sequence[ImpactRow], results: Results, *, brief: bool) -> Ou
         for name, count in counts.items():
             is_harm = bool(count) and name != _TOTAL
             figures[name] = run_link(Amount("lost-writes", count), fates.run, is_detail=not is_harm)
+        if not fates.is_known:
+            unknown = Span(Absence.UNKNOWN, "note")
+            figures |= dict.fromkeys((_TOTAL, _FAILED, _GIVEN_UP), unknown)
         # A lower bound of 0 is explained next to the table, because "none seen" is too wide.
         if not fates.lost:
             figures[_LOST] = run_link(0, fates.run, is_detail=True)
@@ -213,9 +222,9 @@ def _remarks(row: ImpactRow, results: Results) -> Iterator[str]:
     if isolated.value.href and (fates.failed or not isolated.is_zero):
         yield f"isolated clients: {isolated.value.text} not served"
     if setup.get("method") == "compare-and-set":
-        retried = _RETRIED.cell(row).value.text
-        limit = _describe_retries(setup)
-        yield limit if setup["retries"] == "0" else f"{retried} retried, with {limit}"
+        retried, limit = _RETRIED.cell(row).value, _describe_retries(setup)
+        has_count = setup["retries"] != "0" and retried.href
+        yield f"{retried.text} retried, with {limit}" if has_count else limit
 
 
 def _describe_retries(setup: Mapping[str, str]) -> str:
@@ -244,7 +253,11 @@ def _explain(rows: Sequence[ImpactRow], results: Results, *, brief: bool) -> Ite
         limits = [f"{limit} with {join_names([*names])}" for limit, names in systems.items()]
         retries = join_names(limits if len(limits) > 1 else [*systems])
         yield f"A refused compare-and-set gets {retries}{_describe_most_retried(rows)}."
-    yield "Counts include the warm-up. Latencies cover the successes, with reads and retries."
+    if all(shown_fates(row).has_warm_up for row in rows):
+        yield "Counts include the warm-up."
+    else:
+        yield "Losses include the warm-up, but an earlier release's other counts leave it out."
+    yield "Latencies cover the successes, with reads and retries."
     if any(len(row.series.runs) > 1 for row in rows):
         yield "Of several runs, a row shows the one that lost most, or else the median."
 
@@ -252,7 +265,7 @@ def _explain(rows: Sequence[ImpactRow], results: Results, *, brief: bool) -> Ite
 def _describe_most_retried(rows: Sequence[ImpactRow]) -> str:
     """Return the end of a sentence with the most updates that a row retried; "" if none did."""
     all_counts = (counts_in_part(shown_fates(row).run.side, "writes", WITH_WARM_UP) for row in rows)
-    most = max(filter(None, all_counts), key=lambda counts: counts.retried)
+    most = max(filter(None, all_counts), key=lambda counts: counts.retried or 0)
     return f"; up to {most.retried:,} of {most.count:,} updates needed one" if most.retried else ""
 
 

@@ -83,11 +83,13 @@ def name_side(row: ImpactRow, results: Results) -> str:
 
 
 def has_affected_requests(row: ImpactRow, control: ImpactRow | None) -> bool:
-    """Return whether any run had an outage, an unsuccessful request, or more slow ones."""
+    """Return whether any run may have had an outage, an unsuccessful request or more slow ones."""
     for kind in KINDS:
         usual = max(map(_slow_fraction, control.counts(kind) if control else ()), default=0)
         for counts in row.counts(kind):
-            if counts.unsuccessful or counts.late or _slow_fraction(counts) > _USUAL_FACTOR * usual:
+            if counts.unsuccessful or counts.late or not counts.is_known:
+                return True
+            if _slow_fraction(counts) > _USUAL_FACTOR * usual:
                 return True
         if has_slowed(row, kind, control):
             return True

@@ -16,6 +16,7 @@ from replication.suite.report.first_page.page import first_page_blocks
 from replication.suite.report.first_page.warnings import first_page_warnings
 from replication.suite.results import read_results
 from replication.version import VERSION
+from tests.support.findings_sample import derive
 from tests.support.harness.own_setup import (
     first_page_text,
     printed_page,
@@ -179,6 +180,7 @@ def test_an_earlier_releases_findings_have_the_page_without_strips(tmp_path):
     for group in (run.side.requests, *run.side.phases):
         group.writes = replace(group.writes, outcomes=None, with_warm_up=None)
         group.reads = replace(group.reads, outcomes=None)
+    derive(run.side)
     assert worst_results(results) == before
     assert not {*"▁▄█"} & {*first_page_text(results)}
 

@@ -11,7 +11,6 @@ from replication.client.recording import Recorder
 from replication.errors import Indefinite, NotLeader, OperationError, QuorumTimeout
 from replication.history import History, Operation, Outcome
 from replication.history.files import HISTORY_FILE, read_history, write_history
-from replication.history.old_phrases import upgrade_findings
 from replication.protocol import Family
 from tests.support.histories import Script
 
@@ -71,12 +70,3 @@ def test_a_power_loss_explains_a_lost_write_whatever_its_description(tmp_path: P
     fault.words, fault.power_loss = "cut the power of n1", False
     assert not analyse(read_back(script.history, tmp_path)).beyond_tolerance
     assert analyse(read_back(script.history, tmp_path, without=("power_loss",))).beyond_tolerance
-
-
-def test_old_findings_get_their_properties_from_the_stored_text() -> None:
-    fault = {"words": "cut the power of n1", "problem": "its event did not happen: it waited"}
-    standby = {"words": "waits for no standby from now on: timeout"}
-    side = {"configuration": "lease reads", "faults": [fault], "standbys": [standby]}
-    upgrade_findings({"sides": {"leader": side, "leaderless": "malformed"}})
-    assert side["lease_reads"] is standby["asynchronous"] is True
-    assert fault["power_loss"] is fault["untriggered"] is True

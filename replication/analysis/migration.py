@@ -1,0 +1,257 @@
+"""Migrates the findings of earlier releases to today's records, when they are read.
+
+Nothing else in the analysis or the reports knows an earlier format. A figure that follows from the
+stored ones is derived, and any other is None, which reports show as unknown. Analysing the history
+again is no substitute, because most runs of a large suite keep no history.
+
+Up to 0.10.0, findings counted the operations of the history. Today's count requests, which differ
+from operations if the workload has updates or transactions (``application_requests``).
+"""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from typing import Any
+
+from replication.analysis.findings import RunFindings, SideFindings, Verdict
+from replication.analysis.metrics.availability.latency import BUCKET_NS
+from replication.analysis.metrics.availability.request_charts import latency_quantiles
+from replication.analysis.records.phases import (
+    PhaseGroup,
+    PhaseRequests,
+    RequestOutcomes,
+    RunPhase,
+    Successes,
+)
+from replication.analysis.records.requests import RequestCharts, RequestInterval
+from replication.analysis.records.service import Availability, Percentiles
+from replication.analysis.request_counts import KINDS, Kind, Part, side_availability
+from replication.history.migration import migrate_fault
+from replication.history.outline import Outline
+from replication.history.schedule import ScheduledFault
+from replication.wording.notes import Note, Priority
+from replication.wording.phrases import join_names, pluralize
+
+Stored = Mapping[str, Any]  # a JSON object, which tells the stored fields from the defaults
+# The keys of ``SideFindings.client_policy`` as the stored files have them.
+_READ_MODIFY_WRITE = "Read-modify-write"
+_RETRIES = "Retries of a read-modify-write after a conflict"
+
+
+def migrate_findings(run: RunFindings, stored: Stored) -> None:
+    """Fill in the fields of ``run`` that ``stored``, from which it was parsed, lacks."""
+    for family, side in run.sides.items():
+        migrate_side(side, stored["sides"][family])
+        if "schedule" not in stored["sides"][family]:
+            side.schedule = _schedule(side, run)
+    run.scenario_notes = run.scenario_notes or notes_of_remark(run.remark)
+    if "outline" not in stored:
+        run.outline = minimal_outline(run.setup, run.sides)
+
+
+def lacks_request_counts(side: SideFindings) -> bool:
+    """Return whether ``side`` was stored before findings counted requests."""
+    return side.requests.writes.with_warm_up is None
+
+
+def migrate_side(side: SideFindings, stored: Stored) -> None:
+    """Fill in the fields of ``side`` that ``stored`` lacks."""
+    _read_phrases(side, stored)
+    _migrate_anomalies(side, stored)
+    if "request_charts" not in stored:
+        side.request_charts = _request_charts(side)
+    if "requests" not in stored:
+        side.requests = _whole_run(side)
+    if lacks_request_counts(side):
+        _count_requests(side)
+
+
+def notes_of_remark(remark: str) -> list[Note]:
+    """Return the notes on a scenario of which only the joined text was stored."""
+    return [Note("remark", remark, Priority.EXPLANATION)] if remark else []
+
+
+def minimal_outline(setup: str, sides: Mapping[str, SideFindings]) -> Outline:
+    """Return the outline of a run that has at most the one phrase ``setup``."""
+    nodes = pluralize(max((len(side.nodes) for side in sides.values()), default=0), "node")
+    systems = {family: [side.configuration] for family, side in sides.items()}
+    return Outline([setup or nodes], systems=systems)
+
+
+def _read_phrases(side: SideFindings, stored: Stored) -> None:
+    """Recover the properties that were stored only as English text, whose wording is fixed."""
+    if "lease_reads" not in stored:
+        side.lease_reads = "lease reads" in side.configuration
+    for fault, stored_fault in zip(side.faults, stored["faults"], strict=True):
+        migrate_fault(stored_fault)
+        fault.power_loss = stored_fault["power_loss"]
+        fault.untriggered = stored_fault["untriggered"]
+    for event, stored_event in zip(side.standbys, stored.get("standbys", ()), strict=True):
+        if "asynchronous" not in stored_event:
+            event.asynchronous = event.words.startswith("waits for no standby")
+
+
+def _migrate_anomalies(side: SideFindings, stored: Stored) -> None:
+    conflicts = side.conflicts
+    # Up to 0.7.0, only the nodes counted undone deletes.
+    if "undone_delete_count" not in stored["conflicts"] and conflicts.repairs:
+        conflicts.undone_delete_count = conflicts.repairs.get("deletes_undone")
+    # There was one series for all kinds of loss.
+    if "lost_writes_over_time" not in stored["conflicts"] and conflicts.lost_count:
+        conflicts.lost_writes_over_time = conflicts.losses_over_time
+    # A check of freshness that passed despite stale reads covered only the strong reads.
+    freshness = side.findings.get("freshness")
+    if freshness and "weaker_guarantee" not in stored["findings"]["freshness"]:
+        freshness.promised &= not (freshness.verdict is Verdict.VALID and side.staleness.stale)
+
+
+def _schedule(side: SideFindings, run: RunFindings) -> list[ScheduledFault]:
+    """Return the faults as they were injected, each with the nodes that it hit on either side."""
+    schedule = []
+    for fault in side.faults:
+        systems: dict[str, list[str]] = {}
+        for other in run.sides.values():
+            for own in other.faults:
+                if own.number == fault.number and own.injected_ns is not None:
+                    systems.setdefault(own.label, []).append(other.title)
+        label = next(iter(systems), fault.label)
+        if len(systems) > 1:
+            label = join_names([f"{text} with {titles[0]}" for text, titles in systems.items()])
+        start_ns = fault.planned_ns - side.load_start_ns
+        end_ns = min(fault.healed_ns or side.load_end_ns, side.load_end_ns) - side.load_start_ns
+        if fault.momentary:
+            end_ns = start_ns
+        schedule.append(ScheduledFault(fault.number, label, start_ns, end_ns, fault.number))
+    return schedule
+
+
+def _request_charts(side: SideFindings) -> RequestCharts:
+    """Return what the points of the latency plot and the buckets of the availability allow.
+
+    If the points are a sample, there are no quantiles, because the sample favours slow requests.
+    """
+    charts = RequestCharts(is_sample=bool(side.thinned))
+    served_ms: dict[str, list[float]] = {"reads": [], "writes": []}
+    for point in side.latency_points:
+        if point.is_served:
+            charts.intervals.append(RequestInterval(point.at_ns, 1, 0, point.latency_ms))
+            served_ms["reads" if point.kind == "get" else "writes"].append(point.latency_ms)
+        else:
+            charts.intervals.append(RequestInterval(point.at_ns, 0, 1, 0.0))
+    for kind in KINDS:
+        results = charts.results[kind] = {"ok": [], "fail": [], "unknown": []}
+        for index, counts in enumerate(side.availability.get(kind, Availability(kind)).buckets):
+            for over_time, count in zip(results.values(), counts, strict=True):
+                over_time.append((side.measure_start_ns + index * BUCKET_NS, count))
+        latencies_ms = [] if side.thinned else served_ms[kind]
+        charts.quantiles[kind] = latency_quantiles(latencies_ms, getattr(side, kind).timed_out or 0)
+    return charts
+
+
+def _whole_run(side: SideFindings) -> PhaseGroup:
+    """Return the operations after the warm-up, from the records that precede ``requests``."""
+    both = []
+    for kind in KINDS:
+        latency = getattr(side, kind)
+        operations = _operations(side.availability.get(kind), latency)
+        # These percentiles rank the operations that failed too.
+        if not (operations.failed or operations.conflicts or latency.lower_bounds):
+            operations.successes = _successes(latency)
+        both.append(operations)
+    return PhaseGroup("all clients", *both)
+
+
+def _operations(stored: Availability | None, latency: Percentiles) -> PhaseRequests:
+    if stored is None:
+        return PhaseRequests(0, 0, latency)
+    unsuccessful = stored.fail + stored.unknown
+    errors = unsuccessful if stored.unserved is None else stored.unserved
+    count = stored.ok + unsuccessful + stored.late
+    return PhaseRequests(
+        count, errors + stored.late, latency, blocked=stored.late, conflicts=unsuccessful - errors
+    )
+
+
+def _successes(latency: Percentiles) -> Successes:
+    return Successes(None, latency.p50_ms, latency.mean_ms, latency.max_ms, latency.p99_ms)
+
+
+def _count_requests(side: SideFindings) -> None:
+    """Derive the requests of the run, and of each of its parts, from the operations."""
+    for impact in side.partition_impacts:
+        if impact.during is None:
+            part = Part(is_isolated=impact.is_isolated)
+            both = [_operations(side_availability(side, k, part), Percentiles()) for k in KINDS]
+            impact.during = PhaseGroup(impact.name, *both)
+    for group in _groups(side):
+        for kind in KINDS:
+            operations = getattr(group, kind)
+            operations.outcomes = _outcomes(side, kind, operations)
+    for kind in KINDS:
+        _add_totals(side, kind, getattr(side.requests, kind))
+
+
+def _add_totals(side: SideFindings, kind: Kind, whole: PhaseRequests) -> None:
+    """Add the late and the slow requests of the whole run, which other records have."""
+    if whole.outcomes is None:
+        return
+    whole.outcomes.late = whole.blocked or sum(getattr(p, kind).blocked for p in side.phases)
+    # An impact counts a slow refusal as slow too.
+    if (impact := getattr(side.impact, kind, None)) and not whole.conflicts:
+        successes = whole.outcomes.successes or Successes(max_ms=impact.slowest_answer_ms)
+        whole.outcomes.successes = replace(successes, slow=impact.slow.count)
+
+
+def _groups(side: SideFindings) -> Iterator[PhaseGroup | RunPhase]:
+    yield side.requests
+    yield from (impact.during for impact in side.partition_impacts if impact.during)
+    for phase in side.phases:
+        yield from (phase, *phase.groups, *phase.regions)
+
+
+def _outcomes(side: SideFindings, kind: Kind, operations: PhaseRequests) -> RequestOutcomes | None:
+    """Return what became of the requests that consist of ``operations``; None if it is unknown."""
+    # Nothing tells which operations formed a transaction, or which reads were part of an update.
+    is_mixed = "isolation" in side.findings or (kind == "reads" and _may_read_in_updates(side))
+    if operations.count and is_mixed:
+        return None
+    # The stored latencies leave out the requests that succeeded only after the fault.
+    successes = None if operations.blocked else operations.successes
+    outcomes = RequestOutcomes(
+        operations.count, operations.errors, operations.conflicts, successes, operations.blocked
+    )
+    if kind == "writes" and _RETRIES in side.client_policy and side.requests.writes.conflicts:
+        return _without_retries(side, operations, outcomes)
+    return outcomes
+
+
+def _without_retries(
+    side: SideFindings, writes: PhaseRequests, attempts: RequestOutcomes
+) -> RequestOutcomes | None:
+    """Return what became of the updates whose ``writes`` had the outcomes ``attempts``.
+
+    Each refused write was either retried or given up. Only the updates of the whole run tell which,
+    and the writes may also include retries of updates that began in the warm-up.
+    """
+    whole, updates = side.requests.writes, side.updates
+    if updates is None or updates.completed_share is None or updates.refused_share is None:
+        return None
+    # These updates were given up, unless an error other than a timeout ended them.
+    given_up = round(updates.refused_share * updates.requested)
+    if given_up and whole.errors != side.writes.timed_out:
+        return None
+    if writes is whole:
+        failed = round((1 - updates.completed_share) * updates.requested) - given_up
+        successes = _successes(updates.completed) if updates.completed else None
+        return RequestOutcomes(updates.requested, failed, given_up, successes, attempts.late, None)
+    if given_up or whole.count - whole.conflicts != updates.requested:
+        return None
+    if not writes.conflicts:
+        return attempts
+    count = writes.count - writes.conflicts
+    return replace(attempts, count=count, given_up=0, successes=None, retried=None)
+
+
+def _may_read_in_updates(side: SideFindings) -> bool:
+    if side.impact and side.impact.writes:
+        return side.impact.writes.includes_read
+    return side.updates is not None or _READ_MODIFY_WRITE in side.client_policy

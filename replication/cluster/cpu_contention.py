@@ -9,21 +9,21 @@ meaningfully, so only those of the load generator count for a database.
 import asyncio
 import os
 import time
-from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from replication.cluster.process import process_stat, process_state
+import psutil
+
 from replication.history import MachineReport
+from replication.host.procfs import process_state
 from replication.util.cgroups import cpu_quota
 from replication.util.portability import usable_cores
 
 POLL_INTERVAL_S = 0.1  # poll interval; a killed node's wait time since the last poll is lost
-# The positions of user, nice, system, irq and softirq in a core's line of /proc/stat. The other
-# fields are idle time, and time used by other virtual machines.
-BUSY_FIELDS = (1, 2, 3, 6, 7)
-IDLE_FIELDS = (4, 5)  # idle, and idle while a process waits for the disk
+# The other times of a core are idle time, and time used by other virtual machines.
+BUSY_FIELDS = ("user", "nice", "system", "irq", "softirq")
+IDLE_FIELDS = ("idle", "iowait")
 
 
 @dataclass(slots=True)
@@ -146,31 +146,25 @@ def quota_use_s() -> float | None:
     return used_s / quota.cores
 
 
-def _core_times_s(positions: Sequence[int]) -> list[float]:
-    """Return the sum of these fields of /proc/stat for each core that this process may use."""
-    usable = {f"cpu{number}" for number in os.sched_getaffinity(0)}
-    times_s = []
-    for line in Path("/proc/stat").read_text().splitlines():
-        fields = line.split()
-        if fields[0] in usable:
-            ticks = sum(int(fields[position]) for position in positions)
-            times_s.append(ticks / os.sysconf("SC_CLK_TCK"))
-    return times_s
+def _core_times_s(fields: Sequence[str]) -> list[float]:
+    """Return the sum of these CPU times for each core that this process may use."""
+    usable = os.sched_getaffinity(0)
+    cores = (times for core, times in enumerate(psutil.cpu_times(percpu=True)) if core in usable)
+    return [sum(getattr(times, name) for name in fields) for times in cores]
 
 
-def process_tree(pid: int) -> Iterator[int]:
-    """Yield a process and all its descendants, parents first."""
-    children: dict[int, list[int]] = {}
-    for path in Path("/proc").glob("[0-9]*/stat"):
-        if fields := process_stat(int(path.parent.name)):
-            children.setdefault(int(fields[1]), []).append(int(path.parent.name))
-    queue = deque([pid])
-    while queue:
-        current = queue.popleft()
-        yield current
-        queue.extend(sorted(children.get(current, ())))
+def process_tree(pid: int) -> list[int]:
+    """Return a process and all its descendants, parents first."""
+    try:
+        return [pid, *(child.pid for child in psutil.Process(pid).children(recursive=True))]
+    except psutil.NoSuchProcess:
+        return [pid]
 
 
 def process_cpu_s(pid: int) -> float:
-    """Return the CPU seconds of a process and of its exited children."""
-    return sum(map(int, process_stat(pid)[11:15])) / os.sysconf("SC_CLK_TCK")
+    """Return the CPU seconds of a process and of its exited children; 0 if it is gone."""
+    try:
+        times = psutil.Process(pid).cpu_times()
+    except psutil.NoSuchProcess:
+        return 0.0
+    return times.user + times.system + times.children_user + times.children_system

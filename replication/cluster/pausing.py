@@ -2,11 +2,12 @@
 
 import asyncio
 import ctypes
-import os
 import re
 import signal
 from collections.abc import Callable, Sequence
 from pathlib import Path
+
+import psutil
 
 from replication.host.procfs import has_exited, process_state
 from replication.system import Evidence
@@ -77,8 +78,8 @@ def _stop_each_thread(pid: int) -> None:
 
 def _threads(pid: int) -> list[int]:
     try:
-        return [int(name) for name in os.listdir(f"/proc/{pid}/task")]
-    except OSError:
+        return [thread.id for thread in psutil.Process(pid).threads()]
+    except psutil.NoSuchProcess:
         return []
 
 

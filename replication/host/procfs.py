@@ -1,4 +1,8 @@
-"""Reads the state of a process from /proc."""
+"""Reads the state of a process from /proc.
+
+psutil would slow down the start of ``kv`` and ``status``, and does not give the start time in clock
+ticks, by which a cluster's folder identifies its daemon.
+"""
 
 from pathlib import Path
 

@@ -1,6 +1,5 @@
-"""Reads text and TOML files in the encodings that editors commonly use."""
+"""Reads text and TOML files, within limits on their size and nesting."""
 
-import codecs
 import re
 import tomllib
 from pathlib import Path
@@ -24,27 +23,13 @@ _PASTED_TEXT = {  # left by word processors, web pages and old editors
     "[\u2018\u2019\u201c\u201d]": "typographic quotes in place of straight ones",
     "\r.": "a carriage return without a line feed",
 }
-_BYTE_ORDER_MARKS = {
-    codecs.BOM_UTF8: "utf-8-sig",
-    codecs.BOM_UTF16_LE: "utf-16",
-    codecs.BOM_UTF16_BE: "utf-16",
-}
-_OR_WINDOWS_1252 = "replication-windows-1252"
-
-
-def _decode_as_windows_1252(error: UnicodeError) -> tuple[str, int]:
-    assert isinstance(error, UnicodeDecodeError), "the handler is used only for decoding"
-    return error.object[error.start : error.end].decode("cp1252", "replace"), error.end
-
-
-codecs.register_error(_OR_WINDOWS_1252, _decode_as_windows_1252)
 
 
 def read_text(path: Path, bytes_max: int = FILE_BYTES_MAX) -> str:
-    """Return the text of a file, decoded according to its byte order mark or else as UTF-8.
+    """Return the text of a UTF-8 file, without its byte order mark.
 
-    Bytes that are not UTF-8 are read as Windows-1252, which many Windows editors write. Raises
-    ConfigError if the file cannot be read, has more than ``bytes_max`` bytes or is not text.
+    Raises ConfigError if the file cannot be read, has more than ``bytes_max`` bytes or is not
+    UTF-8.
     """
     try:
         with path.open("rb") as stream:
@@ -54,13 +39,10 @@ def read_text(path: Path, bytes_max: int = FILE_BYTES_MAX) -> str:
     if len(data) > bytes_max:
         limit = format_bytes(bytes_max)
         raise ConfigError([f"{path.name}: the file is larger than the limit of {limit}"])
-    encoding = next(
-        (codec for mark, codec in _BYTE_ORDER_MARKS.items() if data.startswith(mark)), "utf-8"
-    )
     try:
-        return data.decode(encoding, "strict" if b"\0" in data else _OR_WINDOWS_1252)
+        return data.decode("utf-8-sig")
     except UnicodeDecodeError as error:
-        line = data.count(b"\n", 0, error.start) + 1
+        line = error.object.count(b"\n", 0, error.start) + 1
         raise ConfigError(
             [f"{path.name}: line {line} is not UTF-8 text; save it as UTF-8"]
         ) from None

@@ -2,10 +2,12 @@
 
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from decimal import Decimal
 from itertools import chain
 from typing import Any
+
+import tomli_w
 
 NANOSECONDS_PER_UNIT = {
     "ns": 1,
@@ -204,47 +206,12 @@ def rate_text(per_s: float) -> str:
 
 
 _BARE_KEY = re.compile(r"[A-Za-z0-9_-]+")
-INLINE_CHARACTERS_MAX = 80
 
 
 def to_toml(tables: Mapping[str, Any], comment: str = "") -> str:
-    """Return ``tables`` as TOML, with ``comment`` as comment lines at the top.
-
-    Values are text, numbers, booleans, lists of these, and tables. A table without tables inside
-    that fits on a line is written inline.
-    """
-    lines = [f"# {line}".rstrip() for line in comment.splitlines()]
-    lines += [""] if lines else []
-    lines += _toml_table_lines((), tables)
-    return "\n".join(lines).strip("\n") + "\n"
-
-
-def _toml_table_lines(path: tuple[str, ...], table: Mapping[str, Any]) -> Iterator[str]:
-    values = {key: value for key, value in table.items() if not _is_section(path, value)}
-    sections = {key: value for key, value in table.items() if _is_section(path, value)}
-    for key, value in values.items():
-        yield f"{_toml_key(key)} = {toml_value(value)}"
-    for key, value in sections.items():
-        inner = (*path, key)
-        name = ".".join(map(_toml_key, inner))
-        if isinstance(value, list):
-            for item in value:
-                yield f"\n[[{name}]]"
-                yield from _toml_table_lines(inner, item)
-        else:
-            body = list(_toml_table_lines(inner, value))
-            if not body or not body[0].startswith("\n["):
-                yield f"\n[{name}]"
-            yield from body
-
-
-def _is_section(path: tuple[str, ...], value: Any) -> bool:
-    if isinstance(value, Mapping):
-        if not path:
-            return True
-        nested = any(isinstance(item, Mapping | list) and item for item in value.values())
-        return nested or len(toml_value(value)) > INLINE_CHARACTERS_MAX
-    return isinstance(value, list) and bool(value) and isinstance(value[0], Mapping)
+    """Return ``tables`` as a TOML file, with ``comment`` as comment lines at the top."""
+    heading = "".join(f"# {line}".rstrip() + "\n" for line in comment.splitlines())
+    return f"{heading}\n{tomli_w.dumps(tables)}".lstrip("\n")
 
 
 def _toml_key(key: str) -> str:
@@ -252,7 +219,7 @@ def _toml_key(key: str) -> str:
 
 
 def toml_value(value: Any) -> str:
-    """Return a value as one line of TOML."""
+    """Return a value as one line of TOML, as ``--set`` needs it and tomli-w cannot write it."""
     if isinstance(value, bool):
         return "true" if value else "false"
     if isinstance(value, str):

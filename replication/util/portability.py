@@ -75,7 +75,10 @@ def reserve_space(file: IO[bytes], size: int) -> None:
 
 
 def try_lock(file: IO[bytes]) -> bool:
-    """Lock ``file`` until it is closed; return False if another process holds the lock."""
+    """Lock ``file`` until it is closed; return False if another process holds the lock.
+
+    Others can still read the file, which the library filelock prevents on Windows.
+    """
     try:
         if sys.platform == "emscripten":  # a browser has only one process
             return True
@@ -359,15 +362,6 @@ def die_with_launcher() -> None:
                 os._exit(1)
 
         threading.Thread(target=exit_after_parent, daemon=True).start()
-
-
-def cpu_ticks(pid: int) -> int | None:
-    """Return the CPU time of another process in clock ticks; None if it is unknown (not Linux)."""
-    try:
-        fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
-    except OSError:
-        return None
-    return int(fields[11]) + int(fields[12])
 
 
 def limit_cpu_time(seconds: int, on_exceeded: Callable[[], None]) -> None:

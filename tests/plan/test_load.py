@@ -169,17 +169,18 @@ def test_scenarios_are_found_by_name_and_by_path(path: Path) -> None:
     assert "steady" in names
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_a_file_may_begin_with_a_byte_order_mark(path: Path, encoding: str) -> None:
     plain = load_scenario(path)
     path.write_text(path.read_text(encoding="utf-8"), encoding=encoding, newline="\r\n")
     assert load_scenario(path) == plain
 
 
-def test_a_comment_may_be_in_windows_1252(path: Path) -> None:
-    plain = load_scenario(path)
-    path.write_bytes(path.read_bytes() + "\n# für Österreich, 5 €".encode("cp1252"))
-    assert load_scenario(path) == plain
+@pytest.mark.parametrize(("encoding", "line"), [("cp1252", 2), ("utf-16", 1)])
+def test_another_encoding_is_refused(path: Path, encoding: str, line: int) -> None:
+    path.write_text("\n# für Österreich\n" + path.read_text(encoding="utf-8"), encoding=encoding)
+    with pytest.raises(ConfigError, match=f"line {line} is not UTF-8 text; save it as UTF-8"):
+        load_scenario(path)
 
 
 def test_binary_data_is_reported_with_its_line(path: Path) -> None:

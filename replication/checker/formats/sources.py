@@ -31,7 +31,6 @@ _BINARY = (
     (b"\x28\xb5\x2f\xfd", "compressed with zstd"),
     (b"BZh91AY&SY", "compressed with bzip2"),
 )
-_BOMS = ((b"\xef\xbb\xbf", "utf-8-sig"), (b"\xff\xfe", "utf-16"), (b"\xfe\xff", "utf-16"))
 
 
 _Opener: TypeAlias = Callable[[], AbstractContextManager[BinaryIO]]
@@ -65,13 +64,11 @@ class HistorySource:
             if content.startswith(magic):
                 expected = "expected a text file such as history.edn"
                 raise ConfigError([f"{self.place} is {description}, {expected}"])
-        encoding = next((name for bom, name in _BOMS if content.startswith(bom)), "utf-8")
         try:
-            return content.decode(encoding)
+            return content.decode("utf-8-sig")
         except UnicodeDecodeError as error:
-            line = content.count(b"\n", 0, error.start) + 1
-            name = encoding.removesuffix("-sig")
-            message = f"byte {error.start} is not {name}; save the file as UTF-8"
+            line = error.object.count(b"\n", 0, error.start) + 1
+            message = "the line is not UTF-8 text; save the file as UTF-8"
             raise ConfigError([f"{self.place}:{line}: {message}"]) from None
 
 

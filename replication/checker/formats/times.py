@@ -8,7 +8,8 @@ over 12 hours apart.
 
 import re
 from collections.abc import Iterable
-from datetime import UTC, datetime
+from datetime import UTC, date, datetime
+from functools import lru_cache
 from typing import Any, TypeAlias
 
 from replication.checker.objects.values import is_number
@@ -16,17 +17,6 @@ from replication.errors import ConfigError
 
 Time: TypeAlias = int | float
 
-_MONTH_NAMES = (
-    *("january", "february", "march", "april", "may", "june"),
-    *("july", "august", "september", "october", "november", "december"),
-)
-_MONTHS = {
-    spelling: number
-    for number, name in enumerate(_MONTH_NAMES, 1)
-    for spelling in (name, name[:3], name[:4])
-}
-_YEAR, _DAY = r"(?P<year>\d{4})", r"(?P<day>\d\d?)(?:st|nd|rd|th)?"
-_MONTH_NAME = rf"(?P<month>{'|'.join(_MONTHS)})\.?"
 _WEEKDAY = r"(?:(?:mon|tue|wed|thu|fri|sat|sun)[a-z]{0,6}[.,]? )?"
 _CLOCK = (
     r"(?P<hour>\d\d?):(?P<minute>\d\d):(?P<second>\d\d)(?:[.,](?P<fraction>\d{1,9})\d*)?"
@@ -35,21 +25,16 @@ _CLOCK = (
 # Go's Time.String adds the zone's name to the offset, and a reading of the monotonic clock.
 _ZONE = (
     r"(?: ?(?:(?P<utc>Z|UTC|GMT)|(?:UTC|GMT)?(?P<offset>[+-]\d\d(?::?\d\d)?)"
-    r"(?: [A-Z\d+-]{2,6}| \([A-Z ]+\))?))?(?: m=[+-][\d.]+)?"
+    r"(?: (?:[A-Z]{2,6}|[+-]\d{2,4})| \([A-Z ]+\))?))?(?: m=[+-][\d.]+)?"
 )
-_THEN_CLOCK = rf"(?:T|:|,? | at ){_CLOCK}{_ZONE}"
-# The year has four digits, and the month follows it or has a name. All else is ambiguous.
-_DATES = [
-    re.compile(pattern, re.ASCII | re.IGNORECASE)
-    for pattern in (
-        rf"{_YEAR}[-/.](?P<month>\d\d?)[-/.]{_DAY}{_THEN_CLOCK}",
-        rf"{_YEAR}[-/ ]{_MONTH_NAME}[-/ ]{_DAY}{_THEN_CLOCK}",
-        rf"{_WEEKDAY}{_DAY}\.?[-/ ]?{_MONTH_NAME},?[-/ ]?{_YEAR}{_THEN_CLOCK}",
-        rf"{_WEEKDAY}{_MONTH_NAME}[-/ ]{_DAY},?[-/ ]{_YEAR}{_THEN_CLOCK}",
-        rf"{_WEEKDAY}{_MONTH_NAME} {_DAY} {_CLOCK}{_ZONE} {_YEAR}",  # as date(1) prints it
-    )
-]
+# dateutil reads only the day. It would drop nanoseconds, and reverse the sign of "GMT+0100".
+# The year follows the zone in the output of date(1).
+_DATE_AND_TIME = re.compile(
+    rf"{_WEEKDAY}(?P<day>.{{5,40}}?)(?:T|:|,? | at ){_CLOCK}{_ZONE}(?P<year> \d{{4}})?",
+    re.ASCII | re.IGNORECASE,
+)
 _TIME_OF_DAY = re.compile(r"([01]?\d|2[0-3]):([0-5]\d):([0-5]\d)(?:[.,](\d{1,9})\d*)?", re.ASCII)
+_DEFAULT_DAYS = datetime(2000, 1, 1), datetime(2004, 3, 15)
 _HALF_DAY_NS = 12 * 3_600 * 1_000_000_000
 _NUMBER = re.compile(r"[+-]?\d+(\.\d+)?([eE][+-]?\d+)?", re.ASCII)
 _THOUSANDS = re.compile(
@@ -75,29 +60,46 @@ def parse_timestamp(text: str) -> tuple[Time, str]:
     if match is not None:
         seconds = int(match[1]) * 3_600 + int(match[2]) * 60 + int(match[3])
         return _to_nanoseconds(seconds, match[4]), "time of day"
-    spaced = " ".join(text.split())
-    match = next(filter(None, (pattern.fullmatch(spaced) for pattern in _DATES)), None)
-    if match is None:
-        raise ValueError(f"{text[:40]!r} is an invalid or ambiguous timestamp, {EXPECTED}")
+    match = _DATE_AND_TIME.fullmatch(" ".join(text.split()))
     try:
-        since_epoch = _to_datetime(match) - datetime(1970, 1, 1, tzinfo=UTC)
-    except ValueError as error:
+        moment = match and _to_datetime(match)
+    except (ValueError, OverflowError) as error:
         raise ValueError(f"{text[:40]!r} is an invalid date: {error}") from None
+    if not match or not moment:
+        raise ValueError(f"{text[:40]!r} is an invalid or ambiguous timestamp, {EXPECTED}")
+    since_epoch = moment - datetime(1970, 1, 1, tzinfo=UTC)
     seconds = since_epoch.days * 86_400 + since_epoch.seconds
     kind = "date with a zone" if match["utc"] or match["offset"] else "date"
     return _to_nanoseconds(seconds, match["fraction"]), kind
 
 
-def _to_datetime(date: re.Match[str]) -> datetime:
-    """Return a match of ``_DATES`` without its fraction of a second, or raise ValueError."""
-    month, hour = _MONTHS.get(date["month"].lower()) or int(date["month"]), int(date["hour"])
-    if date["half"]:
+@lru_cache
+def _parse_day(text: str) -> date | None:
+    """Return the day that ``text`` names, or None if it is incomplete or ambiguous."""
+    from dateutil import parser  # slow to import
+
+    # dateutil guesses the order of the numbers, and takes missing parts from the default.
+    day, other = (parser.parse(text, default=each, ignoretz=True) for each in _DEFAULT_DAYS)
+    numbers = [int(digits) for digits in re.findall(r"\d+", text)]
+    orders = [day.year, day.month, day.day], [day.year, day.day], [day.day, day.year]
+    return day.date() if day == other and numbers in orders else None
+
+
+def _to_datetime(time: re.Match[str]) -> datetime | None:
+    """Return a match of ``_DATE_AND_TIME`` without its fraction of a second.
+
+    Returns None if its day is ambiguous, and raises ValueError if it does not exist.
+    """
+    day = _parse_day(time["day"] + (time["year"] or ""))
+    if day is None:
+        return None
+    hour = int(time["hour"])
+    if time["half"]:
         if not 1 <= hour <= 12:
             raise ValueError("with AM or PM, the hour must be in 1..12")
-        hour = hour % 12 + (12 if date["half"].upper() == "P" else 0)
-    day = f"{date['year']}-{month:02}-{int(date['day']):02}"
-    clock = f"{hour:02}:{date['minute']}:{date['second']}"
-    return datetime.fromisoformat(f"{day}T{clock}{date['offset'] or '+00:00'}")
+        hour = hour % 12 + (12 if time["half"].upper() == "P" else 0)
+    clock = f"{hour:02}:{time['minute']}:{time['second']}"
+    return datetime.fromisoformat(f"{day}T{clock}{time['offset'] or '+00:00'}")
 
 
 def _to_nanoseconds(seconds: int, fraction: str | None) -> int:

@@ -28,7 +28,7 @@ from replication.lab.student_code.sandboxed_runs import (
 )
 from replication.util import cgroups
 from replication.util.module_path import inherited_by_children
-from replication.util.portability import cpu_ticks, is_linux, system_name
+from replication.util.portability import is_linux, system_name
 
 IDLE_S = 20.0  # this long without a response and without CPU use counts as a hang
 POLL_STEPS = 20
@@ -72,16 +72,14 @@ class Sandbox:
 
         Raises SubmissionError if the subprocess exits, blocks or sends invalid data. There is no
         wall-clock timeout while it uses the CPU, because the machine may be busy; its CPU time is
-        limited instead. Only Linux reports that CPU use; elsewhere the timeout is twice ``IDLE_S``.
+        limited instead.
         """
         if self._is_broken:
             raise SubmissionError(TERMINATED)
         if not self._poll():
-            after = cpu_ticks(self._pid)
+            after = self._cpu_s()
             while not self._poll():
-                before, after = after, cpu_ticks(self._pid)
-                if after is None:
-                    raise SubmissionError(f"your code is blocked: no response in {2 * IDLE_S:g} s")
+                before, after = after, self._cpu_s()
                 if after == before:
                     raise SubmissionError(
                         "your code is blocked: it neither responds nor uses the CPU"
@@ -99,6 +97,16 @@ class Sandbox:
         if self._on_printed is not None and (printed := getattr(response, "printed", "")):
             self._on_printed(printed)
         return response
+
+    def _cpu_s(self) -> float:
+        """Return the CPU time that the subprocess has used; 0 if it is gone."""
+        import psutil  # a browser does not have it
+
+        try:
+            times = psutil.Process(self._pid).cpu_times()
+        except psutil.NoSuchProcess:
+            return 0.0
+        return times.user + times.system
 
     def _poll(self) -> bool:
         """Wait up to ``IDLE_S`` for a response, in steps: on Windows, no timer ends a wait."""

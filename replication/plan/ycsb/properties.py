@@ -8,10 +8,6 @@ from decimal import Decimal
 from replication.plan.problems import did_you_mean, format_alternatives
 from replication.plan.units import NUMBER, format_for_message, parse_number
 
-_LINE_END = re.compile(r"\r\n|\r|\n")
-_ENTRY = re.compile(r"((?>(?:[^\\\s=:]+|\\.)*))\s*+[=:]?\s*+(.*)", re.DOTALL)
-_ESCAPE = re.compile(r"\\(u[0-9a-fA-F]{4}|.)", re.DOTALL)
-_ESCAPED_CHARACTERS = {"t": "\t", "n": "\n", "r": "\r", "f": "\f"}
 _NUMBER = re.compile(rf"([-+]?(?:{NUMBER}|\.[0-9]+|[0-9]+\.))(?:[eE]([-+]?[0-9]{{1,2}}))?\s?(%?)")
 _AMBIGUOUS_COUNT = re.compile(r"[1-9][0-9]{0,2}\.[0-9]{3}")
 _NUMBER_CHARACTERS_MAX = 40
@@ -27,38 +23,18 @@ class Property:
 
 
 def parse_properties(text: str) -> Iterator[Property]:
-    """Yield the entries of a property file in order, including repeated names."""
-    for number, line in _logical_lines(text):
-        match = _ENTRY.fullmatch(line)
-        assert match is not None, "both parts may be empty"
-        yield Property(_unescape(match[1]), _unescape(match[2]), number)
+    """Yield the entries of a property file in order, including repeated names.
 
+    Raises ValueError for an invalid escape sequence, as Java does.
+    """
+    import javaproperties  # slow to import
 
-def _logical_lines(text: str) -> Iterator[tuple[int, str]]:
-    """Yield each entry's line number and text. A backslash at the end of a line continues it."""
-    parts: list[str] = []
+    line = 1
     # Files that were concatenated have byte order marks in the middle.
-    lines = _LINE_END.split(text.replace("\ufeff", ""))
-    for number, raw in enumerate([*lines, ""], 1):
-        line = raw.lstrip()
-        if not parts and (not line or line[0] in "#!"):
-            continue
-        backslashes = len(line) - len(line.rstrip("\\"))
-        if backslashes % 2:
-            parts.append(line[:-1])
-            continue
-        if entry := "".join([*parts, line]):
-            yield number - len(parts), entry
-        parts = []
-
-
-def _unescape(text: str) -> str:
-    def replacement(match: re.Match[str]) -> str:
-        if len(match[1]) > 1:
-            return chr(int(match[1][1:], 16))
-        return _ESCAPED_CHARACTERS.get(match[1], match[1])
-
-    return _ESCAPE.sub(replacement, text)
+    for element in javaproperties.parse(text.replace("\ufeff", "")):
+        if isinstance(element, javaproperties.KeyValue):
+            yield Property(element.key.strip(), element.value, line)
+        line += len(element.source.encode().splitlines())
 
 
 class Properties:

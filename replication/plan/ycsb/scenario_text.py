@@ -44,7 +44,11 @@ def import_ycsb(text: str, source: str) -> ImportedScenario:
     source = printable(source)
     if "\0" in text:
         raise ConfigError([f"{source}: the file is not text; save it as UTF-8"])
-    entries = list(islice(parse_properties(text), PROPERTIES_MAX + 1))
+    try:
+        entries = list(islice(parse_properties(text), PROPERTIES_MAX + 1))
+    except ValueError as error:
+        problem = f"{printable(str(error))}; write a backslash in a value as two backslashes"
+        raise ConfigError([f"{source}: {problem}"]) from None
     if len(entries) > PROPERTIES_MAX:
         problem = f"the file has too many entries, expected at most {PROPERTIES_MAX:,}"
         raise ConfigError([f"{source}: {problem}"])

@@ -71,12 +71,11 @@ def test_opened_work_is_checked_by_the_rules_of_its_lock(lock_format: int, score
     ("lab", "name", "encoding", "opened", "text"),
     [
         (5, "quorum (2).py", "utf-8", "quorum.py", "def unfinished(é"),
-        (5, "quorum.py", "utf-16", "quorum.py", "# é"),
         (5, "mine.py", "utf-8-sig", "quorum.py", STARTER),
         (1, "answers.toml", "utf-8", "answers.toml", ANSWERS),
         (4, "answers.toml", "utf-8", "answers.toml", "lost-async = 3"),
     ],
-    ids=["unfinished", "utf-16", "renamed", "invalid-toml", "second-file"],
+    ids=["unfinished", "renamed", "invalid-toml", "second-file"],
 )
 def test_a_single_file_opens(lab: int, name: str, encoding: str, opened: str, text: str) -> None:
     assert open_file(lab, name, text.encode(encoding)) == {"files": {opened: text}, "task": None}

@@ -47,7 +47,7 @@ def test_spellings_of_one_time_are_equal(text: str, same: str) -> None:
     [
         *("2,340", "2,340,5", "2.340.5", "24:00:00", "2026-03-01 08:00:00 CET"),
         *("13 Jan 26 12:00:01", "Jan 13 12:00:01", "01/02/2026 12:00:01", "13 Jan 2026"),
-        "Tue Jan 13 12:00:01 CST 2026",
+        *("Tue Jan 13 12:00:01 CST 2026", "2026-13-01 12:00:01", "Jan 2026 12:00:01"),
     ],
 )
 def test_an_ambiguous_time_is_rejected(text: str) -> None:

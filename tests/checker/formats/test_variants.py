@@ -281,7 +281,7 @@ def test_a_jepsen_directory_and_standard_input_are_read(tmp_path: Path) -> None:
     assert check_file(folder).verdict is VIOLATED
     command = [sys.executable, "-m", "replication", "check"]
     result = subprocess.run(
-        [*command, "-"], input=STALE["operations.csv"].encode("utf-16"), capture_output=True
+        [*command, "-"], input=STALE["operations.csv"].encode("utf-8-sig"), capture_output=True
     )
     assert result.returncode == 1, result.stderr
     assert b"process 3 read 1 from 7 (line 4), although" in result.stdout

@@ -30,10 +30,11 @@ def test_error_names_its_cause(text: str, message: str) -> None:
     assert message in raised.value.problems[0]
 
 
-def test_a_file_may_mix_utf_8_and_windows_1252(tmp_path: Path) -> None:
+def test_a_line_in_windows_1252_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "answers.toml"
     path.write_bytes('a = "é"\n'.encode() + 'b = "320 µs"  # geschätzt\n'.encode("cp1252"))
-    assert read_student_toml(path) == {"a": "é", "b": "320 µs"}
+    with pytest.raises(ConfigError, match="line 2 is not UTF-8"):
+        read_student_toml(path)
 
 
 def test_memo_may_have_many_full_stops() -> None:

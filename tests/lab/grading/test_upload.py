@@ -339,8 +339,7 @@ def resave(text, separator=",", change=lambda row: row, **options):
 
 SAVED = {
     "semicolons": lambda text: resave(text.replace(".00", "#00"), ";").replace("#", ","),
-    "utf-16": lambda text: resave(text, "\t").encode("utf-16"),
-    "windows-1252": lambda text: text.encode("cp1252"),
+    "tabs": lambda text: resave(text, "\t"),
     "quoted": lambda text: "\ufeff" + resave(text, quoting=csv.QUOTE_ALL),
     "titles": lambda text: f"sep=,\nLab 5,,,\n\n{text},,,\n\n",
     "total": lambda text: f"{text}Total,,,\n",

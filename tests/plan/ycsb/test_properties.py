@@ -2,7 +2,9 @@
 
 import pytest
 
+from replication.errors import ConfigError
 from replication.plan.ycsb.properties import parse_properties
+from replication.plan.ycsb.scenario_text import import_ycsb
 
 
 @pytest.mark.parametrize(
@@ -22,3 +24,8 @@ from replication.plan.ycsb.properties import parse_properties
 )
 def test_entries_have_their_names_values_and_lines(text: str, expected: list) -> None:
     assert [(entry.name, entry.value, entry.line) for entry in parse_properties(text)] == expected
+
+
+def test_an_invalid_escape_sequence_is_refused() -> None:
+    with pytest.raises(ConfigError, match="two backslashes"):
+        import_ycsb("recordcount=10\nexportfile=C:\\users\\ada", "workload")

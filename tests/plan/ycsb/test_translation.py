@@ -293,7 +293,7 @@ def test_any_values_give_a_valid_scenario_or_an_error_about_the_file() -> None:
 def test_the_command_writes_a_scenario_that_runs_and_lists_the_rest(tmp_path: Path) -> None:
     source, path = tmp_path / "my workload", tmp_path / "mine.toml"
     text = exact_with("recordcount=10 target=20 scanproportion=0.1 db.passwd=hunter2")
-    source.write_text(text, encoding="utf-16")
+    source.write_text(text, encoding="utf-8-sig")
     result = CliRunner().invoke(main, ["new", str(path), "--from", str(source)])
     assert result.exit_code == 0
     for output in (result.stdout, path.read_text(encoding="utf-8")):

@@ -1,12 +1,12 @@
 """Checks the prerequisites of a run with real databases before anything starts."""
 
-import re
 import shutil
 import sys
 from collections.abc import Iterator, Sequence
 from functools import cache
 from importlib.util import find_spec
-from pathlib import Path
+
+import psutil
 
 from replication.addons.engines.attach import partitions
 from replication.addons.engines.attach.site import Site
@@ -136,8 +136,7 @@ def missing_prerequisites(backend: Backend, nodes: int) -> Iterator[str]:
 
 
 def _free_memory_mb() -> int:
-    match = re.search(r"MemAvailable: +(\d+) kB", Path("/proc/meminfo").read_text())
-    return int(match[1]) // 1024 if match else sys.maxsize
+    return psutil.virtual_memory().available // 2**20
 
 
 def _site_mismatches(plan: Plan, site: Site) -> Iterator[str]:

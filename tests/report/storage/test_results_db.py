@@ -354,3 +354,14 @@ def test_the_views_need_no_aggregate_filter_which_sqlite_3_26_lacks(tmp_path: Pa
     views = query(path, "SELECT name, sql FROM sqlite_master WHERE type = 'view'")
     assert "comparison" in [view["name"] for view in views]
     assert [view["name"] for view in views if "FILTER" in view["sql"].upper()] == []
+
+
+def test_a_deleted_run_also_leaves_the_tables_that_only_earlier_releases_filled(path: Path) -> None:
+    results_db.import_run(path, RUN, sample.leader_crash())
+    with closing(sqlite3.connect(path)) as connection, connection:
+        connection.execute("CREATE TABLE pbs_bins (run, side, from_ms, to_ms, reads, fresh)")
+        rows = [(RUN,), ("other",)]
+        connection.executemany("INSERT INTO pbs_bins VALUES (?, 'leaderless', 0, 4, 9, 7)", rows)
+    assert results_db.has_only_own_tables(path)
+    results_db.delete_rows(path, [RUN])
+    assert query(path, "SELECT run, fresh FROM pbs_bins") == [{"run": "other", "fresh": 7}]

@@ -47,7 +47,7 @@ def test_spellings_of_one_time_are_equal(text: str, same: str) -> None:
     [
         *("2,340", "2,340,5", "2.340.5", "24:00:00", "2026-03-01 08:00:00 CET"),
         *("13 Jan 26 12:00:01", "Jan 13 12:00:01", "01/02/2026 12:00:01", "13 Jan 2026"),
-        *("Tue Jan 13 12:00:01 CST 2026", "2026-13-01 12:00:01", "Jan 2026 12:00:01"),
+        *("Tue Jan 13 12:00:01 CST 2026", "13.01.2026 12:00:01", "Jan 2026 12:00:01"),
     ],
 )
 def test_an_ambiguous_time_is_rejected(text: str) -> None:
@@ -55,7 +55,9 @@ def test_an_ambiguous_time_is_rejected(text: str) -> None:
         parse_timestamp(text)
 
 
-@pytest.mark.parametrize("text", ["30 Feb 2026 12:00:01", "13 Jan 2026 13:00:01 PM"])
+@pytest.mark.parametrize(
+    "text", ["30 Feb 2026 12:00:01", "13 Jan 2026 13:00:01 PM", "2026-02-30 12:00:01"]
+)
 def test_a_date_that_does_not_exist_is_quoted(text: str) -> None:
     with pytest.raises(ValueError, match=f"'{text}' is an invalid date"):
         parse_timestamp(text)

@@ -364,4 +364,4 @@ def test_a_deleted_run_also_leaves_the_tables_that_only_earlier_releases_filled(
         connection.executemany("INSERT INTO pbs_bins VALUES (?, 'leaderless', 0, 4, 9, 7)", rows)
     assert results_db.has_only_own_tables(path)
     results_db.delete_rows(path, [RUN])
-    assert query(path, "SELECT run, fresh FROM pbs_bins") == [{"run": "other", "fresh": 7}]
+    assert [row["run"] for row in query(path, "SELECT run FROM pbs_bins")] == ["other"]

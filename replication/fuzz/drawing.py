@@ -31,7 +31,6 @@ from replication.plan.problems import Problems, did_you_mean
 from replication.plan.regions import REGIONS_MAX
 from replication.plan.resolution.backend_settings import FindBackend
 from replication.plan.resolution.placement import uses_per_region_placement
-from replication.plan.resolution.plan_parts import default_to_slow_restart
 from replication.plan.scenario import read_scenario
 from replication.plan.schema.parsing import read_document
 from replication.plan.schema.simulation import Choices, ScenarioDocument, SwarmLimits
@@ -198,9 +197,6 @@ def _draw_base_scenario(
     }
     if drawn["cluster"].get("regions"):
         drawn["cluster"].pop("zones", None)  # drawn regions replace the scenario's own places
-    # A seed's interleaving must not depend on the fitted times. A stated start implies this.
-    if "start" not in drawn["simulation"].get("processor", {}):
-        drawn = default_to_slow_restart(drawn)
     drawn["run"]["duration"] = duration_text(whole_ns)
     if limits.settle is not None:
         drawn["run"]["settle"] = duration_text(limits.settle)

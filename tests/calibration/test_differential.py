@@ -5,7 +5,6 @@ from math import inf
 
 import pytest
 
-from replication.plan.resolution.plan_parts import default_to_slow_restart
 from tests.support.differential import (
     CYCLE,
     FAULT_LENGTH,
@@ -51,6 +50,7 @@ def test_consecutive_seeds_crash_restart_and_pause_every_protocol() -> None:
 def test_slow_start_is_a_disagreement() -> None:
     tables = draw_scenario(LIFECYCLE_CASES.index(("raft", "restart")))
     fast, *others = islice(simulate_seeds(read_plan(tables)), 3)
-    slow = next(simulate_seeds(read_plan(default_to_slow_restart(tables))))
+    simulation = {**tables.get("simulation", {}), "processor": {"start": "400ms"}}
+    slow = next(simulate_seeds(read_plan({**tables, "simulation": simulation})))
     assert not find_disagreements(fast, others)
     assert FAULT_LENGTH in find_disagreements(slow, others)

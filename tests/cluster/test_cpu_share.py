@@ -16,7 +16,7 @@ from replication.cluster.processes import PlannedProcessSystem
 from replication.errors import ConfigError
 from replication.history.files import read_history
 from replication.node.cpu_limit import BURST_NS, CpuLimit
-from replication.plan.hardware import UNFITTED_PROCESSOR, ProcessorSettings
+from replication.plan.hardware import ProcessorSettings
 from replication.protocol import CpuCosts, Family
 from replication.runner.execute import Stage, execute
 from replication.v1 import control_pb2, storage_pb2
@@ -113,11 +113,11 @@ def test_a_share_that_cannot_be_honoured_is_refused(overrides):
     [
         ("{}", ProcessorSettings().costs_of(CpuCosts())),
         ('{start="5ms"}', CpuCosts()),
-        ('{message="1ms"}', CpuCosts(UNFITTED_PROCESSOR.request_ns, 1_000_000, 0)),
+        ('{message="1ms"}', CpuCosts(message_ns=1_000_000)),
         ('{message="1ms",entry="2ms"}', CpuCosts(message_ns=1_000_000, entry_ns=2_000_000)),
     ],
 )
-def test_a_scenario_that_states_costs_without_entries_keeps_the_unfitted_others(stated, expected):
+def test_a_stated_cost_replaces_no_other(stated, expected):
     plan = api.load_scenario("steady", [f"simulation.processor={stated}"]).plan
     assert plan.room.processor.costs_of(CpuCosts()) == expected
 

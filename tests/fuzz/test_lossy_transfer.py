@@ -23,7 +23,7 @@ SCENARIO: dict[str, Any] = {
         "kind": "explicit",
         "operation": [{"client": "c2", "at": "810ms", "kind": "get", "key": "k0001"}],
     },
-    "simulation": {"network": {"loss": 0.0931}, "processor": {"restart": "slow"}},
+    "simulation": {"network": {"loss": 0.0931}},
     "fault": [{"kind": "replace", "at": "600ms", "target": "follower"}],
     "leaderless": {"dynamo": {"read_fanout": "digest", "detector": "phi", "anti_entropy": "300ms"}},
 }

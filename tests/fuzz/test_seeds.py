@@ -270,24 +270,6 @@ def test_a_seed_that_does_not_fail_is_not_shrunk() -> None:
 
 
 @pytest.mark.long
-def test_a_shrunk_scenario_keeps_its_cpu_costs() -> None:
-    raw = {**BROKEN, "simulation": {"processor": {"turn": "100us", "start_jitter": "99ms"}}}
-    results = run_seeds(raw, "broken", product(range(1, 50), [Family.LEADERLESS]))
-    seed = next(result.seed for result in results if result.failure)
-    shrunk = shrink_seed(raw, "broken", seed, Family.LEADERLESS)
-    assert shrunk is not None
-    processor = tomllib.loads(shrunk.toml())["simulation"]["processor"]
-    assert processor == {"turn": "100us", "restart": "slow"}
-
-
-def test_every_seed_of_storm_has_fixed_cpu_costs() -> None:
-    storm = load_scenario("storm").plan.scenario
-    for seed in range(1, 21):
-        tables = tomllib.loads(to_toml(draw_scenario(storm, "storm", seed)))
-        assert tables["simulation"]["processor"]["turn"] == "100us", seed
-
-
-@pytest.mark.long
 def test_an_interrupted_search_keeps_the_smallest_so_far() -> None:
     reported: list[tuple[int, int, int]] = []
 

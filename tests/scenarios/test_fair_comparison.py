@@ -8,7 +8,6 @@ import pytest
 from replication import api
 from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.history.files import read_history
-from replication.plan.plan import ASSUMED_COSTS
 from tests.support.own_scenarios import summary_text
 
 pytestmark = pytest.mark.long
@@ -72,7 +71,7 @@ def test_with_five_copies_on_both_sides_dynamo_sends_no_less_than_raft():
     assert dynamo.bytes_per_operation > raft.bytes_per_operation
 
 
-def test_a_scenario_with_its_own_costs_keeps_its_result_and_says_that_it_is_assumed():
+def test_a_scenario_with_its_own_costs_gets_the_throughput_that_follows_from_them():
     settings = [
         "simulation.processor.request=20ms",
         "simulation.processor.message=1ms",
@@ -80,10 +79,9 @@ def test_a_scenario_with_its_own_costs_keeps_its_result_and_says_that_it_is_assu
         "workload.clients=28",
     ]
     settings += ["n=7", "w=4", "r=4"]
-    findings, side = simulate("one-leader-is-full:7-nodes", "leaderless", *settings)
+    _, side = simulate("one-leader-is-full:7-nodes", "leaderless", *settings)
     # A request costs more than a turn's budget, so each has its own turn and its own messages.
     assert side.throughput_per_s == pytest.approx(267, rel=0.05)
-    assert findings.scenario_notes == [ASSUMED_COSTS]
 
 
 @pytest.mark.extended

@@ -4,7 +4,7 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import metrics_row
-from replication.fuzz.seeds import plan_for_seed
+from replication.errors import ConfigError
 from replication.plan.hardware import ProcessorSettings
 from replication.plan.load import load_scenario
 from replication.plan.plan import Plan
@@ -20,7 +20,7 @@ def start_ms(plan: Plan, family: Family = Family.LEADER) -> int:
     return make_world(plan, family).settings.processor.start_ns // MILLISECOND_NS
 
 
-def measure(family: Family, faults: list[dict], restart: str, seed: int = 1, **dynamo) -> dict:
+def measure(family: Family, faults: list[dict], start_ms: int, seed: int = 1, **dynamo) -> dict:
     tables = {
         "title": "Restarts",
         "question": "What do they cost?",
@@ -28,7 +28,7 @@ def measure(family: Family, faults: list[dict], restart: str, seed: int = 1, **d
         "cluster": {"nodes": 3},
         "leaderless": {"dynamo": dynamo},
         "workload": {"arrival": {"kind": "open", "rate": "60/s"}, "mix": {"put": 1.0}},
-        "simulation": {"processor": {"restart": restart}},
+        "simulation": {"processor": {"start": f"{start_ms}ms"}},
         "fault": faults,
     }
     plan = read_scenario(tables, "restarts", "restarts.toml").plan
@@ -37,13 +37,13 @@ def measure(family: Family, faults: list[dict], restart: str, seed: int = 1, **d
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    ("restart", "low_ms", "high_ms"), [("fast", 400, 550), ("slow", 750, 1000)]
+    ("start_ms", "low_ms", "high_ms"), [(FAST_MS, 400, 550), (SLOW_MS, 750, 1000)]
 )
 def test_outage_of_a_short_crash_includes_the_start(
-    restart: str, low_ms: int, high_ms: int
+    start_ms: int, low_ms: int, high_ms: int
 ) -> None:
     crash = {"kind": "kill", "target": "n3", "at": "500ms", "for": "400ms"}
-    row = measure(Family.LEADERLESS, [crash], restart, w=3, r=1)
+    row = measure(Family.LEADERLESS, [crash], start_ms, w=3, r=1)
     assert low_ms <= row["write-outage"] <= high_ms
 
 
@@ -51,10 +51,10 @@ def test_outage_of_a_short_crash_includes_the_start(
 @pytest.mark.parametrize("family", Family)
 def test_quick_rolling_restart_keeps_a_majority(family: Family) -> None:
     faults = [{"kind": "restart", "target": f"n{4 - n}", "at": f"{n * 250}ms"} for n in (1, 2, 3)]
-    row = measure(family, faults, "fast")
+    row = measure(family, faults, FAST_MS)
     assert not row["write-outage"]
     assert row["writes-acknowledged"] == 1
-    assert measure(family, faults, "slow")["write-outage"] > 0
+    assert measure(family, faults, SLOW_MS)["write-outage"] > 0
 
 
 @pytest.mark.long
@@ -63,19 +63,16 @@ def test_first_hints_reach_a_node_that_returns(kind: str) -> None:
     """They follow its first heartbeat. Lost ones would be resent after the write timeout."""
     fault = {"kind": kind, "target": "n1", "at": "200ms", "for": "1300ms"}
     for seed in range(1, 5):
-        assert measure(Family.LEADERLESS, [fault], "fast", seed)["converged"] < 250
+        assert measure(Family.LEADERLESS, [fault], FAST_MS, seed)["converged"] < 250
 
 
 @pytest.mark.parametrize(
     ("overrides", "expected_ms"),
     [
         ([], FAST_MS),
-        (["simulation.processor.restart=slow"], SLOW_MS),
-        (["simulation.processor.turn=100us"], SLOW_MS),
-        (["simulation.processor.reconnect=5ms"], SLOW_MS),
-        (["simulation.processor={reconnect='5ms', restart='fast'}"], FAST_MS),
+        (["simulation.processor.turn=100us"], FAST_MS),
+        (["simulation.processor.reconnect=5ms"], FAST_MS),
         (["cluster.leader=like:etcd"], FAST_MS),
-        (["cluster.leader=like:etcd", "simulation.processor.restart=slow"], SLOW_MS),
         (["cluster.leader=like:etcd", "simulation.processor.start=2s"], 2000),
         (["cluster.leaderless=like:cassandra"], FAST_MS),
     ],
@@ -85,6 +82,6 @@ def test_start_time_follows_the_scenario(overrides: list[str], expected_ms: int)
     assert [start_ms(plan, family) for family in Family] == [expected_ms] * 2
 
 
-def test_fuzz_seed_does_not_depend_on_the_fitted_start() -> None:
-    tables = load_scenario("flaky-network").plan.scenario
-    assert start_ms(plan_for_seed(tables, "flaky-network", 1, Family.LEADER)) == SLOW_MS
+def test_the_key_restart_is_unknown() -> None:
+    with pytest.raises(ConfigError, match=r"processor\.restart: unknown key"):
+        load_scenario("steady", ["simulation.processor.restart=slow"])

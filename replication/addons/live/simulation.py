@@ -22,6 +22,7 @@ from replication.plan.model import (
     Update,
 )
 from replication.plan.plan import Plan
+from replication.plan.resolution.model_settings import subtable
 from replication.plan.workloads.keys import KeyDistribution, KeySpace
 from replication.plan.workloads.operations import (
     ExplicitWorkload,
@@ -48,6 +49,7 @@ STOPPING_FAULTS = [
 ]
 CLIENT_DELAY = ExponentialDelay(6 * MILLISECOND_NS, 2 * MILLISECOND_NS)
 NODE_DELAY = ExponentialDelay(12 * MILLISECOND_NS, 4 * MILLISECOND_NS)
+START_NS = 400 * MILLISECOND_NS  # of a restarted node
 
 
 class InvalidCommand(ValueError):
@@ -214,10 +216,13 @@ def adapt_for_viewing(plan: Plan) -> Plan:
 
     Operations that a scenario lists one by one stay as they are. There is no preload.
     """
-    plan = plan.with_slow_restart_by_default()
     timing = replace(plan.timing, warmup_ns=0, duration_ns=LOAD_DURATION_NS)
     network = replace(plan.room.network, within=NODE_DELAY, clients=CLIENT_DELAY, count_bytes=False)
-    plan = replace(plan, timing=timing, room=replace(plan.room, network=network), preload=False)
+    processor = plan.room.processor
+    if "start" not in subtable(plan.scenario, "simulation", "processor"):
+        processor = replace(processor, start_ns=START_NS)
+    room = replace(plan.room, network=network, processor=processor)
+    plan = replace(plan, timing=timing, room=room, preload=False)
     if isinstance(plan.workload, ExplicitWorkload):
         return plan
     is_cart, homes = is_cart_plan(plan), plan.nodes

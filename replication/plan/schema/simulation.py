@@ -119,34 +119,17 @@ class ProcessorTable(Section):
         None, "CPU time per stored entry; default: by protocol", "12us"
     )
     event: Duration | None = schema_field(None, "CPU time per event that a node logs", "50us")
-    restart: Literal["fast", "slow"] | None = schema_field(
-        None, "fast: like real nodes; slow: a start takes 350 to 450 ms", "fast"
-    )
-    start: Duration | None = schema_field(None, "startup time of a restarted process", "350ms")
-    start_jitter: Duration | None = schema_field(None, "maximum random extra startup time", "100ms")
+    start: Duration | None = schema_field(None, "startup time of a restarted process", "30ms")
+    start_jitter: Duration | None = schema_field(None, "maximum random extra startup time", "30ms")
     start_spread: Duration | None = schema_field(
         None, "interval within which all members start", "5ms"
     )
     reconnect: Duration | None = schema_field(
-        None, "time for peers to reconnect to a restarted node", "80ms"
+        None, "time for peers to reconnect to a restarted node; default: at once", "80ms"
     )
     requests_first: bool = schema_field(
         False, "handle waiting client requests before waiting messages and timers, not after them"
     )
-
-    @property
-    def has_fitted_costs(self) -> bool:
-        """Whether the costs that this table leaves open are those fitted to real nodes."""
-        stated = {name for name, value in self if value is not None}
-        return bool(stated & {"entry", "event"}) or not stated & {"turn", "message", "request"}
-
-    @property
-    def has_slow_restart(self) -> bool:
-        """Whether restarts are slow. A table with its own hardware takes no fitted times."""
-        if self.restart is not None:
-            return self.restart == "slow"
-        times = (self.start, self.start_jitter, self.reconnect)
-        return not self.has_fitted_costs or any(time is not None for time in times)
 
 
 class ClockTable(Section):

@@ -11,7 +11,6 @@ from replication.backends.registry import load_backend
 from replication.errors import ConfigError
 from replication.plan.fault_kinds import FaultKind
 from replication.plan.plan import Plan
-from replication.plan.resolution.plan_parts import default_to_slow_restart
 from replication.plan.scenario import read_scenario
 from replication.plan.validation.support import check_support, refusals
 from tests.support.oracle.fault_draws import Table, draw_fault, fault_forms
@@ -35,15 +34,9 @@ QUESTION = "Are its figures true?"
 
 @cache
 def load_cases() -> dict[str, Table]:
-    """Return the scenarios of ``cases.toml`` by name.
-
-    Restarts are slow unless a case says otherwise, so that a new fit does not change its run.
-    """
+    """Return the scenarios of ``cases.toml`` by name."""
     cases = tomllib.loads(Path(__file__).with_name("cases.toml").read_text(encoding="utf-8"))
-    return {
-        name: {"title": name, "question": QUESTION} | default_to_slow_restart(case)
-        for name, case in cases.items()
-    }
+    return {name: {"title": name, "question": QUESTION} | case for name, case in cases.items()}
 
 
 def draw_scenario(seed: int) -> Table:

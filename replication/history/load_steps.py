@@ -2,6 +2,9 @@
 
 from dataclasses import dataclass, field
 
+# A search has found no capacity if it confirms less than this fraction of a rate that it has met.
+CONFIRMED_FRACTION_MIN = 0.85
+
 
 @dataclass(frozen=True, slots=True)
 class LatencyObjective:
@@ -53,4 +56,4 @@ class CapacitySearch:
 
     objective: LatencyObjective  # what a rate has to meet
     steps: list[LoadStep] = field(default_factory=list)  # finished steps, in time order
-    rate_per_s: float | None = None  # result; 0: the lowest rate missed; None: the run ended first
+    rate_per_s: float | None = None  # confirmed rate; 0: the lowest missed; None: it ended early

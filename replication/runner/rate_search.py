@@ -3,13 +3,18 @@
 The rate doubles until it misses the objective, and bisection then narrows it down, as in k6's
 breakpoint tests. No single step decides: the lowest rate that missed is tried again, and
 one more step has to confirm the result. So a run ends at its capacity.
+
+If only a much lower rate can be confirmed, the machine may have been slow for a while. The search
+then tries again the highest rate that it has met.
 """
 
 from collections.abc import Generator
-from decimal import ROUND_DOWN, Context
+from decimal import ROUND_DOWN, ROUND_UP, Context
 from enum import Enum, auto
 from math import sqrt
 from typing import TypeAlias
+
+from replication.history.load_steps import CONFIRMED_FRACTION_MIN
 
 GROWTH = 2
 RESOLUTION = 1.05  # the ratio of the lowest missed rate to the highest met one, at the end
@@ -17,6 +22,7 @@ RESOLUTION = 1.05  # the ratio of the lowest missed rate to the highest met one,
 # that would cost much, so a rate has to miss twice.
 REPEATED_RATIO_MIN = 1.5
 _ROUNDED_DOWN = Context(prec=2, rounding=ROUND_DOWN)
+_ROUNDED_UP = Context(prec=2, rounding=ROUND_UP)
 
 
 class StepOutcome(Enum):
@@ -31,8 +37,8 @@ Search: TypeAlias = Generator[float, StepOutcome, float]
 def search_rates(lowest: float, highest: float) -> Search:
     """Yield the rate of each step, and receive its outcome.
 
-    ``lowest`` must have met it. Returns the capacity, which is the rate of the last step, or 0 if
-    even ``lowest`` no longer meets the objective.
+    ``lowest`` must have met it. Returns the confirmed rate, which is that of the last step, or 0
+    if even ``lowest`` misses the objective in the end.
     """
     met = lowest
     missed: list[float] = []  # in descending order, all above ``met``
@@ -55,6 +61,20 @@ def search_rates(lowest: float, highest: float) -> Search:
             met = rate
         else:
             missed.append(rate)
+    confirmed = yield from _descend(met, lowest)
+    if confirmed >= CONFIRMED_FRACTION_MIN * met:
+        return confirmed
+    nearly_met = float(_ROUNDED_UP.create_decimal(str(CONFIRMED_FRACTION_MIN * met)))
+    for rate in (met, max(nearly_met, lowest)):
+        if (yield from _is_met(rate, is_repeated=True)):
+            return rate
+    # The run's other metrics and its checks need a last step that does not overload the cluster.
+    yield max(confirmed, lowest)
+    return confirmed
+
+
+def _descend(met: float, lowest: float) -> Search:
+    """Lower the rate from ``met`` until a step meets the objective, and return that rate or 0."""
     # A cluster may become slower as its data grows, so the decrements grow too.
     decrement = RESOLUTION
     while met > lowest:

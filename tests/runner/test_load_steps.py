@@ -2,6 +2,7 @@
 
 import asyncio
 from collections import Counter
+from copy import deepcopy
 from dataclasses import replace
 from itertools import pairwise
 from math import ceil, exp, factorial, inf
@@ -20,6 +21,7 @@ from replication.report.sections.capacity import capacity_notes, suggest_bound_n
 from replication.runner.load import LoadDriver
 from replication.runner.load_steps import SteppedLoad
 from replication.simulation.execute import simulate
+from replication.wording.amounts import format_rate
 from tests.support.harness.load_steps import SLOW_PROCESSOR, simulate_steps, stepped_plan
 
 LEADER, LEADERLESS = Family
@@ -29,6 +31,20 @@ FAST = {"processor": {"request": "10us"}}
 @pytest.fixture(scope="module")
 def raft():
     return simulate_steps(LEADER)
+
+
+@pytest.mark.parametrize(("fraction", "is_known"), [(0.9, True), (0.8, False), (0, False)])
+def test_a_rate_far_below_one_that_was_met_is_no_capacity(raft, fraction, is_known):
+    history = deepcopy(raft[0])
+    search = history.capacity_search
+    highest_met = max(step.rate_per_s for step in search.steps if step.is_met)
+    search.rate_per_s = fraction * highest_met
+    search.steps.append(replace(search.steps[-1], rate_per_s=0.95 * highest_met, is_met=False))
+    side = analyse(history)
+    assert metric_value(side, "capacity") == (search.rate_per_s if is_known else None)
+    assert (side.inconclusive_reason is None) == is_known
+    [note] = capacity_notes({"": [side]})
+    assert (note.is_warning and format_rate(highest_met) in note.text) != is_known
 
 
 def waiting_time_cdf(rate, service_s, wait_s):

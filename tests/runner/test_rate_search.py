@@ -54,7 +54,23 @@ def test_the_highest_rate_is_never_exceeded():
     assert search(lambda *_: True, highest=500) == (500, [200, 400, 500])
 
 
-def test_a_cluster_that_became_slower_gets_its_later_capacity():
+@pytest.mark.parametrize("length", range(1, 11))
+def test_a_slow_period_at_the_end_does_not_lower_the_result_by_much(length):
+    _, usual = search(lambda rate, _: rate <= 7_100, 125)
+    slow = range(len(usual), len(usual) + length)
+    found, rates = search(lambda rate, number: rate <= 7_100 and number not in slow, 125)
+    assert 0.85 * 7_100 <= found == rates[-1] <= 7_100
+
+
+def test_a_cluster_that_lost_a_tenth_after_a_slow_period_is_not_given_the_rate_of_that_period():
+    def is_met(rate, number):
+        return rate <= (7_100 if number <= 12 else 0 if number <= 18 else 6_400)
+
+    found, rates = search(is_met, 125)
+    assert 0.85 * 7_100 <= found == rates[-1] <= 6_400
+
+
+def test_a_search_on_a_cluster_that_became_slower_ends_with_a_rate_that_it_serves():
     found, rates = search(lambda rate, number: rate <= (3_000 if number < 12 else 1_000))
     assert 600 <= found == rates[-1] <= 1_000
 

@@ -31,7 +31,7 @@ class Capacity:
     """The highest rate that met a latency objective, and the steps that found it."""
 
     objective: LatencyObjective  # what a rate had to meet
-    rate_per_s: float  # the capacity; 0: even the lowest rate missed the objective
+    rate_per_s: float | None  # the capacity; 0: the lowest rate missed; None: the steps disagree
     limit: Limit  # what kept the rate from rising further
     steps: list[LoadStep]  # the steps after the warm-up, in time order
     lower_bounds: list[str] = field(default_factory=list)  # "rate_per_s", if it may be higher

@@ -72,6 +72,8 @@ def capacity_notes(by_variant: Mapping[str, Sequence[SideFindings]]) -> list[Not
 
 
 def _capacity_note(side: SideFindings, capacity: Capacity) -> Note:
+    if capacity.rate_per_s is None:
+        return Note("unstable-capacity", _describe_range(side.title, capacity), side=side.family)
     if not capacity.rate_per_s:
         return Note("lowest-rate-missed", _describe_miss(side.title, capacity), side=side.family)
     text = f"{side.title} was limited by {_LIMITS[capacity.limit]}"
@@ -81,6 +83,17 @@ def _capacity_note(side: SideFindings, capacity: Capacity) -> Note:
     elif capacity.limit is Limit.INTERRUPTION:
         text = f"The steps of {side.title} ended early, so its capacity is a lower bound."
     return Note(CAPACITY_LIMIT, text, Priority.EXPLANATION, side.family)
+
+
+def _describe_range(system: str, capacity: Capacity) -> str:
+    best = max((step for step in capacity.steps if step.is_met), key=lambda step: step.rate_per_s)
+    later = capacity.steps[capacity.steps.index(best) :]
+    met, missed = best.rate_per_s, min(step.rate_per_s for step in later if not step.is_met)
+    return (
+        f"{system} met the objective at {format_rate(met)}, but later missed it at "
+        f"{format_rate(missed)}, so its capacity is unknown. Repeat the run on an idle machine, "
+        "or raise run.duration for longer steps."
+    )
 
 
 def _describe_miss(system: str, capacity: Capacity) -> str:

@@ -7,7 +7,12 @@ from replication.analysis.metrics.availability.leadership import role_periods
 from replication.analysis.records.capacity import Capacity, Limit
 from replication.checker.view import View
 from replication.history import CPU_SHARE_MAX
-from replication.history.load_steps import LatencyObjective, LoadStep, StepUsage
+from replication.history.load_steps import (
+    CONFIRMED_FRACTION_MIN,
+    LatencyObjective,
+    LoadStep,
+    StepUsage,
+)
 
 # From about this utilisation on, queueing multiplies the latency of a server by more than three.
 SATURATION = 0.7
@@ -31,11 +36,13 @@ def measure_capacity(view: View) -> Capacity | None:
         return None
     steps = [step for step in search.steps if not step.is_warmup]
     rate = search.rate_per_s
+    highest_met = max((step.rate_per_s for step in steps if step.is_met), default=0)
     if rate is None:
-        rate = max((step.rate_per_s for step in steps if step.is_met), default=None)
-        if rate is None:
+        if not highest_met:
             return None
-        limit = Limit.INTERRUPTION
+        rate, limit = highest_met, Limit.INTERRUPTION
+    elif rate < CONFIRMED_FRACTION_MIN * highest_met:
+        return Capacity(search.objective, None, Limit.UNKNOWN, steps)
     elif missed := _first_miss_above(rate, steps):
         leaders = _single_leaders(view, missed.end_ns)
         limit = find_limit(missed, search.objective, leaders)

@@ -137,6 +137,8 @@ def _evaluate(condition: Condition, results: Results, needs_settings: bool) -> E
 
 def _unusable_reason(series: Series, metric: str) -> str:
     if series.figure(metric) is None:
+        if any(series.withholds(run, metric) for run in series.runs):
+            return f"the throughput of {series.name} was not measured on an idle machine"
         return f"the runs of {series.name} have no {metric}"
     baseline = series.relative_to if metric.startswith(RATIO) else None
     is_rate = metric_unit(base_metric(metric)) is Unit.RATE

@@ -4,7 +4,7 @@ Only the simulations that a first page needs run before the measurements.
 """
 
 import time
-from collections.abc import Callable, Hashable, Sequence, Set
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import closing
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -37,10 +37,7 @@ from replication.suite.schedule import Schedule
 from replication.util.portability import interrupts_postponed, usable_cores
 from replication.wording.notes import Note
 
-BUSY_WARNING = Note(
-    "simulated-instead",
-    "This machine was too busy for valid measurements, so simulations replace them.",
-)
+TOO_BUSY = "too-busy"  # the kind of a note
 SIMULATIONS_WITH_FILES_MAX = 20  # in a larger suite, simulated runs keep only their findings
 _WORK_S = 0.0008  # a first estimate of the CPU time for each unit of ``_simulation_work``
 _WORK_PER_RUN = 300  # starting the nodes, the final reads and the analysis
@@ -80,9 +77,12 @@ class SuiteProgress:
 class Execution:
     """Executes the runs that ``results`` lacks, and updates ``suite.json`` after each.
 
-    If the machine is too busy for a valid measurement of even one cluster, the remaining cases that
-    have a simulation are not measured. A run that fails adds to ``errors``, and the others
-    continue. The loss of a machine ends the execution.
+    If the machine is too busy for a valid measurement of even one cluster, the remaining
+    measurements are left for ``--resume``. Simulations stand in for them, except for throughputs.
+    Only the other experiments of a system that cannot be simulated are still measured.
+
+    A run that fails adds to ``errors``, and the others continue. The loss of a machine ends the
+    execution.
     """
 
     def __init__(self, schedule: Schedule, results: Results, folder: Path) -> None:
@@ -93,7 +93,7 @@ class Execution:
         self._finished: dict[Hashable, RunFindings] = {}  # before the suite was resumed
         self._positions: dict[str, tuple[bool, int, int]] = {}  # by the name of the run's folder
         self._fallbacks = set(filter(schedule.is_fallback, schedule.simulations))
-        self._needs_fallbacks = False  # the machine was too busy, so simulations replace runs
+        self._postponed: set[PlannedRun] = set()  # measurements for which the machine was too busy
         self._has_lost_machine = False
         self._first_page: Path | None = None
         self._early = schedule.simulations_before_measurements() if has_first_page(results) else []
@@ -149,17 +149,18 @@ class Execution:
             began_s, work = time.monotonic(), 0.0
             planned_s = left_s = self._planned_real_seconds()
             with closing(batch.attempt(wanted)) as outcomes:
-                for count, (run, outcome) in enumerate(outcomes, 1):
-                    work += _simulation_work(run)
-                    if not run.real and count > _SIMULATIONS_FOR_ESTIMATE:
+                for count, group in enumerate(self._group_pairs(outcomes), 1):
+                    work += sum(map(_simulation_work, group))
+                    if count > _SIMULATIONS_FOR_ESTIMATE and not any(run.real for run in group):
                         self._work_s = (time.monotonic() - began_s) / work
-                    self._running.pop(run, None)
                     with interrupts_postponed():
-                        self._record(run, outcome)
+                        for run, outcome in group.items():
+                            self._running.pop(run, None)
+                            self._record(run, outcome, was_busy=_was_too_busy(group))
                         self._write_first_page_if_ready()
                     # The estimate falls when a round has ended, but also when runs are skipped.
                     before_s, left_s = left_s, self._planned_real_seconds()
-                    if left_s < before_s and not self._needs_fallbacks:
+                    if left_s < before_s and not self._postponed:
                         self._correct_estimate(planned_s - left_s, time.monotonic() - began_s)
                     on_progress(latest := self.progress())
 
@@ -174,11 +175,30 @@ class Execution:
             delete_cluster_data(self._folder)
         if self._has_lost_machine:
             return
-        self._skip(self._needless_fallbacks())
+        if not self._needs_fallbacks():
+            self._skip([*self._fallbacks])
         self._fallbacks = set()
         self._store()
         on_progress(self.progress())
         execute(self._schedule.simulations)
+
+    def _group_pairs(
+        self, outcomes: Iterable[tuple[PlannedRun, Outcome]]
+    ) -> Iterator[dict[PlannedRun, Outcome]]:
+        """Yield each run by itself, but the two measurements of a pair in slices together.
+
+        Those took turns on the same machine, so if it was too busy for one, neither is valid.
+        """
+        group: dict[PlannedRun, Outcome] = {}
+        for run, outcome in outcomes:
+            group[run] = outcome
+            partners = (other for other in self._waiting if other.turn == run.turn)
+            is_paired = run.real and run.scenario.plan.slices is not None
+            if not is_paired or all(other in group for other in partners):
+                yield group
+                group = {}
+        if group:
+            yield group
 
     def _write_first_page_if_ready(self) -> None:
         """Write the page once, as soon as only other experiments remain to be run."""
@@ -189,22 +209,17 @@ class Execution:
             write_first_page(self._folder, self._results)
             self._first_page = self._folder / run_directory.PAGE
 
-    def _needless_fallbacks(self) -> list[PlannedRun]:
-        """Return the fallbacks that neither replace a measurement nor share a chart with one.
+    def _needs_fallbacks(self) -> bool:
+        """Return whether a measurement is missing for which a simulation can stand in.
 
-        A load in slices is compared only within its experiment, and takes minutes to simulate.
+        All cases are then simulated, because a table does not mix measured and simulated runs.
         """
-        incomplete = {
-            self._schedule.case(run).experiment
+        return any(
+            self._schedule.case(run).simulate and str(run.key) not in self._results.finished
             for run in self._schedule.measurements
-            if self._schedule.case(run).simulate and str(run.key) not in self._results.finished
-        }
-        if not incomplete:
-            return [*self._fallbacks]
-        in_slices = (run for run in self._fallbacks if run.scenario.plan.slices)
-        return [run for run in in_slices if self._schedule.case(run).experiment not in incomplete]
+        )
 
-    def _record(self, run: PlannedRun, outcome: Outcome) -> None:
+    def _record(self, run: PlannedRun, outcome: Outcome, *, was_busy: bool) -> None:
         case, results = self._schedule.case(run), self._results
         if isinstance(outcome, Exception):
             self._fail(case, str(outcome))
@@ -217,10 +232,8 @@ class Execution:
             return
         elif side.problems:
             self._fail(case, f"{side.problems[0]} ({outcome.again})")
-        elif run.real and case.simulate and side.machine.too_busy and not is_evidence(outcome):
-            self._needs_fallbacks = True
-            results.notes.append(BUSY_WARNING)
-            self._skip([r for r in self._waiting if r.real and self._schedule.case(r).simulate])
+        elif was_busy and self._may_postpone(run) and not is_evidence(outcome):
+            self._postpone_measurements(run)
         else:
             self._add(run, Path(outcome.folder or "").name, outcome)
         self._skip([run])
@@ -231,6 +244,23 @@ class Execution:
             if side.verdict is not Verdict.VIOLATED:
                 delete_node_data(folder)
             compress_run(folder)
+
+    def _may_postpone(self, run: PlannedRun) -> bool:
+        """Return whether a run is a measurement that is dropped if the machine is too busy."""
+        case = self._schedule.case(run)
+        return run.real and (case.simulate or case.saturates)
+
+    def _postpone_measurements(self, busy: PlannedRun) -> None:
+        """Leave ``busy``, and all later measurements that need an idle machine, for a resume."""
+        runs = [busy, *filter(self._may_postpone, self._waiting)]
+        cases = [self._schedule.case(run) for run in runs]
+        if not self._postponed:
+            self._results.notes.append(_busy_note(cases))
+        self._postponed.update(runs)
+        self._skip(runs)
+        for case in cases:
+            if case.saturates:
+                self._results.set_unavailable(case.id, "the machine was too busy")
 
     def _fail(self, case: Case, error: str) -> None:
         self.errors.append(f"{case.id}: {error}")
@@ -249,16 +279,17 @@ class Execution:
                 position = sum(self._positions[other] < self._positions[name] for other in others)
                 self._results.add_run(served.id, role, name, findings, position)
         self._results.finished[str(key)] = name
+        self._postponed.discard(run)  # it had already run, next to the one that was too busy
 
     def _skip(self, runs: Sequence[PlannedRun]) -> None:
         for run in runs:
             self._waiting.pop(run, None)
 
     def _runs_left(self) -> list[PlannedRun]:
-        return [run for run in self._waiting if self._needs_fallbacks or run not in self._fallbacks]
+        return [run for run in self._waiting if self._postponed or run not in self._fallbacks]
 
     def _store(self) -> None:
-        self._results.missing = len(self._runs_left()) + len(self.errors)
+        self._results.missing = len(self._runs_left()) + len(self._postponed) + len(self.errors)
         write_results(self._folder, self._results)
 
     def progress(self) -> SuiteProgress:
@@ -323,6 +354,25 @@ class Execution:
     def _running_cases(self) -> list[tuple[str, Progress]]:
         runs = (run for run in self._schedule.measurements if run in self._running)
         return [(self._schedule.case(run).id, self._running[run]) for run in runs]
+
+
+def _was_too_busy(group: Mapping[PlannedRun, Outcome]) -> bool:
+    finished = (outcome for outcome in group.values() if not isinstance(outcome, Exception))
+    return any(side.machine.too_busy for findings in finished for side in findings.sides.values())
+
+
+def _busy_note(postponed: Sequence[Case]) -> Note:
+    """Return the warning for a suite whose ``postponed`` cases could not be measured."""
+    sentences = ["This machine was too busy for valid measurements."]
+    if any(case.simulate for case in postponed):
+        sentences.append("The figures that are marked as simulated stand in for them.")
+    if any(case.saturates for case in postponed):
+        sentences.append("A throughput that was not measured is left out.")
+    sentences.append(
+        "Run `replication compare --resume` when the machine is idle, or use "
+        "`replication simulate`, which does not depend on its load."
+    )
+    return Note(TOO_BUSY, " ".join(sentences))
 
 
 def _simulation_work(run: PlannedRun) -> float:

@@ -1,7 +1,6 @@
 """The steps from a suite's name to its report, for the command line and for Python."""
 
 import time
-from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
@@ -12,16 +11,16 @@ from replication.batch.dask_cluster import DaskClusterLost
 from replication.batch.options import RunOptions
 from replication.errors import ConfigError, DiskFull, is_disk_full
 from replication.plan.load import find_suite, is_shipped
+from replication.plan.metrics import METRICS
 from replication.plan.resolution.stretch import stretch_notice
 from replication.protocol import Family
 from replication.report.storage import run_directory
-from replication.suite.definition.load import DEFAULT_SUITE, suite_of_scenarios
+from replication.suite.definition.load import DEFAULT_SUITE, load_suite, suite_of_scenarios
 from replication.suite.definition.schema import Suite
 from replication.suite.execute import Execution, SuiteProgress
 from replication.suite.folder import locked, prepare_to_resume, space_for_report, write_reports
 from replication.suite.planner.cases import NEEDLESS, Case
 from replication.suite.planner.empty_charts import empty_chart_notes
-from replication.suite.planner.own_definitions import load_for_request
 from replication.suite.planner.section_filter import (
     MAIN,
     experiments_of_sections,
@@ -29,6 +28,7 @@ from replication.suite.planner.section_filter import (
     select_sections,
     without_own_setup,
 )
+from replication.suite.planner.setup_variants import fit_suite
 from replication.suite.planner.suite_plan import plan_cases, plan_experiments
 from replication.suite.results import Results, start_results
 from replication.suite.schedule import Schedule
@@ -97,9 +97,9 @@ def start_suite(
         raise ConfigError(["a suite needs a folder for its runs, but runs is None"])
     path = find_suite(names[0]) if len(names) == 1 else None
     if path:
-        suite, notes = load_for_request(path, request)
+        suite = fit_suite(load_suite(path), request)
     else:
-        suite, notes = suite_of_scenarios(names, options.control), []
+        suite = suite_of_scenarios(names, options.control)
     sections = find_sections(suite, options.sections)  # planning takes seconds
     place = f"{path.name}: " if path else ""
     if sections and path and is_shipped(path):
@@ -120,7 +120,6 @@ def start_suite(
     )
     results = start_results(suite, request, cases)
     results.notes += empty_chart_notes(suite, cases, with_sections=not (path and is_shipped(path)))
-    results.notes += notes
     return folder, results, cases
 
 
@@ -185,18 +184,14 @@ def execute_suite(
 
 
 def _duration_notice(results: Results, cases: Sequence[Case], progress: SuiteProgress) -> str:
-    """Return a sentence if longer faults make the measurements take minutes; else ""."""
-    lengthened = [results.cases[case.id] for case in cases if case.is_lengthened and case.measure]
-    if not lengthened or progress.real_seconds_left < _LONG_MEASUREMENT_S:
+    """Return how to get a quicker answer if longer faults make the suite take minutes; else ""."""
+    is_lengthened = any(case.is_lengthened and case.measure for case in cases)
+    if not is_lengthened or progress.real_seconds_left < _LONG_MEASUREMENT_S:
         return ""
-    [(duration, _)] = Counter(case.setup["fault-duration"] for case in lengthened).most_common(1)
-    text = (
-        f"A fault lasts {duration}, to cover a failover, a timeout and enough writes. "
-        f"On real processes this takes about {progress.time_left}."
-    )
+    text = f"On real processes this suite takes about {progress.time_left}."
     if results.suite.figure and results.suite.section:
         text += f" --section {MAIN} runs only the main table."
-    if all(case.simulate for case in cases if case.measure):
+    if all(case.simulate or case.saturates for case in cases if case.measure):
         text += " `replication simulate` does not wait in real time."
     return text
 
@@ -207,4 +202,5 @@ def metric_rows(results: Results) -> Iterator[dict[str, Any]]:
         experiment, _, variant = case_id.partition(".")
         for run in (*series.measured, *series.simulated, *series.controls):
             identity = {"experiment": experiment, "variant": variant, "provenance": run.provenance}
-            yield {**identity, "control": run.side.control, **metrics_row(run.side)}
+            withheld = {each.name: None for each in METRICS if series.withholds(run, each.name)}
+            yield {**identity, "control": run.side.control, **metrics_row(run.side), **withheld}

@@ -74,7 +74,7 @@ class Results:
     # it is stored so that a later ``report --fresh`` keeps those parts.
     full_markdown: bool = False
     # The remaining fields are for resuming the suite.
-    missing: int = 0  # runs that failed or have not finished
+    missing: int = 0  # runs that failed, have not finished, or found the machine too busy
     finished: dict[str, str] = field(default_factory=dict)  # identity of a run -> its folder's name
     inputs: dict[str, str] = field(default_factory=dict)  # see ``digest_inputs``
     is_running: bool = field(default=False, init=False)  # the missing runs are still to come
@@ -92,6 +92,7 @@ class Results:
                 case_id = f"{experiment.name}.{variant.name}"
                 series = self.series[case_id]
                 series.gives_estimates = True
+                series.is_in_measured_report = self.request.real
                 series.redundancy = self.cases[case_id].redundancy
                 series.relative_to = self.series.get(f"{experiment.name}.{variant.relative_to}")
 
@@ -204,7 +205,7 @@ class Results:
             f"A run of {series.full_name} is inconclusive: {run.side.inconclusive_reason}."
             for series in ran
             for run in series.runs
-            if run.side.unserved or run.side.has_unreliable_timing
+            if _is_inconclusive(run.side)
         ]
         limited = sum(is_driver_saturated(run.side) for series in ran for run in series.measured)
         if limited:
@@ -222,6 +223,12 @@ class Results:
             runs = pluralize(self.missing, "run")
             doubts.insert(0, f"The suite lacks {runs}, so this report is incomplete.")
         return [*dict.fromkeys(doubts)] if ran else ["No run finished."]
+
+
+def _is_inconclusive(side: SideFindings) -> bool:
+    """Return whether a run's figures prove nothing, whatever its system guarantees."""
+    lacks_capacity = side.capacity is not None and side.capacity.rate_per_s is None
+    return bool(side.unserved or side.has_unreliable_timing or lacks_capacity)
 
 
 def start_results(suite: Suite, request: Request, cases: Sequence[Case]) -> Results:

@@ -3,13 +3,14 @@
 The real clusters are replaced by simulations whose histories are marked as measured.
 """
 
+import json
 import re
 from itertools import chain
 
 import pytest
 
+from replication.report.documents.series import comparable
 from replication.suite import pipeline
-from replication.suite.execute import BUSY_WARNING
 from replication.suite.results import read_results
 from tests.support.harness.imitated_drivers import imitate_drivers
 from tests.support.harness.small_suite import invoke
@@ -26,14 +27,33 @@ variant = [
   { name = "five", side = "leader", relative_to = "three", set = ["cluster.nodes=5"] },
 ]
 """
+SLICES = '"workload.slices={in_flight=1}", "run.duration=600ms", "run.warmup=100ms"'
+PAIR_IN_SLICES = PAIR.replace('"cluster.cpu_share=0.1"', SLICES)
+THROUGHPUT_FIGURE = '[figure]\nmetric = "throughput"\nof = ["size"]\n'
 
 
-def compare(suite_file, monkeypatch, change=lambda side: None):
+def overload(side):
+    side.machine.nodes_waited_share = 1.0
+
+
+def compare(suite_file, monkeypatch, change=lambda side: None, *options):
     """Return the command's result, and the systems of each round."""
     started = imitate_drivers(monkeypatch, change)
     monkeypatch.setattr("replication.batch.workers.usable_cores", lambda: 1)
     suite_file.write_text(suite_file.read_text().replace("seeds = 2", "seeds = 1"))
-    return invoke("compare", suite_file, "--out", suite_file.parent / "runs"), started
+    return invoke("compare", suite_file, "--out", suite_file.parent / "runs", *options), started
+
+
+def resume(suite_file, monkeypatch):
+    """Resume on an idle machine. Return the exit code, the results, and the number of runs."""
+    monkeypatch.undo()
+    started = imitate_drivers(monkeypatch)
+    result = invoke("compare", "--resume", "--out", suite_file.parent / "runs")
+    return result.exit_code, latest(suite_file), len([*chain(*started)])
+
+
+def latest(suite_file):
+    return read_results(suite_file.parent / "runs/latest")
 
 
 @pytest.mark.long
@@ -50,15 +70,21 @@ def test_a_measured_value_is_labelled_and_not_repeated_in_the_simulator(suite_fi
 
 
 @pytest.mark.long
-def test_a_busy_machine_gives_simulated_results_and_one_line(suite_file, monkeypatch):
-    def overload(side):
-        side.machine.nodes_waited_share = 1.0
-
+def test_a_busy_machine_gives_simulated_counts_until_the_suite_is_resumed(suite_file, monkeypatch):
     result, started = compare(suite_file, monkeypatch, overload)
-    assert (result.exit_code, started[-1]) == (0, ["Raft"])
+    assert (result.exit_code, started[-1]) == (3, ["Raft"])
     assert [len(systems) for systems in started].count(1) == 1
-    assert " ".join(result.stdout.split()).count(BUSY_WARNING.text) == 1
-    assert "(measured" not in result.stdout
+    printed = " ".join(result.stdout.split())
+    assert printed.count("replication compare --resume") == 1
+    assert "replication simulate" in printed
+    assert ("(measured" in printed, "(simulated" in printed) == (False, True)
+    figure = latest(suite_file).series["crash.leader"].figure("unserved-writes")
+    assert figure.shown.run.provenance == "simulated"
+
+    code, results, _ = resume(suite_file, monkeypatch)
+    assert (code, results.missing, results.notes) == (0, 0, [])
+    figure = results.series["crash.leader"].figure("unserved-writes")
+    assert [sample.run.provenance for sample in figure.samples] == ["measured"]
 
 
 @pytest.mark.long
@@ -114,34 +140,64 @@ def test_several_scenarios_give_one_report(suite_file):
 
 @pytest.mark.long
 @pytest.mark.parametrize("is_busy", [False, True])
-def test_a_pair_with_cpu_shares_is_simulated_only_if_it_cannot_be_measured(
-    suite_file, monkeypatch, is_busy
-):
+def test_a_simulation_that_stands_in_has_no_throughput(suite_file, monkeypatch, is_busy):
     suite_file.write_text(PAIR)
 
     def load(side):
         side.machine.nodes_waited_share = float(is_busy)
 
-    result, started = compare(suite_file, monkeypatch, load)
-    assert result.exit_code == 0
-    series = read_results(suite_file.parent / "runs/latest").series["size.five"]
+    result, started = compare(suite_file, monkeypatch, load, "--format", "json")
+    assert result.exit_code == (3 if is_busy else 0)
+    series = latest(suite_file).series["size.five"]
     assert [*map(len, started)] == ([2, 1] if is_busy else [2])
     assert (len(series.measured), len(series.simulated)) == ((0, 1) if is_busy else (1, 0))
-    assert series.figure("ratio.throughput").median.value > 0
+    assert series.figure("unserved-writes") is not None
+    assert {series.figure(name) is None for name in ("throughput", "ratio.throughput")} == {is_busy}
+    assert {row["throughput"] is None for row in json.loads(result.stdout)} == {is_busy}
 
 
 @pytest.mark.long
-def test_measured_slices_are_not_simulated_because_a_later_run_was_too_busy(
-    suite_file, monkeypatch
-):
-    slices = '"workload.slices={in_flight=1}", "run.duration=600ms", "run.warmup=100ms"'
-    later = '[[experiment]]\nname = "crash"\nscenario = "crash.toml"\n'
-    suite_file.write_text(PAIR.replace('"cluster.cpu_share=0.1"', slices) + later)
+def test_a_load_in_slices_is_never_simulated_on_a_busy_machine(suite_file, monkeypatch):
+    suite_file.write_text(PAIR_IN_SLICES + THROUGHPUT_FIGURE)
+    result, _ = compare(suite_file, monkeypatch, overload)
+    results = latest(suite_file)
+    assert (result.exit_code, results.runs(), results.missing) == (3, {}, 2)
+    assert "too busy" in results.series["size.five"].unavailable
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("busy_size", [3, 5])
+def test_a_pair_in_slices_is_dropped_and_resumed_as_a_pair(suite_file, monkeypatch, busy_size):
+    suite_file.write_text(PAIR_IN_SLICES)
 
     def load(side):
-        side.machine.nodes_waited_share = float(side.slices is None)
+        side.machine.nodes_waited_share = float(len(side.nodes) == busy_size)
 
     compare(suite_file, monkeypatch, load)
-    series = read_results(suite_file.parent / "runs/latest").series
-    assert (len(series["size.five"].measured), len(series["size.five"].simulated)) == (1, 0)
-    assert (len(series["crash.leader"].measured), len(series["crash.leader"].simulated)) == (0, 1)
+    assert (latest(suite_file).runs(), latest(suite_file).missing) == ({}, 2)
+    code, results, run_count = resume(suite_file, monkeypatch)
+    assert (code, run_count, len(results.runs())) == (0, 2, 2)
+    assert results.series["size.five"].figure("ratio.throughput").median.run.slice is not None
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("key", ["real = false", "simulated_only = true"])
+def test_compare_refuses_to_simulate_a_load_in_slices(suite_file, monkeypatch, key):
+    suite_file.write_text(f"{PAIR_IN_SLICES}{key}\n")
+    result, _ = compare(suite_file, monkeypatch)
+    assert (result.exit_code, "replication simulate" in result.stderr) == (2, True)
+
+
+@pytest.mark.long
+def test_a_table_keeps_its_measured_throughput_but_mixes_no_other_figures(suite_file, monkeypatch):
+    later = '[[experiment]]\nname = "crash"\nscenario = "crash.toml"\n'
+    suite_file.write_text(PAIR_IN_SLICES + later)
+
+    def load(side):
+        side.machine.nodes_waited_share = float(side.family == "leaderless")
+
+    compare(suite_file, monkeypatch, load, "--serial")
+    series = latest(suite_file).series
+    assert len(series["crash.leader"].measured) == 1
+    shown = comparable([series[each] for each in ("size.five", "crash.leader", "crash.leaderless")])
+    assert [each.runs[0].provenance for each in shown] == ["measured", "simulated", "simulated"]

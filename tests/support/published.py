@@ -27,7 +27,6 @@ from replication.report.documents.terminal import blocks_to_text
 from replication.report.sections.catch_up import catch_up_table
 from replication.suite.claims import Outcome, judge_claim
 from replication.suite.definition.references import Reference, parse_reference
-from replication.suite.execute import BUSY_WARNING
 from replication.suite.planner.section_filter import find_sections
 from replication.suite.report.charts import draw_charts, metrics_shown, plan_grid
 from replication.suite.report.statements import conclusion_lines
@@ -293,13 +292,11 @@ def split_executions(executions):
     for name, each in reports.items():
         if each.command != (shown := f"replication compare {name}"):
             raise SystemExit(f"the manual shows `{shown}`, not `{each.command}`")
-        if each.missing:
-            raise SystemExit(f"`{each.command}` did not finish; run it again")
     if len({each.request.real for each in executions}) > 1:
         raise SystemExit("publish measured and simulated results in separate calls")
     for each in executions:
-        if each.request.real and any(note.text == BUSY_WARNING.text for note in each.notes):
-            raise SystemExit(f"the machine was too busy for `{each.command}`; run it again")
+        if each.missing:
+            raise SystemExit(f"`{each.command}` did not finish; resume it on an idle machine")
     return others, reports
 
 

@@ -112,6 +112,9 @@ def figure_link(figure: Figure, *, with_total: bool = False) -> Span:
 def _absence(series: Series, metric: str) -> str:
     if not series.runs:
         return "not run"
+    is_unconfirmed = metric == "capacity" and any(run.side.capacity for run in series.runs)
+    if is_unconfirmed or any(series.withholds(run, metric) for run in series.runs):
+        return "not measured"
     if any(longest_possible_outage(run.side, metric) for run in series.runs):
         return Absence.UNKNOWN
     known = find_metric(metric)

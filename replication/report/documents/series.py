@@ -279,6 +279,7 @@ class Series:
     redundancy: str = ""  # "3 nodes, 3 copies, tolerates 1 failure"
     relative_to: "Series | None" = None
     gives_estimates: bool = False  # see ``Figure.is_estimate``
+    is_in_measured_report: bool = False  # see ``withholds``
 
     @classmethod
     def of(cls, sides: Sequence[SideFindings]) -> "Series":
@@ -302,6 +303,22 @@ class Series:
     def runs(self) -> list[Run]:
         """The runs that reports take their values from: the measured ones, if there are any."""
         return self.measured or self.simulated
+
+    @property
+    def measures_throughput(self) -> bool:
+        """Whether real processes ran a load in steps or slices, which no simulation replaces."""
+        return any(run.side.capacity or run.side.slices for run in self.measured)
+
+    def withholds(self, run: Run, metric: str) -> bool:
+        """Return whether a metric is a throughput that a measured report must not show.
+
+        A simulated throughput follows from the CPU costs that the simulator assumes, and that of a
+        busy machine from the other programs on it.
+        """
+        is_invalid = self.is_in_measured_report and (
+            run.side.simulated or run.side.machine.too_busy
+        )
+        return is_invalid and metric_unit(base_metric(metric)) is Unit.RATE
 
     def figure(self, metric: str) -> Figure | None:
         """Return the values of a metric; None if no run has the metric."""
@@ -340,13 +357,15 @@ class Series:
 
     def value(self, run: Run, metric: str) -> float | None:
         """Return a metric of one of the runs; None if the run, or its partner, lacks it."""
+        if self.withholds(run, metric):
+            return None
         value = _value_in(run, base_metric(metric))
         if value is None or base_metric(metric) == metric:
             return value
         other = self.relative_to or Series(self.family, self.system)
         pairs = pair_runs([*self.measured, *self.simulated], [*other.measured, *other.simulated])
         partner = next((theirs for ours, theirs in pairs if ours.side is run.side), None)
-        if partner is None:
+        if partner is None or self.withholds(partner, metric):
             return None
         if metric == RATIO + THROUGHPUT and run.slice is None and run.slices and partner.slices:
             ratios = [r for each in run.slices if (r := self.value(each, metric)) is not None]
@@ -398,7 +417,10 @@ def needs_simulated_runs(all_series: Iterable[Series]) -> bool:
 
 
 def comparable(all_series: Sequence[Series]) -> list[Series]:
-    """Return the series for one table or chart: if possible all measured, or else all simulated."""
-    if needs_simulated_runs(all_series):
-        return [replace(series, measured=[]) for series in all_series]
+    """Return the series for one table or chart: if possible all measured, or else all simulated.
+
+    A measured throughput stays in either case.
+    """
+    if needs_simulated_runs(series for series in all_series if not series.measures_throughput):
+        return [replace(s, measured=[]) if s.simulated else s for s in all_series]
     return [*all_series]

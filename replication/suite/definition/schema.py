@@ -348,7 +348,7 @@ class Suite(Section):
     suite: Literal[1] = 1  # the format; this key tells a suite from a scenario
     title: str = ""
     include: str = ""  # a suite whose experiments come first; loading adds them to ``experiment``
-    # Whether a complete definition merges with an included one of its name; see ``include``.
+    # If false, a complete definition may replace an included one of its name; see ``include``.
     merge: bool | None = None
     introduction: str = ""
     note: list[Text] = Field(default_factory=list)  # paragraphs on the method, below the figure

@@ -69,6 +69,12 @@ class Case:
     def runs(self) -> bool:
         return self.simulate or self.measure
 
+    @property
+    def saturates(self) -> bool:
+        """Whether its load is in steps or slices, so that its subject is a throughput."""
+        plan = self.scenario.plan if self.scenario else None
+        return plan is not None and (plan.steps is not None or plan.slices is not None)
+
 
 def first_problem(error: ConfigError) -> str:
     """Return the first problem of an error, without the scenario's name in front."""

@@ -11,6 +11,8 @@ from replication.suite.definition.schema import ExperimentTable, VariantTable
 from replication.suite.planner.cases import Case, first_problem
 from replication.suite.user_setup.request import Request
 
+_NOT_MEASURED = "a measured report has no simulated throughput; use `replication simulate`"
+
 
 def choose_provenance(
     case: Case, plan: Plan, experiment: ExperimentTable, variant: VariantTable, request: Request
@@ -52,3 +54,11 @@ def measured_alike(
             measured = variant.model_copy(update={"real": True})
             case = choose_provenance(case, case.scenario.plan, experiment, measured, request)
         yield case
+
+
+def without_simulated_throughput(case: Case, request: Request) -> Case:
+    """Return the case without its simulation, if that would give a measured report a throughput."""
+    if not (request.real and case.simulate and case.saturates):
+        return case
+    reason = case.unavailable if case.measure else _NOT_MEASURED
+    return replace(case, simulate=False, unavailable=reason)

@@ -12,7 +12,7 @@ from replication.suite.definition.schema import ChartTable, ExperimentTable, Sui
 from replication.suite.definition.setup_facts import fill_label
 from replication.suite.planner.base_plan import keep_stretch
 from replication.suite.planner.cases import NEEDLESS, NO_SOURCE, REPEATS, Case, first_problem
-from replication.suite.planner.provenance import measured_alike
+from replication.suite.planner.provenance import measured_alike, without_simulated_throughput
 from replication.suite.planner.repeated_isolations import (
     with_compared_experiments,
     without_repeated_isolations,
@@ -86,12 +86,6 @@ def plan_cases(
     ]
 
 
-def find_skipped(suite: Suite, request: Request, place: str, experiment: str) -> dict[str, str]:
-    """Return the ids of the cases of one experiment that would not run, each with the reason."""
-    cases, _, _ = _plan_variants(suite, request, place, {experiment})
-    return {case.id: case.unavailable or REPEATS for case in cases if not case.runs}
-
-
 def _plan_variants(
     suite: Suite, request: Request, place: str, only: Set[str] | None
 ) -> tuple[list[Case], list[str], dict[str, ConfigError]]:
@@ -128,6 +122,7 @@ def _plan_variants(
         cases[own] = measured_alike(cases[own], experiment, own_request)
         if needs_no_cpu_shares(cases[own], own_request):
             cases[own] = without_cpu_shares(cases[own], experiment, own_request)
+    cases = [without_simulated_throughput(case, request) for case in cases]
     cases = [*_without_redundant_runs(cases, suite, request.sides)]
     cases = without_repeated_isolations(cases, suite)
     return cases, problems, errors

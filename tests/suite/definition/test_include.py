@@ -3,7 +3,7 @@
 import pytest
 
 from replication.errors import ConfigError
-from replication.suite.definition.load import load_suite, load_suite_with_notes
+from replication.suite.definition.load import load_suite
 from replication.suite.planner.resume_inputs import changed_inputs, digest_inputs
 from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.user_setup.request import Request
@@ -66,7 +66,7 @@ def test_the_included_file_is_an_input_of_the_suite(extended, suite_file):
         ("mine.toml", "quik", 'did you mean "quick"'),
         ("mine.toml", "crash.toml", "include"),
         ("mine.toml", "extended.toml", "include"),
-        ('name = "other"', 'name = "crash"', "experiment[2].name"),
+        ('name = "other"\nscenario = "crash.toml"', 'name = "crash"', "experiment[2].name"),
         ('name = "w2"', 'name = "w4"', "experiment[2].variant[2].side"),
         ('"lost-writes"', '"write-p50"', "row[2].metric"),
         ('"total"', '"check"', "row[2].metric"),
@@ -101,84 +101,58 @@ def test_a_measured_variant_is_simulated_only_for_comparison_with_a_simulated_on
     assert [case.id for case in cases if case.is_simulated_baseline] == baselines
 
 
-def load_extension(suite_file, include, text):
-    suite_file.write_text(f'suite = 1\ninclude = "{include}"\n[[experiment]]\n{text}')
-    suite = load_suite(suite_file)
-    return suite, {experiment.name: experiment for experiment in suite.experiment}
+OWN_EXPERIMENT = 'name = "crash"\nscenario = "steady"'
+OWN_VARIANT = 'name = "crash"\nvariant = [{ name = "w2", side = "leaderless" }]'
 
 
-OWN_VARIANTS = 'variant = [{ name = "raft", side = "leader" }]'
+def load_extension(extended, experiment, merge=None, include="mine.toml"):
+    top = "" if merge is None else f"merge = {merge}"
+    extended.write_text(f'suite = 1\ninclude = "{include}"\n{top}\n[[experiment]]\n{experiment}')
+    return load_suite(extended)
 
 
-def notes_of(suite_file):
-    return [note.text for note in load_suite_with_notes(suite_file)[1].values()]
+@pytest.mark.parametrize("include", ["mine.toml", "quick"])
+def test_an_experiment_with_a_scenario_replaces_the_included_one(extended, include):
+    suite = load_extension(extended, OWN_EXPERIMENT, "false", include)
+    [crash] = (each for each in suite.experiment if "crash" in each.name)
+    assert crash.model_dump(exclude_defaults=True) == {"name": "crash", "scenario": "steady"}
+    assert suite.summary is None, "the included figure describes the replaced experiment"
 
 
+def test_a_variant_with_a_side_replaces_the_included_one(extended):
+    suite = load_extension(extended, OWN_VARIANT, "false")
+    [crash] = suite.experiment
+    assert (crash.control, [variant.name for variant in crash.variants]) == (True, ["leader", "w2"])
+    assert (crash.variants[1].label, crash.variants[1].set) == ("", [])
+    assert suite.summary.of == ["crash.leader"]
+
+
+@pytest.mark.parametrize("merge", [None, "true"])
 @pytest.mark.parametrize(
-    ("include", "name", "keys"),
-    [
-        ("failover", "isolation", f'scenario = "crash.toml"\n{OWN_VARIANTS}'),
-        (
-            "failover",
-            "isolation",
-            'scenario = "steady"',
-        ),  # it has no fault for the built-in settings
-        ("failover", "region", f'scenario = "crash.toml"\n{OWN_VARIANTS}'),
-        ("failover", "region-loss", 'scenario = "crash.toml"'),
-        ("conflicts", "yours", f'scenario = "crash.toml"\n{OWN_VARIANTS}'),
-    ],
+    ("experiment", "place"),
+    [(OWN_EXPERIMENT, "experiment[1].scenario"), (OWN_VARIANT, "experiment[1].variant[1].side")],
 )
-def test_a_newer_built_in_experiment_runs_next_to_the_users(suite_file, include, name, keys):
-    suite, experiments = load_extension(suite_file, include, f'name = "{name}"\n{keys}')
-    own = experiments[name]
-    assert (own.set, own.control, own.adapt) == ([], False, [])
-    assert {variant.name for variant in own.variant} <= {"raft"}
-    assert experiments[f"built-in-{name}"].control
-    assert name not in suite.summary.selectors
-    assert (f"built-in-{name}" in suite.summary.selectors) == (include == "failover")
-    [note] = notes_of(suite_file)
-    assert f'"built-in-{name}"' in note
+def test_nothing_is_replaced_by_accident(extended, experiment, place, merge):
+    with pytest.raises(ConfigError) as raised:
+        load_extension(extended, experiment, merge)
+    [problem] = raised.value.problems
+    assert (place in problem, "merge = false" in problem) == (True, True)
 
 
-def test_a_suite_that_refers_to_the_renamed_experiment_keeps_it(suite_file):
-    text = 'name = "isolation"\nscenario = "crash.toml"\n'
-    text += '[figure]\nmetric = "write-p50"\nof = ["built-in-isolation"]'
-    _, experiments = load_extension(suite_file, "failover", text)
-    assert (experiments["isolation"].set, experiments["built-in-isolation"].control) == ([], True)
+@pytest.mark.parametrize("merge", [None, "true", "false"])
+def test_other_keys_change_the_included_table_whatever_merge_says(extended, merge):
+    experiment = 'name = "crash"\nvariant = [{ name = "w2", scenario = "steady" }]'
+    variant = load_extension(extended, experiment, merge).variant("crash.w2")
+    assert (variant.scenario, variant.side, variant.label) == ("steady", "leaderless", "W=2")
 
 
-def test_a_newer_built_in_variant_runs_next_to_the_users_of_the_other_side(suite_file):
-    text = 'name = "crash"\nvariant = [{ name = "leaderless-follower", side = "leader" }]'
-    suite, _ = load_extension(suite_file, "failover", text)
-    assert suite.variant("crash.leaderless-follower").set == []
-    assert suite.variant("crash.built-in-leaderless-follower").same_node_as == "follower"
-    assert "crash.leaderless-follower" not in suite.summary.selectors
+def test_an_inherited_variant_cannot_follow_one_that_changed_its_side(extended):
+    experiment = 'name = "crash"\nvariant = [{ name = "follower", side = "leaderless" }]'
+    with pytest.raises(ConfigError, match=r"leaderless-follower\.same_node_as"):
+        load_extension(extended, experiment, "false", "failover")
 
 
-def test_a_variant_that_repeats_its_side_adjusts_the_built_in_one(suite_file):
-    text = 'name = "slow"\nvariant = [{ name = "leaderless-follower", side = "leaderless" }]'
-    suite, experiments = load_extension(suite_file, "failover", text)
-    assert suite.variant("slow.leaderless-follower").same_node_as == "follower"
-    assert len(experiments["slow"].variants) == 4
-
-
-@pytest.mark.parametrize(
-    ("name", "keys", "note_count"),
-    [
-        ("pause", 'scenario = "crash.toml"', 0),
-        ("isolation", "seeds = 2", 0),
-        ("isolation", 'scenario = "leader-partition"', 1),
-        ("isolation", 'scenario = "crash.toml"\nvariant = [{ name = "follower", label = "a" }]', 1),
-    ],
-)
-def test_a_suite_can_adjust_a_built_in_experiment(suite_file, name, keys, note_count):
-    _, experiments = load_extension(suite_file, "failover", f'name = "{name}"\n{keys}')
-    assert f"built-in-{name}" not in experiments
-    assert (len(experiments[name].variants), experiments[name].control) == (4, True)
-    assert len(notes_of(suite_file)) == note_count
-
-
-def test_an_experiment_without_regions_inherits_no_variants_that_need_them(suite_file):
-    _, experiments = load_extension(suite_file, "failover", 'name = "region"\nscenario = "storm"')
-    assert not any(variant.has_region for variant in experiments["region"].variants)
-    assert "built-in-region" in experiments
+def test_merge_needs_an_included_suite(suite_file):
+    suite_file.write_text(f"merge = false\n{SUITE}")
+    with pytest.raises(ConfigError, match="merge"):
+        load_suite(suite_file)

@@ -76,7 +76,7 @@ def test_a_scenario_has_the_same_figures_alone_in_a_sweep_and_in_a_suite(
     loaded = api.load_scenario(scenario, [override])
     alone = [api.simulate(loaded, seed, folder / "alone") for seed in seeds]
     # The second value runs without a leader-based side, as the suite's leaderless runs do.
-    invoke("simulate", scenario, "--medians", "--set", "w=3,2", *options)
+    invoke("simulate", scenario, "--set", "w=3,2", *options)
     sweep = read_all_findings(find_run(folder / "runs", "latest"))
     with findings_only():
         invoke("simulate", suite, *options)

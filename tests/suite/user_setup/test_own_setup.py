@@ -1,6 +1,7 @@
 """The standard reports answer for a user's setup: its faults, its figures and its labels."""
 
 import io
+import re
 from collections import Counter
 from dataclasses import replace
 
@@ -189,7 +190,8 @@ def test_long_measurements_are_announced(tmp_path):
         for s in (60, 600)
     ]
     assert notices[0] == ""
-    assert all(text in notices[1] for text in ("42 s", "10 min"))
+    # The faults of a suite differ in length, so only its tables say how long each lasts.
+    assert re.findall(r"[\d.]+ (?:s|min)\b", notices[1]) == ["10 min"]
 
 
 def test_the_setup_line_has_the_timeout_and_marks_the_defaults_of_the_report(tmp_path):

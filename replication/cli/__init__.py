@@ -48,14 +48,10 @@ Exit codes: 0 all expectations met, 1 violated, 2 usage error,
 
 
 def expand_aliases(arguments: Sequence[str]) -> list[str]:
-    """Rewrite ``help COMMAND`` to ``COMMAND --help``, and ``compare --simulate`` to simulate."""
+    """Rewrite ``help COMMAND`` to ``COMMAND --help``."""
     first, *rest = arguments or [""]
     if first == "help":
         return [*(word for word in rest if word != "help"), "--help"]
-    if first == "compare" and "--simulate" in rest:
-        # With compare, --seeds never starts the fuzzer.
-        medians = ["--medians"] * any(word.partition("=")[0] == "--seeds" for word in rest)
-        return ["simulate", *(word for word in rest if word != "--simulate"), *medians]
     return [*arguments]
 
 

@@ -46,10 +46,6 @@ class CommandOptions(RunOptions):
     full: bool = False
     brief: bool = False
     quiet: bool = False
-    # The remaining fields are for the fuzzer.
-    vary: int = 0
-    keep_going: bool = False
-    shrink: bool = False
 
 
 def resolve_arguments(
@@ -212,8 +208,8 @@ def refuse_databases(options: RunOptions, families: Sequence[str]) -> None:
         command += "".join(f" {model}" for model in models.values() if model not in command)
         lines.append(f"Simulate a model: {command}")
     if is_linux() and not is_fuzzing:
-        command = corrected_command({"--medians": ""}, "compare")
-        lines.append(f"Run the database: {re.sub(r' --(workers|jobs)[ =][^ ]+', '', command)}")
+        command = corrected_command({}, "compare")
+        lines.append(f"Run the database: {re.sub(r' --workers[ =][^ ]+', '', command)}")
     raise ConfigError(lines)
 
 

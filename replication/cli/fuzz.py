@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
 from hashlib import sha256
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import TYPE_CHECKING, Any
 
 import click
 from rich.cells import cell_len
@@ -226,7 +226,7 @@ def _failure_json(report: FailureReport) -> dict[str, Any]:
 @runs_option
 @format_option(TEXT, JSON, MARKDOWN)
 @quiet_option
-def fuzz_command(**parameters: Any) -> None:
+def fuzz_command(vary: int, keep_going: bool, shrink: bool, **parameters: Any) -> None:
     """Find bugs with random scenarios, in virtual time.
 
     Each seed generates its own cluster, workload and faults, within the limits of [swarm] in
@@ -247,27 +247,23 @@ def fuzz_command(**parameters: Any) -> None:
     $ replication fuzz flaky-network --seeds 42 --side leader --shrink
     $ replication fuzz storm --seeds 1-300 --vary 1000000 --workers tcp://host:8786
     """
-    options = CommandOptions(command="fuzz", **parameters)
-    run_fuzzer(resolve_arguments(options, named_only=True, one_per_side=True))
-
-
-def run_fuzzer(options: CommandOptions) -> NoReturn:
-    """Simulate a random scenario for each seed, print the fuzzing report, and exit."""
     from replication.fuzz.campaign import Campaign
 
+    options = CommandOptions(command="fuzz", **parameters)
+    options = resolve_arguments(options, named_only=True, one_per_side=True)
     seeds = options.seeds
-    assert seeds is not None, "the fuzzer starts only with seeds"
+    assert seeds is not None, "--seeds has a default"
     scenario = _load_scenario(options)
     sides = scenario.plan.sides(options.sides)
     refuse_databases(options, sides)
-    campaign = Campaign(scenario.name, seeds, sides, options.keep_going, options.vary)
+    campaign = Campaign(scenario.name, seeds, sides, keep_going, vary)
     interrupted = _run_campaign(campaign, scenario, options)
     failures = []
     for result in campaign.failed:
         seed = str(result.seed)
         command = format_reproduce_command("fuzz", scenario, [result.family], seed, "--seeds")
         failures.append(FailureReport(result, command))
-    if options.shrink and not interrupted:
+    if shrink and not interrupted:
         interrupted = _shrink_distinct_failures(failures, scenario, options)
     elif campaign.size == 1 and failures:
         failures[0].timeline = _failure_timeline(failures[0].result, scenario)

@@ -184,7 +184,7 @@ def _explain_unknown_option(option: str, context: click.Context) -> str:
     options = {
         name.removeprefix("--"): parameter
         for parameter in context.command.get_params(context)
-        if isinstance(parameter, click.Option) and not parameter.hidden
+        if isinstance(parameter, click.Option)
         for name in parameter.opts
         if name.startswith("--")
     }

@@ -64,6 +64,8 @@ def run_suite(options: CommandOptions) -> NoReturn:
 
 def _start(request: Request, options: CommandOptions) -> tuple[Path, Results, list[Case]]:
     """Validate a suite, create its folder, and warn of options that have no effect."""
+    if options.control and len(request.sources) < 2:
+        raise ConfigError(["--control is for scenarios; a suite defines its own control runs"])
     if request.hosts:
         load_addon("hosts.discovery:require_built_in")(request.systems.values())
     request = _with_workers(request)
@@ -78,8 +80,6 @@ def _start(request: Request, options: CommandOptions) -> tuple[Path, Results, li
 
     folder, results, cases = start_suite(options, request, check)
     warn_of_unused_systems(options.systems, {case.family for case in cases if case.scenario})
-    if options.control and len(request.sources) < 2:
-        click.echo("warning: --control has no effect: a suite defines its control runs", err=True)
     if request.changes_settings:
         skipped: dict[str, list[str]] = {}
         for case in cases:

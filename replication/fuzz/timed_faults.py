@@ -99,7 +99,6 @@ def _draw_machine_fault(table: Tables, limits: SwarmLimits, rng: Random) -> None
             table.update(kind="clock", offset=sign + format_whole_ms(limits.clock_jump * amount))
         case "clock-drift":
             ppm = int(limits.clock_drift_ppm * amount) or 1
-            # The sign of a drift is inverted, so that old seeds stay the same.
             table.update(kind="clock", drift_ppm=ppm if sign else -ppm)
         case "slow-disk":
             table.update(

@@ -19,7 +19,6 @@ from google.protobuf.wrappers_pb2 import BytesValue
 from replication.analysis.analyse import run_checks
 from replication.backends.registry import load_backend
 from replication.checker.findings import Verdict
-from replication.compat import MEMBERS, with_old_members
 from replication.errors import ConfigError, Indefinite, InvalidRequest, WrongHook, WrongState
 from replication.fuzz.seeds import draw_scenario
 from replication.plan.files import read_toml
@@ -314,48 +313,6 @@ def test_contributing_example_runs_and_returns_stale_reads(
     assert run_checks(side.history)["linearizability"].verdict is Verdict.VIOLATED
 
 
-class OldHooks(RecordingReplica):
-    """Overrides the hooks under their old names, and extends one with ``super()``."""
-
-    def ring(self, timer: str) -> None:
-        super().ring(f"old {timer}")  # type: ignore[misc]
-
-    def homes(self, key: str) -> tuple[str, ...]:
-        return self.members[:1]
-
-
-class NewOverOld(OldHooks):
-    def on_timer(self, timer: str) -> None:
-        super().on_timer(f"new {timer}")
-
-
-class OldWithClashingHelper(OldHooks):
-    """Has a helper of its own whose name is the new name of a hook."""
-
-    def homes(self, key: str) -> tuple[str, ...]:
-        return self.preference_list(key)[:1]
-
-    def preference_list(self, key: str) -> tuple[str, ...]:
-        return self.members
-
-
-@pytest.mark.parametrize(
-    ("replica_type", "fired"),
-    [(OldHooks, "old t"), (NewOverOld, "old new t"), (OldWithClashingHelper, "old t")],
-)
-def test_old_hook_names_work_as_overrides_and_calls(
-    replica_type: type[Replica], fired: str
-) -> None:
-    core, replica = start_core(FakeDisk(), replica_type)
-    replica.set_timer("t", 5 * MS)
-    core.wake(at(20))
-    replica.ring("t")
-    replica.on_timer("t")
-    assert replica.fired_timers == [fired] * 3
-    replica.values["k"] = Value(b"v", "c1", 1)
-    assert [entry.owners for entry in core.contents()] == [["n1"]]
-
-
 class OwnPrivateNames(RecordingReplica):
     def start(self) -> None:
         super().start()
@@ -371,42 +328,13 @@ def test_a_replica_may_use_any_private_name() -> None:
     assert (replica.fired_timers, replica._pending) == (["t"], {"own": 1})
 
 
-@pytest.mark.parametrize("name", ["preference_list", "homes"])
 @pytest.mark.parametrize("member", [lambda self, key, count: (), lambda self: (), {"k": "n2"}])
-def test_a_member_that_does_not_fit_a_hook_is_no_override(name: str, member: object) -> None:
-    replica_type = type("Own", (RecordingReplica,), {name: member, "__module__": __name__})
-    core, replica = start_core(FakeDisk(), replica_type)
+def test_a_wrong_preference_list_fails_when_it_is_due(member: object) -> None:
+    members = {"preference_list": member, "__module__": __name__}
+    core, replica = start_core(FakeDisk(), type("Own", (RecordingReplica,), members))
     replica.values["k"] = Value(b"v", "c1", 1)
-    assert [entry.owners for entry in core.contents()] == [["n1", "n2", "n3"]]
-    assert getattr(replica_type, name) is member
-
-
-def test_an_override_does_not_hide_the_helper_of_a_base_class() -> None:
-    class WithHelper(RecordingReplica):
-        def preference_list(self, key: str, count: int) -> tuple[str, ...]:  # type: ignore[override]
-            return self.members[:count]
-
-    class Old(WithHelper):
-        def homes(self, key: str) -> tuple[str, ...]:
-            return self.preference_list(key, 2)
-
-    core, replica = start_core(FakeDisk(), Old)
-    replica.values["k"] = Value(b"v", "c1", 1)
-    assert [entry.owners for entry in core.contents()] == [["n1", "n2"]]
-
-
-def test_a_helper_under_an_old_name_does_not_replace_the_current_hook() -> None:
-    class WithRing(RecordingReplica):
-        def ring(self, key: str) -> tuple[str, ...]:
-            return self.members
-
-        def on_timer(self, timer: str) -> None:
-            self.fired_timers.append(timer)
-
-    core, replica = start_core(FakeDisk(), WithRing)
-    replica.set_timer("t", 5 * MS)
-    core.wake(at(20))
-    assert replica.fired_timers == ["t"]
+    with pytest.raises(WrongHook):
+        list(core.contents())
 
 
 async def coroutine_hook(self: Replica, timer: str) -> None: ...
@@ -417,7 +345,6 @@ async def coroutine_hook(self: Replica, timer: str) -> None: ...
     [
         ("on_timer", lambda self: None, "def on_timer(self, timer)"),
         ("on_timer", coroutine_hook, "def on_timer(self, timer)"),
-        ("ring", lambda self: None, "def ring(self, timer)"),
         ("start", lambda self, saved: None, "def start(self)"),
         ("read", lambda self: None, "def read(self, request)"),
         ("receive", lambda self, message: None, "def receive(self, sender, message)"),
@@ -444,10 +371,10 @@ def test_a_hook_with_a_wrong_signature_fails_when_it_is_due(
     assert str(raised.value) == warning
 
 
-@pytest.mark.parametrize("name", ["preference_list", "homes"])
 def test_a_wrong_preference_list_is_printed_once_when_its_backend_is_loaded(
-    name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
+    name = "preference_list"
     replica_type = type("Own", (RecordingReplica,), {name: lambda self, key, count: ()})
     monkeypatch.setitem(sys.modules, "own", SimpleNamespace(backend=make(replica_type)))
     for _ in range(2):
@@ -463,28 +390,12 @@ def with_sender(method: Any) -> Any:
 @pytest.mark.parametrize(
     "members",
     [
-        {"ring": lambda self, timer: None, "on_timer": lambda self: None},
-        {"ring": lambda self: None, "on_timer": lambda self, timer: None},
-        {"homes": lambda self, key: (), "preference_list": lambda self, key, count: ()},
-        {"ring": ["n1", "n2"], "homes": property(lambda self: ())},
         {"on_timer": lambda self, timer, late=False: None},
         {"receive": with_sender(lambda self, sender, message, term: None)},
     ],
 )
 def test_members_that_are_no_wrong_hooks_get_no_warning(members: dict[str, object]) -> None:
     assert make(type("Own", (Replica,), members)).warnings == ()
-
-
-def test_old_names_of_data_members_forward_to_the_new_ones(monkeypatch: pytest.MonkeyPatch) -> None:
-    class Counter:
-        count = 0
-
-    monkeypatch.setitem(MEMBERS, f"{__name__}:{Counter.__qualname__}", {"tally": "count"})
-    with_old_members(Counter)
-    counter: Any = Counter()
-    counter.tally += 2
-    assert (counter.count, counter.tally, Counter.count) == (2, 2, 0)
-    assert type("Old", (Counter,), {"tally": 5})().count == 5
 
 
 class Typo(Replica):

@@ -427,7 +427,7 @@ def test_invalid_commands_are_rejected_before_anything_starts(tmp_path: Path) ->
     assert not (tmp_path / "runs").exists()
 
 
-@pytest.mark.parametrize("command", [["simulate"], ["compare", "--simulate"]])
+@pytest.mark.parametrize("command", [["simulate"], ["fuzz"]])
 def test_simulations_run_with_a_fixed_hash_seed(
     command: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

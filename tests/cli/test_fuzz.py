@@ -191,7 +191,7 @@ def test_bad_input_is_reported_and_nothing_runs(
     ("argv", "expected"),
     [
         (("--seeds", "1", "--seed", "2"), "--seed and --seeds are mutually exclusive"),
-        (("--shrink", "--keep-going"), "--keep-going, --shrink needs --seeds A-B"),
+        (("--seeds", "1+2"), "use `replication fuzz`"),
     ],
 )
 def test_simulate_rejects_contradictory_options(
@@ -202,32 +202,18 @@ def test_simulate_rejects_contradictory_options(
     assert expected in err
 
 
-@pytest.mark.core_cases("argv0", "argv1")
-@pytest.mark.parametrize("argv", [(), ("--keep-going",), ("--vary", "1"), ("--shrink",)])
-@pytest.mark.long
-def test_simulate_with_fuzzing_options_behaves_like_fuzz_and_points_to_it(
-    scenario: str, argv: tuple[str, ...]
-) -> None:
-    if argv:  # then the scenario needs no limits of its own
-        paced = SMALL.replace('"closed"', '"closed", think = "20ms"')
-        Path(scenario).write_text(paced.partition("[swarm]")[0] + SHORT)
-    shared = (scenario, "--seeds", "1-2", *argv, "--workers", "1")
-    code, out, err = invoke("simulate", *shared, "--out", "before")
-    assert code == ExitCode.MET
-    assert err.startswith("--seeds starts the fuzzer here")
-    assert "`replication fuzz`" in err
-    assert "--medians" in err
-    assert (code, out, "") == invoke("fuzz", *shared, "--out", "now")
+def test_simulate_refuses_more_seeds_than_a_page_holds_and_points_to_fuzz(scenario: str) -> None:
+    code, _, err = invoke("simulate", scenario, "--seeds", "1-201")
+    assert (code, "`replication fuzz`" in err) == (ExitCode.USAGE, True)
+    assert not Path("runs").exists()
 
 
 @pytest.mark.long
-def test_seeds_give_medians_for_a_scenario_without_swarm_limits(scenario: str) -> None:
-    Path(scenario).write_text(SMALL.partition("[swarm]")[0] + SHORT)
+def test_simulate_repeats_a_scenario_that_has_swarm_limits(scenario: str) -> None:
+    Path(scenario).write_text(SMALL + SHORT)
     slower = ("--set", "workload.arrival.think=10ms")
     code, out, err = invoke("simulate", scenario, "--seeds", "1-3", "--workers", "1", *slower)
-    assert code == ExitCode.MET
-    assert err.startswith("--seeds repeats the scenario unchanged"), err
-    assert err.count("\n") == 1
+    assert (code, err) == (ExitCode.MET, "")
     assert re.search(r"write throughput \(mean of seeds\) +[\d.]+/s +[\d.]+/s\n", out), out
     assert re.search(r"median write \(median of seeds\) +[\d.]+ ms +[\d.]+ ms\n", out), out
     assert len(list(Path("runs").glob("*-small-[123]"))) == 3

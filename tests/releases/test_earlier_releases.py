@@ -292,18 +292,6 @@ def test_backend_and_metrics_of_the_first_release_still_work(
 
 
 @pytest.mark.long
-def test_options_of_the_first_release_are_accepted(tmp_path: Path) -> None:
-    history = tmp_path / "history.jsonl"
-    history.write_bytes((FIRST / "run" / "leader" / "history.jsonl").read_bytes())
-    assert "PASS" in run_command("check", history, "--timeout", "5", "--all")
-    assert api.check(history, timeout_s=5.0, all_objects=True).verdict == "valid"
-    scenario = (FIRST / "scenario.toml", "--side", "leader", "--out", tmp_path)
-    assert "Passed (" in run_command("simulate", *scenario, "--jobs", "1")
-    drawn = run_command("simulate", *scenario, "--seeds", "1-2", "--keep-going", "--workers", "1")
-    assert drawn.startswith("0 of 2 seeds failed.")
-
-
-@pytest.mark.long
 @pytest.mark.parametrize("release", [FITTED, *WITH_CLIENT], ids=lambda release: release.name)
 def test_released_protocol_and_suite_run(
     release: Path, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
@@ -408,24 +396,3 @@ def test_modules_that_moved_are_found_at_their_old_names() -> None:
     assert namespace["load_backend"] is load_backend
     with pytest.raises(ModuleNotFoundError):
         import_module("replication.nothing")
-
-
-@pytest.mark.long
-def test_seeds_without_the_fuzzer_name_the_command_that_fuzzes(tmp_path: Path) -> None:
-    short = ["run.duration=200ms", "run.warmup=0s", "run.settle=0s", "cluster.nodes=3"]
-    arguments = ["simulate", "steady", "--side", "leader", "--seeds", "1-1", "--out", str(tmp_path)]
-    arguments += [word for setting in short for word in ("--set", setting)]
-    assert "`replication fuzz`" in CliRunner().invoke(main, arguments).stderr
-    assert "fuzz" not in CliRunner().invoke(main, [*arguments, "--medians"]).stderr
-
-
-@pytest.mark.parametrize(
-    ("seeds", "module", "function"),
-    [("1-200", "simulate", "run_and_report"), ("1-201", "fuzz", "run_fuzzer")],
-)
-def test_more_than_200_seeds_start_the_fuzzer(
-    seeds: str, module: str, function: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(f"replication.cli.{module}.{function}", lambda *_: sys.exit(77))
-    arguments = ["simulate", str(FITTED / "small.toml"), "--seeds", seeds]
-    assert CliRunner().invoke(main, arguments).exit_code == 77

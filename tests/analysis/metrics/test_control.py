@@ -108,8 +108,7 @@ def test_a_loss_with_one_seed_is_not_hidden_by_the_median():
 
 
 @pytest.mark.long
-def test_a_fuzzing_scenario_reports_medians_on_request(simulate):
-    options = "--seeds", "1-2", "--medians", "--side", "leader", "--format", "json"
+def test_a_fuzzing_scenario_is_repeated_for_each_seed(simulate):
+    options = "--seeds", "1-2", "--side", "leader", "--format", "json"
     result = simulate("transfers", *options)
     assert [run["seed"] for run in json.loads(result.stdout)] == [1, 2]
-    assert "--medians needs --seeds" in simulate("transfers", "--medians").stderr

@@ -65,7 +65,7 @@ def test_an_estimate_has_the_digits_that_its_interval_supports(metric, values, e
 @pytest.mark.parametrize(("seeds", "text"), [("1-5", "more than Dynamo."), ("2-3", "--seeds 2-6")])
 def test_several_seeds_of_a_scenario_give_its_differences(tmp_path, seeds, text):
     (path := tmp_path / "crash.toml").write_text(SCENARIO)
-    options = "--medians", "--seeds", seeds, "--workers", 1, "--out", tmp_path / "runs"
+    options = "--seeds", seeds, "--workers", 1, "--out", tmp_path / "runs"
     result = invoke("simulate", path, *options)
     assert (result.exit_code, text in " ".join(result.stdout.split())) == (0, True), result.output
 

@@ -59,6 +59,7 @@ backend = Backend(
     family=Family.LEADER,
     title="Multi-leader",
     message_type=multi_leader_pb2.MultiLeaderMessage,
+    reports_versions=True,
     settings_type=MultiLeaderSettings,
     summary=MultiLeaderSettings.summary,
     cautions=MultiLeaderSettings.cautions,

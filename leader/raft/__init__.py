@@ -92,6 +92,7 @@ backend = Backend(
     family=Family.LEADER,
     title="Raft",
     message_type=raft_pb2.RaftMessage,
+    reports_versions=True,
     settings_type=RaftSettings,
     summary=RaftSettings.summary,
     cautions=RaftSettings.cautions,

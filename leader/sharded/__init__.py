@@ -48,6 +48,7 @@ backend = Backend(
     family=Family.LEADER,
     title="Sharded Raft",
     message_type=sharded_pb2.ShardedMessage,
+    reports_versions=True,
     settings_type=ShardedSettings,
     summary=ShardedSettings.summary,
     cautions=ShardedSettings.cautions,

@@ -65,6 +65,7 @@ backend = Backend(
     family=Family.LEADERLESS,
     title="EPaxos",
     message_type=epaxos_pb2.EPaxosMessage,
+    reports_versions=True,
     settings_type=EPaxosSettings,
     summary=EPaxosSettings.summary,
     create=EPaxosCore,

@@ -17,7 +17,7 @@ from replication.analysis.metrics.lookup import measure_problem, metric_value
 from replication.api import check_run
 from replication.checker.view import View
 from replication.errors import ConfigError
-from replication.history import History, MachineReport
+from replication.history import History, MachineReport, VersionGraph
 from replication.history.files import read_history, write_history
 from replication.plan.model import Expectation
 from replication.promises import Promises
@@ -38,7 +38,21 @@ LEADER, LEADERLESS = Family.LEADER, Family.LEADERLESS
 
 
 def valid_sides() -> dict[str, History]:
-    return {"leaderless": valid_leaderless(Random(1)), "leader": valid_register(Random(1))}
+    sides = {"leaderless": valid_leaderless(Random(1)), "leader": valid_register(Random(1))}
+    return {name: with_version_graph(history) for name, history in sides.items()}
+
+
+def with_version_graph(history: History) -> History:
+    """Add the nodes' reports that the final versions of each key replaced all of its others."""
+    view = View(history)
+    write_ids = [*view.writes]
+    replacements = []
+    for number, write in enumerate(view.writes.values()):
+        finals = [write_ids.index(each.write_id) for each in view.final_versions(write.key)]
+        if number not in finals:
+            replacements.append((number, *finals))
+    final = sorted(map(write_ids.index, view.final_ids))
+    return replace(history, version_graph=VersionGraph(write_ids, replacements, final, []))
 
 
 def run(sides: dict[str, History], *expectations: Expectation) -> RunFindings:
@@ -113,7 +127,7 @@ def test_an_inconclusive_check_is_shown_with_its_reason() -> None:
 
 def test_a_violated_guarantee_fails_a_run_unless_it_was_expected() -> None:
     sides = valid_sides()
-    sides["leader"], _ = backward_read(sides["leader"])
+    sides["leader"] = with_version_graph(backward_read(sides["leader"])[0])
     assert run(sides).verdict is Verdict.VIOLATED
     expected = expects(LEADER, "linearizability", "violated")
     assert run(sides, expected).verdict is Verdict.VALID
@@ -125,7 +139,7 @@ def test_an_expectation_that_is_not_met_fails_the_run() -> None:
     actual = run(valid_sides(), expects(LEADER, "durability", "violated"))
     (result,) = actual.expectations
     assert (result.verdict, result.words) == (Verdict.VIOLATED, "durability is violated")
-    assert result.observed.startswith("valid: no loss seen")
+    assert result.observed.startswith("valid: 0 of 31")
     assert actual.verdict is Verdict.VIOLATED
 
 
@@ -343,7 +357,7 @@ def test_a_stored_run_is_checked_without_its_backend_installed(tmp_path: Path) -
     header = RunHeader("sample", "A sample", "Is it?", 7, 0, {}, "again", expected)
     (tmp_path / "run.json").write_text(json.dumps(msgspec.to_builtins(header)))
     (tmp_path / "leader").mkdir()
-    write_history(replace(valid_register(Random(1)), backend="elsewhere"), tmp_path / "leader")
+    write_history(replace(valid_sides()["leader"], backend="elsewhere"), tmp_path / "leader")
     result = check_run(tmp_path)
     assert result.sides["leader"].backend == "elsewhere"
     assert [outcome.verdict for outcome in result.expectations] == [Verdict.VALID]

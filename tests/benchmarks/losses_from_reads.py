@@ -7,7 +7,7 @@ is the oracle's count in the same run. A scenario with a wipe also counts as one
 protocol, which loses its data in every restart.
 
 It prints the verdicts of `durability`, the counts, and why runs with a lost write passed. The exit
-code is 1 if a figure is wrong.
+code is 1 if a figure is wrong, or if such a run passed.
 """
 
 import argparse
@@ -79,7 +79,7 @@ def main() -> int:
     for reason, passed in sorted(passes.items()):
         print(f"{len(passed):4}  {reason} (first seed: {passed[0]})")
     print(f"\n{len(wrong_seeds)} of {len(seeds)} scenarios have a wrong figure")
-    return int(bool(wrong_seeds))
+    return int(bool(wrong_seeds or passes))
 
 
 if __name__ == "__main__":

@@ -7,7 +7,7 @@ import pytest
 from replication.analysis.analyse import analyse, analyse_run
 from replication.analysis.metrics.lookup import metric_value
 from replication.history import Outcome, Phase
-from replication.lab.legacy.metrics import LAST_FORMAT_BEFORE_VERSION_8, analyse_as_released
+from replication.plan.quantity import LowerBound
 from replication.plan.scenario import read_scenario
 from replication.report.notes.scope import scope_warnings
 from replication.report.storage.run_file import make_header
@@ -90,15 +90,55 @@ def test_reads_of_every_node_prove_that_a_restart_lost_a_write():
     _, side, history = run(workload, [fault("kill", "all")], rate="100/s", duration="3s")
     assert 0 < metric_value(side, "lost-writes") <= count_writes_before_the_fault(history)
     assert side.findings["durability"].verdict == "violated"
-    released = analyse_as_released(history, LAST_FORMAT_BEFORE_VERSION_8)
-    assert released.findings["durability"].verdict == "valid", "a submission keeps its points"
 
 
-def test_a_submission_keeps_its_pass_despite_unexplained_losses():
-    _, side, history = run(UPDATES, [fault("kill", "all")])
-    released = analyse_as_released(history, LAST_FORMAT_BEFORE_VERSION_8)
-    verdicts = [each.findings["durability"].verdict for each in (side, released)]
-    assert verdicts == ["unknown", "valid"]
+DURABLE = [{"check": "durability"}, {"measure": "lost-writes", "equals": 0}]
+UNIQUE = {"keys": {"pick": "unique"}}
+
+
+def test_a_store_that_forgot_everything_does_not_pass_because_its_keys_were_written_again():
+    findings, _, _ = run(BLIND, [fault("kill", "all")], expect=DURABLE)
+    assert [result.verdict for result in findings.expectations] == ["unknown", "unknown"]
+
+
+def test_a_hidden_loss_does_not_refute_the_expectation_of_a_loss():
+    expect = [{"measure": "lost-writes", "above": 0}]
+    assert run(BLIND, [fault("kill", "all")], expect=expect)[0].verdict == "unknown"
+
+
+def test_unique_keys_show_every_lost_write():
+    findings, side, history = run(BLIND | UNIQUE, [fault("kill", "all")], expect=DURABLE)
+    lost = metric_value(side, "lost-writes")
+    assert lost == count_writes_before_the_fault(history)
+    assert not isinstance(lost, LowerBound)
+    assert [result.verdict for result in findings.expectations] == ["violated", "violated"]
+
+
+@pytest.mark.parametrize(
+    ("workload", "faults", "verdict"),
+    [
+        (BLIND, [], "valid"),
+        (BLIND, [fault("kill", "leader")], "unknown"),
+        (BLIND | UNIQUE, [fault("kill", "leader")], "valid"),
+        (UPDATES, [fault("kill", "leader")], "valid"),
+    ],
+)
+def test_a_correct_store_passes_if_its_workload_can_hide_no_loss(workload, faults, verdict):
+    findings, _, _ = run(workload, faults, system="raft", expect=DURABLE)
+    assert [result.verdict for result in findings.expectations] == [verdict, verdict]
+
+
+def test_the_reports_of_the_nodes_decide_what_the_reads_cannot():
+    plan = make_plan(BLIND, [fault("kill", "leader")], system="raft")
+    side = analyse(simulate(plan, plan.families[0]).history)
+    assert side.findings["durability"].verdict == "valid"
+
+
+def test_reads_of_unique_keys_show_stale_reads():
+    workload = {"mix": {"get": 0.5, "put": 0.5}} | UNIQUE
+    _, side, _ = run(workload, [fault("partition", "n1", length="800ms")], rate="100/s")
+    assert metric_value(side, "stale-reads") > 3
+    assert side.findings["linearizability"].verdict == "violated"
 
 
 def test_a_lower_bound_of_zero_is_not_called_no_loss():

@@ -11,7 +11,8 @@ sibling, or reappears after another write. Duplicates are only counted, since no
 guarantees to prevent them.
 
 The verdict is UNKNOWN without final reads (an interrupted run), if an update is missing for an
-unknown cause (``lost_updates``), or if a delete may be late or undone (``deletes``).
+unknown cause (``lost_updates``), if a delete may be late or undone (``deletes``), or if later
+writes may have hidden a loss (``hidden_losses``).
 """
 
 from collections import Counter

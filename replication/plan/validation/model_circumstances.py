@@ -178,8 +178,8 @@ def _share_of_hottest_key(workload: GeneratedWorkload) -> float:
     keys = workload.keys
     if keys.pick is KeyDistribution.OWN:
         return ceil(workload.clients / keys.count) / workload.clients
-    # With ``latest``, no key stays popular.
-    if keys.pick in (KeyDistribution.UNIFORM, KeyDistribution.LATEST):
+    # If keys are chosen by age, none stays popular.
+    if keys.pick is KeyDistribution.UNIFORM or keys.pick.is_by_age:
         return 1 / keys.count
     draws = ((number + 0.5) / _KEY_SAMPLES for number in range(_KEY_SAMPLES))
     ranks = Counter(keys.choose_rank(draw, 0) for draw in draws)

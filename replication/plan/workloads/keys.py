@@ -3,9 +3,9 @@
 Nothing here takes time or memory in proportion to the number of keys. Each distribution maps one
 random number from 0 to 1 to a zero-based rank, by inverting its cumulative distribution function.
 
-``latest`` prefers the newest key. In an open loop, a key becomes the newest when its write is due,
-so both clusters get the same keys. In a closed loop, it does so when its write has ended, as in
-YCSB.
+``latest`` and ``unique`` prefer the newest key. In an open loop, a key becomes the newest when its
+write is due, so both clusters get the same keys. In a closed loop, it does so when its write has
+ended, as in YCSB.
 """
 
 from array import array
@@ -33,13 +33,20 @@ class KeyDistribution(StrEnum):
     HOTSPOT = "hotspot"  # a fraction of the operations goes to a fraction of the keys
     LATEST = "latest"  # zipfian by age: the newest key is the most popular
     OWN = "own"  # each client has its own key, or shares one if there are too few
+    UNIQUE = "unique"  # each write has a new key, and reads are zipfian by age over the newest
+
+    @property
+    def is_by_age(self) -> bool:
+        """Whether a rank counts from the key that was written last."""
+        return self in (KeyDistribution.LATEST, KeyDistribution.UNIQUE)
 
 
 @dataclass(frozen=True, slots=True)
 class KeySpace:
     """The number of keys before any insert, and the distribution from which they are chosen.
 
-    Except with ``latest``, k0001 gets the most popular rank of a skewed distribution.
+    Unless keys are chosen by age, k0001 gets the most popular rank of a skewed distribution. With
+    ``unique`` there is no limit on the keys, and reads choose among the newest ``count`` of them.
     """
 
     count: int
@@ -53,17 +60,27 @@ class KeySpace:
         """Return the names of the keys, by rank."""
         return KeyNames(self.count)
 
+    def name(self, rank: int) -> str:
+        """Return the name of the key with the zero-based ``rank``, which may be a new one.
+
+        Of 100 unique keys, k0100 is followed by k0001-2. So the new keys sort between the first
+        ones, and a store that shards by key range still gets writes in every range.
+        """
+        if self.pick is KeyDistribution.UNIQUE and rank >= self.count:
+            return f"{key_name(rank % self.count)}-{rank // self.count + 1}"
+        return key_name(rank)
+
     def choose_rank(self, draw: float, client: int) -> int:
         """Return the rank of the key that the random ``draw`` selects for the zero-based client.
 
-        For ``latest``, the rank counts from the newest key.
+        For ``latest`` and ``unique``, the rank counts from the newest key.
         """
         match self.pick:
             case KeyDistribution.UNIFORM:
                 return int(draw * self.count)
             case KeyDistribution.OWN:
                 return client % self.count
-            case KeyDistribution.ZIPFIAN | KeyDistribution.LATEST:
+            case KeyDistribution.ZIPFIAN | KeyDistribution.LATEST | KeyDistribution.UNIQUE:
                 return zipfian_rank(draw, self.count, self.theta)
             case KeyDistribution.SCRAMBLED_ZIPFIAN:
                 rank = zipfian_rank(draw, SCRAMBLED_RANKS, self.theta)

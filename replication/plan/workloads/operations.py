@@ -20,7 +20,7 @@ from typing import TypeAlias
 from replication.history import OperationKind
 from replication.history.load_steps import LatencyObjective
 from replication.plan.model import PlannedOperation, Update
-from replication.plan.workloads.keys import KeyDistribution, KeySpace, key_name, zipfian_rank
+from replication.plan.workloads.keys import KeyDistribution, KeySpace, zipfian_rank
 from replication.protocol import SECOND_NS
 
 
@@ -121,7 +121,7 @@ class GeneratedWorkload:
     read_before_write: bool = False  # read the key before each write, even without ``update``
     items_max: int = 0  # of a set; 0: no limit
     insert_fraction: float = 0.0  # of the puts; an insert writes a new key
-    # For ``latest`` in a closed loop, whose order only the run decides: the ranks of the keys that
+    # For keys by age in a closed loop, whose order only the run decides: the ranks of the keys that
     # have become the newest. The clients of one run share this list; None gives each its own.
     write_order: list[int] | None = field(default=None, compare=False)
 
@@ -178,13 +178,14 @@ class GeneratedWorkload:
     ) -> Iterator[tuple[int | None, OperationKind, float, int | None]]:
         """Yield (due time, kind, draw for the key, rank) for each arrival of one client.
 
-        The rank is None unless the write takes the next key: an insert does, and so does every
-        write of a ``latest`` workload without inserts, which reuses its keys round-robin.
+        The rank is None unless the write takes the next key. An insert does, and so does every
+        write to ``unique`` keys. A ``latest`` workload without inserts reuses its keys round-robin.
         """
         name = f"c{client + 1}"
         draw = named_rng(seed, "workload", name, "what").random
         inserts = named_rng(seed, "workload", name, "inserts") if self.insert_fraction else None
         is_round_robin = self.keys.pick is KeyDistribution.LATEST and inserts is None
+        is_unique = self.keys.pick is KeyDistribution.UNIQUE
         kinds = [kind for kind, _ in self.mix]
         cumulative = list(accumulate(share for _, share in self.mix))
         turns = count(client, self.clients)  # no two clients have the same turn
@@ -192,7 +193,9 @@ class GeneratedWorkload:
             # Every operation makes both draws, so its kind does not affect later keys.
             kind = kinds[_choose_weighted_index(cumulative, draw())]
             rank = None
-            if is_round_robin and kind.is_write:
+            if is_unique and kind.is_write:
+                rank = next(turns)
+            elif is_round_robin and kind.is_write:
                 rank = next(turns) % self.keys.count
             elif inserts and kind is OperationKind.PUT and inserts.random() < self.insert_fraction:
                 rank = self.keys.count + next(turns)
@@ -202,32 +205,36 @@ class GeneratedWorkload:
         self, seed: int, client: int, duration_ns: int
     ) -> Iterator[tuple[int | None, OperationKind, str]]:
         """Yield (due time, kind, key) for each arrival of one client."""
-        is_latest = self.keys.pick is KeyDistribution.LATEST
+        is_by_age, name_key = self.keys.pick.is_by_age, self.keys.name
         scheduled: tuple[Sequence[int], Sequence[int]] = (), ()
         is_scheduled = isinstance(self.arrival, OpenArrival)
-        if is_latest and is_scheduled:
+        if is_by_age and is_scheduled:
             scheduled = _scheduled_write_order(self, seed, duration_ns)
         finished = [] if self.write_order is None else self.write_order
         for due_ns, kind, draw, next_rank in self._arrivals(seed, client, duration_ns):
             if next_rank is not None:
                 rank = next_rank
-            elif not is_latest:
+            elif not is_by_age:
                 rank = self.keys.choose_rank(draw, client)
             elif due_ns is None or not is_scheduled:
                 rank = self._recent_rank(draw, finished, len(finished))
             else:
                 times_ns, ranks = scheduled
                 rank = self._recent_rank(draw, ranks, bisect_left(times_ns, due_ns))
-            yield due_ns, kind, key_name(rank)
+            yield due_ns, kind, name_key(rank)
             # A client of a closed loop asks for its next operation when this one has ended.
-            if is_latest and not is_scheduled and next_rank is not None:
+            if is_by_age and not is_scheduled and next_rank is not None:
                 finished.append(next_rank)
 
     def _recent_rank(self, draw: float, order: Sequence[int], written: int) -> int:
-        """Return the key that ``latest`` selects after the first ``written`` writes of ``order``.
+        """Return the key that is chosen by age after the first ``written`` writes of ``order``.
 
-        The initial keys are older than these writes, and the last of them is the newest.
+        For ``latest``, the initial keys are older than these writes, and the last of them is the
+        newest. ``unique`` chooses only among keys that were written, as soon as there is one.
         """
+        if self.keys.pick is KeyDistribution.UNIQUE and written:
+            age = zipfian_rank(draw, min(written, self.keys.count), self.keys.theta)
+            return order[written - 1 - age]
         existing = self.keys.count + (written if self.insert_fraction else 0)
         age = zipfian_rank(draw, existing, self.keys.theta)
         if age < written:

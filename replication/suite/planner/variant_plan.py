@@ -4,12 +4,14 @@ from collections.abc import Sequence
 from dataclasses import replace
 from itertools import product
 
-from replication.backends.registry import load_backend
+from replication.backends.registry import add_side_to_program_name, load_backend
 from replication.batch.runs import CONTROL_OVERRIDE, load_scenario
+from replication.plan.load import overrides_any
 from replication.plan.plan import Plan
 from replication.plan.redundancy import redundancy
 from replication.plan.resolution.model_settings import setting_tables
-from replication.protocol import Backend
+from replication.plan.unique_keys import UNIQUE_KEYS, fits_unique_keys, lacks_version_reports
+from replication.protocol import Backend, Family
 from replication.suite.definition.schema import MOST_KEYS, ExperimentTable, NeedsTable, VariantTable
 from replication.suite.definition.setup_facts import describe_setup, fill_label
 from replication.suite.planner.adapted_constants import FAULT_DURATION, adapt_experiment
@@ -89,6 +91,8 @@ def plan_variant(
     overrides = (*common, *adapted, *users, *own, *last)
     if overrides != scenario.overrides:
         scenario = load_scenario(source, overrides, [family])
+    if _needs_unique_keys(experiment, request, users, scenario.plan):
+        scenario = load_scenario(source, [*overrides, UNIQUE_KEYS], [family])
     if family not in scenario.plan.families:
         return replace(case, unavailable=f"the scenario {source} has no {family.adjective} cluster")
     control = None
@@ -114,6 +118,21 @@ def plan_variant(
             return replace(case, repetitions=1)
         return replace(case, simulate=False, measure=False, unavailable=NEEDS_SEEDS)
     return case
+
+
+def _needs_unique_keys(
+    experiment: ExperimentTable, request: Request, user_overrides: Sequence[str], plan: Plan
+) -> bool:
+    """Return whether a failover experiment gives each write its own key, on both of its sides."""
+    systems = (
+        add_side_to_program_name(name, Family(side)) for side, name in request.systems.items()
+    )
+    return (
+        "failover" in experiment.adapt
+        and fits_unique_keys(plan)
+        and lacks_version_reports(systems)
+        and not overrides_any(user_overrides, ["workload.keys"])
+    )
 
 
 def _needless_reason(experiment: ExperimentTable, variant: VariantTable, request: Request) -> str:

@@ -11,11 +11,9 @@ import pytest
 
 from replication.analysis.checks import sessions
 from replication.analysis.checks.lineage import Lineage
-from replication.analysis.metrics.lookup import metric_value
 from replication.checker.findings import Finding, Verdict
 from replication.checker.view import View
 from replication.history import History
-from replication.lab.legacy.metrics import analyse_as_released
 from tests.support.histories import DELETE, FAIL, GET, LAST_WRITE_WINS, OK, PUT, UNKNOWN, Script
 from tests.support.levels import quick_and_long
 from tests.support.oracles.session_guarantees import GUARANTEES, Step, check_reads, random_steps
@@ -88,15 +86,6 @@ def test_a_clients_latest_read_does_not_stand_for_its_earlier_reads() -> None:
     script.read("c4", "note", 10, 11, note)
     script.read("c4", "cart", 12, 13, second)
     assert violations(script) == {"monotonic-reads": 2, "writes-follow-reads": 1}
-
-
-def test_earlier_lab_answers_compare_a_read_only_with_the_one_before() -> None:
-    script = Script()
-    old, new = script.write("c1", "k", 0, 1), script.write("c1", "k", 2, 3)
-    for start, write_id in ((4, new), (6, old), (8, old)):
-        script.read("c2", "k", start, start + 1, write_id)
-    for release, count in ((9, 1), (11, 1), (12, 2)):
-        assert metric_value(analyse_as_released(script.history, release), "time-travels") == count
 
 
 def test_the_read_that_first_shows_a_write_must_reflect_what_preceded_it() -> None:

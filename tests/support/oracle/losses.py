@@ -56,7 +56,8 @@ def loss_truths_from_reads(run: Run) -> Truths:
     """Return what an analysis may say that lacks the nodes' reports. A verdict counts as 0 or 1.
 
     The counts may be lower bounds. But the final reads show every missing update, unless a delete
-    hides it: these must all be counted, and durability must not pass if the store dropped one.
+    hides it: these must all be counted. Durability must not pass if the store dropped a write,
+    unless a client had read that write and wrote its value back, so that no update is missing.
     """
     counts = _count_losses(run)
     writes, updates = counts["lost-writes"], counts["lost-updates"]
@@ -64,13 +65,14 @@ def loss_truths_from_reads(run: Run) -> Truths:
         "lost-writes": replace(writes, bound_max=writes.high),
         "lost-updates": ABSENT,
         "durability-violated": Truth(0, min(1, writes.high)),
+        "durability-valid": Truth(0, 0 if writes.low else 1),
     }
     if run.history.read_modify_write:
         truths["lost-updates"] = replace(updates, bound_max=updates.high)
+        truths["durability-valid"] = Truth(0, 0 if counts["dropped-updates"].low else 1)
     has_deletes = any(write.kind is OperationKind.DELETE for write in run.writes.values())
     if run.history.read_modify_write and not has_deletes:
         truths["all-losses"] = Truth(counts["missing-updates"].low, writes.high + updates.high)
-        truths["durability-valid"] = Truth(0, 0 if counts["dropped-updates"].low else 1)
     return truths
 
 

@@ -16,7 +16,6 @@ from replication.analysis.metrics.lookup import (
     metric_value,
     metrics_row,
 )
-from replication.lab.legacy.metrics import analyse_as_released, value_without_timeouts
 from replication.plan.model import Expectation
 from replication.plan.quantity import LowerBound, refused_share
 from replication.protocol import Family
@@ -126,16 +125,6 @@ def test_an_update_whose_read_failed_shares_its_fate(read, is_timeout):
         assert (value, isinstance(value, LowerBound), refused_share(value)) == expected
 
 
-def test_earlier_lab_answers_have_the_latency_of_the_acknowledged_requests():
-    script = Script(load_ms=1_000)
-    script.fault("delay", ["n1"], 0, 1_000)
-    script.write("c1", "k", 0, 3)
-    script.write("c2", "k", 0, 900, **TIMEOUTS[0])
-    side = analyse(script.history)
-    assert value_without_timeouts("fault-write-p99", side, script.history) == 3
-    assert value_without_timeouts("fault-writes-acknowledged", side, script.history) == 0.5
-
-
 def updates_with_slow_failures(wait_ms):
     """Return 20 updates in a fault, of which one fails in its read and one in its write."""
     script = Script(read_modify_write=True, load_ms=2_000)
@@ -165,12 +154,6 @@ def test_requests_that_fail_slowly_break_a_limit_below_their_wait(wait_ms):
         results = judge([limit, replace(limit, below=wait_ms + 1)], sides)
         assert [result.verdict for result in results] == ["violated", "valid"], name
     assert metric_value(sides["leader"], "write-p50") == 2
-
-
-@pytest.mark.parametrize("release", [4, 6, 8, 9, 10, 11])
-def test_earlier_lab_answers_leave_out_slow_failures(release):
-    side = analyse_as_released(updates_with_slow_failures(700), release)
-    assert {metric_value(side, name) for name in TAIL_LATENCIES} == {1, 2}
 
 
 def test_a_request_that_never_ended_waited_until_the_end_of_the_load():

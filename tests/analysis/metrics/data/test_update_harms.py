@@ -8,7 +8,6 @@ from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.checker.findings import Verdict
 from replication.history import Outcome, Phase, SeenVersion
-from replication.lab.legacy.metrics import LAST_FORMAT_BEFORE_VERSION_8, analyse_as_released
 from replication.plan.scenario import read_scenario
 from replication.plan.workloads.transfers import OPENING_BALANCE
 from replication.protocol import Family
@@ -123,8 +122,6 @@ def test_the_stale_reads_of_a_partitioned_set_equal_a_recount(method):
     side = analyse(history)
     assert metric_value(side, "stale-reads") == expected > 0
     assert metric_value(side, "fault-stale-reads") > 0
-    released = analyse_as_released(history, LAST_FORMAT_BEFORE_VERSION_8)
-    assert (0 < metric_value(released, "stale-reads") < expected) is (method == "put")
 
 
 @pytest.mark.long
@@ -161,8 +158,6 @@ def test_the_check_of_conflicts_counts_the_lost_updates(family):
     assert (finding.verdict, finding.promised) == (Verdict.VIOLATED, False)
     assert finding.violations == metric_value(side, "lost-updates") > 0
     assert finding.violations == metric_value(side, "vanished-writes")
-    released = analyse_as_released(history, LAST_FORMAT_BEFORE_VERSION_8)
-    assert released.findings["conflicts"].verdict is Verdict.VALID
 
 
 def test_a_store_that_drops_a_sibling_of_a_counter_fails_the_run():

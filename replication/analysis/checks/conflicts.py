@@ -15,7 +15,7 @@ that had seen it replaced it. Which writes can vanish depends on the store's gua
   can vanish, and there is nothing to count.
 
 Stores that keep siblings guarantee that nothing vanishes, unless their clients continue from only
-one of the siblings. So do stores with a total order, if every write is a compare-and-set.
+one of the siblings. So do stores that order their compare-and-sets, if there are no other writes.
 ``loss_causes`` says why each write vanished.
 
 A delete counts like a put, except that it succeeded if the key ends empty or its tombstone was
@@ -66,8 +66,7 @@ def check_conflicts(view: View) -> Finding:
         coverage(view, reads=False, checked=acknowledged),
         (_lost_write_witness(view, write) for write in gone),
         len(gone),
-        guarantees_durability(view)
-        and (promises.keeps_siblings or (promises.one_order and elements.uses_only_cas(view))),
+        _guarantees_no_vanished_writes(view),
         vanished=len(gone),
     )
     if promises.keeps_siblings and clients_drop_siblings(view):
@@ -89,6 +88,14 @@ def check_conflicts(view: View) -> Finding:
         finding.reason = f"the reads lack {missing}, which a conflict or a fault may have lost"
         finding.coverage.notes.append(finding.reason)
     return finding
+
+
+def _guarantees_no_vanished_writes(view: View) -> bool:
+    promises = view.history.promises
+    if promises.keeps_siblings and guarantees_durability(view):
+        return True
+    is_applied_once = promises.idempotent or not any(op.repeats for op in view.operations)
+    return is_applied_once and elements.guarantees_ordered_updates(view)
 
 
 def vanished_writes(view: View) -> list[Operation]:

@@ -241,15 +241,22 @@ def uses_only_cas(view: View) -> bool:
     return kinds <= {OperationKind.COMPARE_AND_SET}
 
 
+def guarantees_ordered_updates(view: View) -> bool:
+    """Return whether every write is a compare-and-set, which the store orders and keeps."""
+    promises = view.history.promises
+    return uses_only_cas(view) and (
+        promises.ordered_cas or (promises.one_order and promises.durable)
+    )
+
+
 def _guarantees_no_lost_additions(view: View) -> bool:
     """Return whether the store guarantees to keep every added element and every increment.
 
     It must be durable, and either apply the updates itself, or get only compare-and-sets in a total
     order. A plain put gives no such guarantee, since it replaces values that it has not read.
     """
-    promises = view.history.promises
     if view.cached(versions_identify_writes):
-        return promises.durable and promises.one_order and uses_only_cas(view)
+        return guarantees_ordered_updates(view)
     return guarantees_durability(view)
 
 

@@ -32,9 +32,6 @@ def describe_zero(metric: str, case: StoredCase, sides: Sequence[SideFindings]) 
     if metric not in ("stale-reads", "lost-writes"):
         condition = _CONDITIONS_OF_METHODS.get(method, condition)
         reason = _REASONS_OF_METHODS.get(method, reason)
-        if method == "compare-and-set" and case.setup.get("conflicts") == "last-write-wins":
-            # Consensus orders the compare-and-sets of a key, but a put wins by its timestamp.
-            reason = "if a disk is lost or any writer uses unconditional puts"
     if is_guaranteed:
         return f"guaranteed {condition}".rstrip()
     return f"not guaranteed {reason}".rstrip()

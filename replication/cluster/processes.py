@@ -8,6 +8,7 @@ import asyncio
 import heapq
 import json
 import os
+import secrets
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -25,6 +26,7 @@ from replication.cluster.launcher import Cluster, ClusterSpec
 from replication.cluster.links import AttemptTransport, ClientLink, ClientLinks
 from replication.cluster.machine import LocalMachine, Machine
 from replication.cluster.node_faults import EnforcedFaults
+from replication.cluster.ports import ClientAccess
 from replication.errors import ConfigError
 from replication.history import LinkTotals, NodeEvent
 from replication.host.arrivals import decode_arrivals
@@ -535,6 +537,7 @@ def planned_spec(
         plan.spares,
         progress=True,
         cpu_share=plan.cpu_share,
+        access=ClientAccess(token=secrets.token_hex(16)),
         key_stride=progress_key_stride(plan),
         cores=cores or allocate_planned_cores([(plan, family)])[0],
     )

@@ -501,7 +501,8 @@ def _socket_owner(lookup: "socket.socket", local: tuple[str, int], remote: tuple
     from socket import AF_INET, IPPROTO_TCP, inet_aton
 
     ports = struct.pack("!HH", local[1], remote[1])
-    ends = ports, inet_aton(local[0]), inet_aton(remote[0])
+    # A dual-stack socket, such as gRPC's, gives an IPv4 address in its mapped form.
+    ends = ports, *(inet_aton(end[0].removeprefix("::ffff:")) for end in (local, remote))
     # An inet_diag_req_v2 for any state, interface and cookie, after a header with NLM_F_REQUEST.
     query = struct.pack("=BBxxi4s16s16sIq", AF_INET, IPPROTO_TCP, -1, *ends, 0, -1)
     lookup.send(struct.pack("=IHH8x", 16 + len(query), _SOCK_DIAG_BY_FAMILY, 1) + query)

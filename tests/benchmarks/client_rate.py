@@ -5,8 +5,10 @@
 One caller alternates puts and gets on three real nodes. The stub calls the leader, or else one
 replica, and passes contexts like the client. Short rounds of both alternate.
 
-With ``--earlier``, an installed checkout of another commit, the load generators of both execute the
-same workload against a cluster that answers at once.
+With ``--earlier``, an installed checkout of another commit, the client of each commit calls that
+commit's nodes, which do not sync, in alternating rounds. The clusters are started several times,
+because no two have the same speed. Then the load generators of both commits execute the same
+workload against a cluster that answers at once.
 """
 
 import argparse
@@ -17,6 +19,7 @@ import sys
 import tempfile
 import time
 import uuid
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import grpc
@@ -29,7 +32,21 @@ from tests.support.harness.shell import cluster
 PAIRS = 60  # of a put and a get, in one round
 VALUE = bytes(100)
 
-# It uses only what earlier commits have too.
+CLUSTER_STARTS = 5
+
+# These programs use only what earlier commits have too.
+CALLER = f"""
+import sys, time, uuid
+import replication
+
+with replication.connect(sys.argv[1], timeout_s=30) as store:
+    for _ in sys.stdin:
+        key, start = uuid.uuid4().hex, time.perf_counter()
+        for _ in range({PAIRS}):
+            store.put(key, {VALUE!r})
+            store.get(key)
+        print(2 * {PAIRS} / (time.perf_counter() - start), flush=True)
+"""
 LOAD = """
 import asyncio, sys, time
 from collections import deque
@@ -125,6 +142,45 @@ async def measure_client(system, endpoints, rounds):
         await compare_rates(f"{system}, asyncio", store, channel, rounds)
 
 
+@contextmanager
+def caller_of_own_cluster(python, system):
+    """Start a cluster and a client with ``python``; yield a function that measures one round."""
+    with tempfile.TemporaryDirectory() as folder:
+        command = [python, "-P", "-m", "replication"]
+        up = [*command, "up", system, "--nodes=3", "--sync=off", "--out", folder]
+        subprocess.run(up, check=True, stdout=subprocess.DEVNULL)
+        try:
+            (state,) = list_states(Path(folder, "up"))
+            client = [python, "-P", "-c", CALLER, state.endpoints["n1"]]
+            with subprocess.Popen(client, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as caller:
+
+                def measure_round():
+                    caller.stdin.write(b"\n")
+                    caller.stdin.flush()
+                    return float(caller.stdout.readline())
+
+                measure_round()  # the first round opens the connections
+                yield measure_round
+        finally:
+            subprocess.run([*command, "down", "--out", folder], stdout=subprocess.DEVNULL)
+
+
+def compare_with_earlier(earlier, system, rounds):
+    before, now = [], []
+    for _ in range(CLUSTER_STARTS):
+        with ExitStack() as stack:
+            sides = [
+                (stack.enter_context(caller_of_own_cluster(python, system)), rates)
+                for python, rates in ((earlier / ".venv/bin/python", before), (sys.executable, now))
+            ]
+            for _ in range(rounds):
+                sides.reverse()
+                for measure_round, rates in sides:
+                    rates.append(measure_round())
+    label = f"{system}, one caller"
+    print(f"{label:16} {ratio(now, before)} of the earlier {statistics.median(before):.0f}/s")
+
+
 def measure_load_generator(earlier, family):
     before, now = [], []
     for _ in range(7):
@@ -145,6 +201,8 @@ def main():
             (state,) = list_states(shell.folder / "up")
             asyncio.run(measure_client(system, state.endpoints, options.rounds))
     if options.earlier:
+        for system in options.systems:
+            compare_with_earlier(options.earlier, system, options.rounds)
         for family in "leader", "leaderless":
             measure_load_generator(options.earlier, family)
 

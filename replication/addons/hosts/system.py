@@ -1,6 +1,5 @@
 """A cluster of node processes on several machines, as a ``replication.system.System``."""
 
-import secrets
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -8,7 +7,6 @@ from pathlib import Path
 
 from replication.addons.hosts.remote import RemoteMachine, open_connections
 from replication.cluster.cpu_contention import CpuContentionMonitor
-from replication.cluster.ports import ClientAccess
 from replication.cluster.processes import ProcessSystem, planned_spec
 from replication.plan.plan import Plan
 from replication.protocol import Family, NodeId
@@ -23,10 +21,7 @@ class HostsSystem(ProcessSystem):
     """
 
     def __init__(self, workers: Sequence[str], plan: Plan, family: Family, folder: Path) -> None:
-        spec = replace(
-            planned_spec(plan, family, folder / family.value),
-            access=ClientAccess(token=secrets.token_hex(16)),
-        )
+        spec = planned_spec(plan, family, folder / family.value)
         self._pool = open_connections()
         self._machines = [
             RemoteMachine(self._pool, worker, nodes, spec)

@@ -8,20 +8,27 @@ import select
 import socket
 import subprocess
 import sys
-import warnings
 from pathlib import Path
 from typing import Any
 
+import grpc
 import pytest
 
+from replication import api
 from replication.addons.engines.sandbox import namespaces
+from replication.addons.service.state import list_states
 from replication.cluster.cpu_contention import process_tree
+from replication.cluster.processes import PlannedProcessSystem
 from replication.errors import ConfigError
+from replication.host.config import CONFIG_FILE, NodeConfig, split_address
+from replication.protocol import Family
 from replication.testing import Cluster
+from replication.v1 import storage_pb2, storage_pb2_grpc
+from tests.support.harness.shell import cluster
 from tests.support.paths import TESTS
 
 pytestmark = [pytest.mark.long, pytest.mark.processes]
-OTHER_USER = 1000
+OTHER_USER = 65_534  # nobody
 SMALLEST: dict[str, dict[str, Any]] = {
     "cassandra": {"nodes": 1, "n": 1, "r": 1, "w": 1},
     "redis_cluster": {"nodes": 6},
@@ -35,10 +42,10 @@ def cluster_pids(db: Cluster) -> list[int]:
     return list(process_tree(db._running_daemon.pid))
 
 
-def listening_addresses(db: Cluster) -> set[tuple[str, int]]:
+def listening_addresses(daemon_pid: int) -> set[tuple[str, int]]:
     """Return every address in this process's network at which a process of the cluster listens."""
     files = set()
-    for pid in cluster_pids(db):
+    for pid in process_tree(daemon_pid):
         for link in Path(f"/proc/{pid}/fd").glob("*"):
             with contextlib.suppress(OSError):
                 files.add(os.readlink(link))
@@ -60,47 +67,79 @@ def open_to(uid: int, addresses: list[Any], wait_s: float) -> list[Any]:
 
 @pytest.mark.needs("root", "namespaces", database_in="name")
 @pytest.mark.parametrize(
-    ("name", "has_namespaces", "open_ports"),
+    ("name", "has_namespaces"),
     [
-        ("etcd", True, None),
-        ("postgresql", False, None),
+        ("etcd", True),
+        ("postgresql", False),
         *(
-            pytest.param(name, True, None, marks=pytest.mark.extended)
+            pytest.param(name, True, marks=pytest.mark.extended)
             for name in (
                 *("postgresql", "patroni", "galera", "redis", "redis_cluster"),
                 *("zookeeper", "cassandra"),
             )
         ),
-        # The default numbers of the ports that are documented as open without namespaces.
-        pytest.param("galera", False, {4567, 4568}, marks=pytest.mark.extended),
-        pytest.param("etcd", False, {2379, 2380}, marks=pytest.mark.extended),
-        pytest.param("cassandra", False, {7000, 9042}, marks=pytest.mark.extended),
     ],
 )
 def test_a_second_user_is_refused(
-    name: str, has_namespaces: bool, open_ports: set[int] | None, monkeypatch: pytest.MonkeyPatch
+    name: str, has_namespaces: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv(namespaces.DECISION_VARIABLE, str(int(has_namespaces)))
-    with warnings.catch_warnings(record=True) as caught:
-        db = Cluster(name, **SMALLEST.get(name, {"nodes": 1}))
-        db.start()
-    try:
-        assert sum("other users" in str(entry.message) for entry in caught) == bool(open_ports)
+    with Cluster(name, **SMALLEST.get(name, {"nodes": 1})) as db:
         published = [[host, port] for host, _ in db.hosts for port in db._addresses["ports"]]
         private = [*published, str(db._running_daemon.folder)]
         assert open_to(0, private, 0.1) == private
         assert open_to(OTHER_USER, private, 10) == []
-        addresses = listening_addresses(db)
+        addresses = listening_addresses(db._running_daemon.pid)
         assert addresses
-        others = [entry for entry in addresses if entry[1] % 1000 not in _last_digits(open_ports)]
-        assert open_to(OTHER_USER, others, 10) == []
-    finally:
-        db.stop()
+        assert open_to(OTHER_USER, [*addresses], 10) == []
 
 
-def _last_digits(ports: set[int] | None) -> set[int]:
-    """A cluster's ports are some thousands above the defaults."""
-    return {port % 1000 for port in ports or ()}
+def open_node_ports(uid: int, daemon_pid: int, folder: Path) -> set[tuple[str, int]]:
+    """Return where a built-in protocol answers ``uid``, but for the ports that need its secret."""
+    config = NodeConfig.from_json((folder / "n1" / CONFIG_FILE).read_text())
+    peer_ports = set(map(split_address, config.addresses.values()))
+    addresses = listening_addresses(daemon_pid) - peer_ports
+    return {(host, port) for host, port in open_to(uid, [*addresses], 10)}
+
+
+@pytest.mark.needs("root")
+@pytest.mark.parametrize("options", ["", "--listen 127.0.0.2"])
+def test_a_second_user_reaches_only_the_shared_ports_of_up(options: str, tmp_path: Path) -> None:
+    with cluster(tmp_path, f"dynamo {options}") as shell:
+        (state,) = list_states(shell.folder / "up")
+        own = set(map(split_address, state.endpoints.values()))
+        all_ports = open_node_ports(0, state.supervisor_pid, state.folder)
+        assert own <= all_ports
+        shared = open_node_ports(OTHER_USER, state.supervisor_pid, state.folder)
+        assert shared == all_ports - own
+        assert [host for host, _ in shared] == ["127.0.0.2"] * (3 if options else 0)
+        assert state.folder.stat().st_mode & 0o077 == 0
+        shell.output("kv put color blue --timeout 30")  # the nodes still accept connections
+
+
+@pytest.mark.needs("root")
+def test_a_second_user_cannot_bypass_the_proxy_of_a_built_in_protocol() -> None:
+    with Cluster("raft", 1) as db:
+        daemon = db._running_daemon
+        assert len(open_node_ports(0, daemon.pid, daemon.folder)) == 4  # the node's, and 3 proxies
+        assert not open_node_ports(OTHER_USER, daemon.pid, daemon.folder)
+        assert daemon.folder.stat().st_mode & 0o077 == 0
+
+
+def test_the_nodes_of_a_run_serve_only_its_load_generator(tmp_path: Path) -> None:
+    plan = api.load_scenario("steady").plan
+
+    async def status_of_get() -> grpc.StatusCode:
+        system = PlannedProcessSystem(plan, Family.LEADER, tmp_path)
+        try:
+            await system.start()
+            async with grpc.aio.insecure_channel(system.cluster.endpoints["n1"]) as channel:
+                stub = storage_pb2_grpc.StorageServiceStub(channel)
+                return await stub.Get(storage_pb2.GetRequest(key="k")).code()
+        finally:
+            await system.stop()
+
+    assert asyncio.run(status_of_get()) is grpc.StatusCode.UNAUTHENTICATED
 
 
 @pytest.mark.needs("etcd")

@@ -124,6 +124,8 @@ class KvAdapter:
         self._engine_transact = transact
         self._prefix = prefix
         self.is_reachable = is_up  # requests for other nodes are not sent
+        # It is applied to each error message, in which a server may repeat a login.
+        self.redact: Callable[[str], str] = str
         self._context = SEEN_CONTEXT if contexts else b""
         self._encode = encode_bare_value if shared else encode_with_write_id
         self._decode = decode_bare_version if shared else decode_version
@@ -160,6 +162,8 @@ class KvAdapter:
             # Nothing was sent if the connection was refused. A driver may wrap that error.
             if any(isinstance(each, ConnectionRefusedError) for each in (error, error.__context__)):
                 result = Unreachable(attempt.node)
+        if isinstance(result, OperationError):
+            result.message = self.redact(result.message)
         sink.on_result(attempt, result)
 
     async def _execute_request(self, attempt: Attempt) -> StorageResponse:

@@ -31,7 +31,7 @@ async def look_up(endpoint: str) -> Sequence[tuple[str, str]]:
     except subprocess.TimeoutExpired:
         code, output = 1, f"no answer after {LOOKUP_TIMEOUT_S:g} s"
     if code or not output or not all(map(is_valid_address, output.split())):
-        reason = " ".join(output.split()) or "no output"
+        reason = " ".join(output.splitlines()) or "no output"
         raise ConnectionError(f"`{command}` gives no address ({reason}); is the cluster running?")
     return [
         (LOCALHOST if address in WILDCARD_ADDRESSES else address, port)
@@ -44,7 +44,7 @@ async def locate_node(site: Site, engine: Engine, node: str) -> Host:
 
     Raises ConnectionError if an address cannot be looked up.
     """
-    default_ports = engine.client_ports or engine.ports
+    default_ports = engine.client_ports
     address, port = (await look_up(site.nodes[node]))[0]
     ports, port_addresses = site.ports(node, default_ports), {}
     if port:

@@ -166,7 +166,7 @@ class AttachedCluster(DatabaseCluster):
         return AttachedNetwork(self._site.addresses)
 
     def _port_overrides(self, node: NodeId) -> Mapping[int, int]:
-        return self._site.ports(node, self._engine_type.client_ports or self._engine_type.ports)
+        return self._site.ports(node, self._engine_type.client_ports)
 
     def _create_node(self, host: Host) -> AttachedNode:
         self._attached_nodes[host.node] = AttachedNode(host, self._site)
@@ -176,6 +176,7 @@ class AttachedCluster(DatabaseCluster):
         parts = super()._create_components()
         # Only the node can show that it is down, so clients keep sending requests to it.
         parts.adapter.is_reachable = lambda node: True
+        parts.adapter.redact = self._site.without_passwords
         return parts
 
     def _require_disk_space(self) -> None:
@@ -226,7 +227,7 @@ class AttachedCluster(DatabaseCluster):
         try:
             yield
         except Exception as error:  # any driver error
-            message = driver_error_message(error.__cause__ or error)
+            message = self._site.without_passwords(driver_error_message(error.__cause__ or error))
             self.not_ready_reason = f"{node} reports: {message}"
             raise NodeFailed(node, self.not_ready_reason) from error
 
@@ -316,7 +317,7 @@ class AttachedCluster(DatabaseCluster):
             await parts.adapter.close()
             reachable = self._responding_nodes or self._connected_nodes
             if problem := await delete_test_keys(parts.engine, reachable, self._prefix):
-                self.failures.append(NodeFailed("", problem))
+                self.failures.append(NodeFailed("", self._site.without_passwords(problem)))
         await super()._close_connections(parts)
 
     async def _verify_recovery(self, affected_nodes: Sequence[AttachedNode]) -> None:
@@ -333,11 +334,18 @@ class AttachedCluster(DatabaseCluster):
         except (TimeoutError, NodeFailed):
             lines = "; ".join(line for node in affected_nodes for line in node.recovery_commands())
             message = f"the cluster has not recovered after the run: {self.not_ready_reason}"
-            self.failures.append(NodeFailed("", f"{message}. To restore it: {lines}"))
+            message = self._site.without_passwords(f"{message}. To restore it: {lines}")
+            self.failures.append(NodeFailed("", message))
+
+    def _on_node_exit(self, failure: NodeFailed) -> None:
+        super()._on_node_exit(NodeFailed(failure.node, self._site.without_passwords(str(failure))))
 
     async def contents(self, node: NodeId) -> Sequence[control_pb2.KeyContents]:
         """Return the workload's keys on a replica, without the values. Raises NoAnswer."""
-        stored = await super().contents(node)
+        try:
+            stored = await super().contents(node)
+        except NoAnswer as error:
+            raise NoAnswer(self._site.without_passwords(str(error))) from None
         return [entry for entry in stored if not entry.key.startswith(PROBE_KEY)]
 
     # Nodes.

@@ -36,4 +36,8 @@ def run_shell(line: str, timeout_s: float, *, separate_errors: bool = False) -> 
             raise
         file = error_file if separate_errors and code else output_file
         file.seek(0)
-        return code, file.read(OUTPUT_BYTES_MAX).decode(errors="replace").strip()
+        output = file.read(OUTPUT_BYTES_MAX)
+        if file.read(1):
+            # The last line is dropped, because a part of a password could not be masked.
+            output = output.rpartition(b"\n")[0]
+        return code, output.decode(errors="replace").strip()

@@ -12,6 +12,7 @@ from typing import Annotated, Any, Literal
 from pydantic import BaseModel, ConfigDict, Field, ValidationError
 from pydantic_core import ErrorDetails
 
+from replication.addons.engines.attach.passwords import mask_passwords
 from replication.errors import ConfigError
 from replication.plan.files import read_toml
 
@@ -99,6 +100,10 @@ class Site(_StrictModel):
     def sentinel_password(self) -> str:
         """The password from the environment variable ``sentinel_password_from``, or ""."""
         return os.environ.get(self.sentinel_password_from, "")
+
+    def without_passwords(self, text: str) -> str:
+        """Return a message of the cluster or of a command in the form that may be recorded."""
+        return mask_passwords(text, (self.password_from, self.sentinel_password_from))
 
     @property
     def sentinel_count(self) -> int:

@@ -176,10 +176,10 @@ class AttachedNode:
                 code, output = await asyncio.to_thread(run_shell, line, COMMAND_TIMEOUT_S)
                 done = shown = code == 0
                 if done and (substitute := substitute_of(command, line, output)):
-                    self.substitutes[command] = substitute
+                    self.substitutes[command] = self._site.without_passwords(substitute)
                     if MARKER not in output:
                         output = f"{output}\n{MARKER} {substitute}".strip()
-                output = output or f"exit code {code}"
+                output = self._site.without_passwords(output) or f"exit code {code}"
             except subprocess.TimeoutExpired:
                 output = f"the command timed out after {COMMAND_TIMEOUT_S:g} s and was killed"
                 done, shown = command in RECOVERY_COMMANDS, False  # assume that a fault took effect

@@ -17,6 +17,7 @@ from leader.databases.postgresql_server import PostgresqlServer
 from leader.databases.redis_server import PACKAGE
 from replication import api
 from replication.addons.engines.attach import run, verification
+from replication.addons.engines.attach.passwords import MASK
 from replication.addons.engines.attach.run import AttachedCluster
 from replication.addons.engines.engine import StoredValue
 from replication.addons.engines.host import Host
@@ -24,12 +25,14 @@ from replication.addons.engines.install.packages import find_installation
 from replication.errors import Unreachable
 from replication.plan.model import LinkRule
 from replication.protocol import Family
-from replication.system import NodeFailed
+from replication.system import NoAnswer, NodeFailed
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 
 
 @contextlib.asynccontextmanager
-async def attach(folder: Path, site: str, nodes: int) -> AsyncIterator[AttachedCluster]:
+async def attach(
+    folder: Path, site: str, nodes: int, *, may_fail: bool = False
+) -> AsyncIterator[AttachedCluster]:
     file = folder / "shop.toml"
     file.write_text(f'prefix = "mine/"\n{site}')
     overrides = [f'cluster.leader="attach:{file}"', f"cluster.nodes={nodes}"]
@@ -41,7 +44,7 @@ async def attach(folder: Path, site: str, nodes: int) -> AsyncIterator[AttachedC
         yield cluster
     finally:
         await cluster.stop()
-    assert not cluster.failures
+    assert may_fail or not cluster.failures
 
 
 def refusal(folder: Path, site: str, nodes: int) -> str:
@@ -121,6 +124,46 @@ def servers(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakePostgresql:
 
 
 POSTGRESQL = 'engine = "postgresql"\nnodes = { n1 = "127.0.0.1:1", n2 = "127.0.0.1:2" }\n'
+
+
+def test_no_message_of_a_command_or_a_server_keeps_the_password(
+    tmp_path: Path, servers: FakePostgresql, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("SHOP", "Sekret4711")
+    monkeypatch.setattr(run, "RECOVERY_TIMEOUT_S", 0.0)
+    monkeypatch.setattr(run, "CLEANUP_TIMEOUT_S", 0.1)
+    site = f"""{POSTGRESQL}password_from = "SHOP"
+        faults.kill = "echo using $SHOP; echo instead: a stop with $SHOP"
+        faults.start = "true Sekret4711"
+    """
+    messages: list[object] = []
+
+    async def repeat_the_login(*_: object) -> None:
+        raise RuntimeError("unknown command 'HELLO', with args 'AUTH' 'Sekret4711'")
+
+    async def fail_everywhere() -> None:
+        async with attach(tmp_path, site, 2, may_fail=True) as cluster:
+            messages.append((await cluster.kill("n1")).description)
+            messages.append(cluster.observations().conditions)
+            for method in "connect", "read", "contents", "delete_prefix":
+                monkeypatch.setattr(PostgresqlServer, method, repeat_the_login)
+            with pytest.raises(NoAnswer) as caught:
+                await cluster.contents("n2")
+            messages.append(caught.value)
+            attempt = SimpleNamespace(
+                node="n2", request=storage_pb2.GetRequest(key="k"), node_timeout_ns=10**10
+            )
+            sink = SimpleNamespace(on_result=lambda _, error: messages.append(error.message))
+            await cluster._cluster.adapter._run_attempt(attempt, sink)
+            cluster._start_task(repeat_the_login(), "polling")
+        messages.extend(cluster.failures)
+
+    asyncio.run(fail_everywhere())
+    messages.append(refusal(tmp_path, site, 2))
+    lookup = site.replace("127.0.0.1:1", "$(echo $SHOP >&2; false Sekret4711)")
+    messages.append(refusal(tmp_path, lookup, 2))
+    assert [str(message) for message in messages if "Sekret" in str(message)] == []
+    assert [MASK in str(message) for message in messages] == [True] * 9
 
 
 def test_start_waits_for_a_lagging_standby(tmp_path: Path, servers: FakePostgresql) -> None:

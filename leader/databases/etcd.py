@@ -111,7 +111,6 @@ class Etcd(Engine):
         "wipe": "a member that has lost its log cannot restart under the same identity"
     }
     failover = "The members elect a new leader."
-    ports = CLIENT_PORT, PEER_PORT
     client_ports = (CLIENT_PORT,)
     transfer_client = (
         "a transaction with comparisons",

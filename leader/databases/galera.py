@@ -5,12 +5,11 @@ See https://mariadb.com/docs/galera-cluster/galera-architecture/certification-ba
 
 import asyncio
 import re
-import secrets
 import shutil
 from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, ClassVar, TypeVar
+from typing import Any, TypeVar
 
 from leader.databases import galera_reset
 from replication.addons.engines.configuration import with_defaults
@@ -57,7 +56,6 @@ GUARANTEED_ISOLATION = {
 }
 INSERT = "INSERT INTO lab.store VALUES (%s, %s)"
 UPSERT = f"{INSERT} ON DUPLICATE KEY UPDATE held = VALUES(held)"
-SOCKET_FILE, SECRET_OPTIONS_FILE = "socket", "secret.cnf"  # in a node's folder
 PROVIDER = "usr/lib/galera/libgalera_smm.so"
 # These apply while a starting node looks for its peers.
 PEER_POLL_S, PEER_TIMEOUT_S = 0.1, 1.0
@@ -86,7 +84,7 @@ DEPLOYMENT_OPTIONS = (
     *("basedir", "lc-messages-dir", "plugin-dir", "datadir", "socket", "pid-file"),
     *("bind-address", "port", "gmcast.listen_addr", "ist.recv_addr", "ist.recv_bind"),
     *("wsrep-on", "wsrep-provider", "wsrep-cluster-address", "wsrep-node-address"),
-    *("wsrep-sst-receive-address", "skip-networking"),
+    "wsrep-sst-receive-address",
 )
 ALLOW_REMOTE_ROOT = (
     "INSERT INTO mysql.global_priv SELECT '%', User, Priv FROM mysql.global_priv "
@@ -155,10 +153,7 @@ class Galera(Engine):
         start_s=12,
     )
     failover = "Every node accepts writes, so there is no failover."
-    ports = GROUP_PORT, CATCH_UP_PORT
     client_ports = (PORT,)
-    unix_sockets: ClassVar = {PORT: SOCKET_FILE}
-    exposure = "tamper with the state transfer to a starting node, and so run commands as you"
     transfer_client = (
         "`SELECT ... FOR UPDATE`",
         "https://mariadb.com/docs/galera-cluster/reference/mariadb-galera-cluster-known-limitations",
@@ -184,8 +179,6 @@ class Galera(Engine):
         # Recovered replication position of each node that is about to restart.
         self._positions: dict[str, str] = {}
         self._checks_privileges = False  # otherwise CREATE USER and GRANT fail
-        # A node admits any peer that knows the cluster's name, so the name serves as a password.
-        self._cluster_name = secrets.token_hex(12)
 
     @classmethod
     def synced(cls, settings: GaleraSettings) -> SyncPolicy:
@@ -196,18 +189,11 @@ class Galera(Engine):
         import aiomysql
 
         login = {"user": "root"} | (self.site.login_arguments() if self.site else {})
-        if host.shares_network:
-            with host.socket_folder() as folder:
-                path = f"{folder}/{SOCKET_FILE}"
-                return await aiomysql.connect(unix_socket=path, autocommit=True, **login)
         return await aiomysql.connect(
             host=host.binds, port=host.port(PORT), autocommit=True, **login
         )
 
     async def prepare(self, host: Host) -> None:
-        if host.shares_network:
-            options = f"[mysqld]\nwsrep-cluster-name={self._cluster_name}\n"
-            (host.folder / SECRET_OPTIONS_FILE).write_text(options)
         data = host.folder / "data"
         if self._bootstrap_node == host.node and not data.exists():
             paths = (f"--basedir={host.root}/usr", f"--datadir={data}")
@@ -303,11 +289,10 @@ class Galera(Engine):
             "lc-messages-dir": host.root / "usr/share/mysql",
             "plugin-dir": host.root / "usr/lib/mysql/plugin",
             "datadir": host.folder / "data",
-            "socket": f"../{SOCKET_FILE}",  # relative to datadir: an absolute path may be too long
+            "socket": "../socket",  # relative to datadir: an absolute path may be too long
             "pid-file": host.folder / "pid",
             "bind-address": host.binds,
             "port": host.port(PORT),
-            "skip-networking": "ON" if host.shares_network else "OFF",
             "skip-name-resolve": "ON",
             "skip-grant-tables": "OFF" if self._checks_privileges else "ON",
             "binlog-format": "ROW",
@@ -332,9 +317,7 @@ class Galera(Engine):
         provider = (f"{name}={value}" for name, value in self._provider_options(host).items())
         options = self._server_options(host) | {"wsrep-provider-options": ";".join(provider)}
         arguments = [f"--{name}={value}" for name, value in options.items()]
-        file = host.folder / SECRET_OPTIONS_FILE
-        defaults = f"--defaults-file={file}" if host.shares_network else "--no-defaults"
-        return [*non_root_prefix(), "mariadbd", defaults, *arguments]
+        return [*non_root_prefix(), "mariadbd", "--no-defaults", *arguments]
 
     def changed(self) -> Iterable[tuple[str, object, object]]:
         written = self._provider_options(self.first_host) | self._server_options(self.first_host)

@@ -116,7 +116,6 @@ class Patroni(PostgresqlServer):
     failover = "Patroni promotes a standby."
     switchover_note = "restarts as a standby, which closes its connections"
     durable_with = "synchronous_mode"
-    ports = ()  # needs namespaces: only they kill the server together with Patroni
 
     def __init__(self, settings: PatroniSettings, hosts: Mapping[str, Host]) -> None:
         super().__init__(settings, hosts)

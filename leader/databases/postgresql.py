@@ -119,7 +119,6 @@ class Postgresql(PostgresqlServer):
         disk_mb=50,
         start_s=8,
     )
-    ports: ClassVar[Sequence[int]] = (PORT,)
     unix_sockets: ClassVar = {PORT: ".s.PGSQL.{port}"}
     product = "PostgreSQL"
     durable_with = "synchronous_standby_names"

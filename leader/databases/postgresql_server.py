@@ -108,7 +108,6 @@ class PostgresqlServer(Engine):
     supports_load_script = True
     wire_protocol = "postgresql"
     takes_server_settings = True
-    exposure = ""
     shutdown_signal = signal.SIGINT  # fast shutdown, which doesn't wait for clients to disconnect
 
     def __init__(self, settings: Any, hosts: Mapping[str, Host]) -> None:
@@ -141,7 +140,7 @@ class PostgresqlServer(Engine):
             options["server_settings"] = {"search_path": SEARCH_PATH}
         else:
             options.setdefault("password", "")
-        if host.shares_network and self.unix_sockets:
+        if host.shares_network:
             with host.socket_folder() as folder:
                 return await asyncpg.connect(host=folder, **options)
         return await asyncpg.connect(host=host.binds, **options)

@@ -50,7 +50,6 @@ PACKAGE = Package(
     drivers=("redis",),
     version=("redis-server", "--version"),
     version_min=(6, 2),
-    version_min_on_shared_network=(7, 0),  # which refuses MODULE LOAD and CONFIG SET dir
     memory_mb=25,
     start_s=3,
 )
@@ -117,7 +116,6 @@ class RedisServer(Engine):
     wire_protocol = "redis"
     package = PACKAGE
     accepts: ClassVar[Collection[str]] = ("user", "password_from", "database", "tls", "tls.verify")
-    ports = PORT, SENTINEL_PORT, BUS_PORT
     # The manual offers WATCH/MULTI/EXEC and scripts, and calls scripts simpler and faster.
     transfer_client = (
         "a Lua script that compares and writes",

@@ -99,7 +99,6 @@ class Zookeeper(Engine):
         start_s=5,
     )
     failover = "The members elect a new leader."
-    ports = PEER_PORT, ELECTION_PORT
     client_ports = (CLIENT_PORT,)
     transfer_client = (
         "`multi` with versions, and `multiRead` for reads",

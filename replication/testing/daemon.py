@@ -11,7 +11,6 @@ import socket
 import subprocess
 import sys
 import tempfile
-import warnings
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -147,8 +146,4 @@ def start_temporary(system: str, nodes: int, settings: Mapping[str, Any]) -> Tem
             owner.stdout.close()
             owner.wait()
             raise
-    if started.get("warning"):
-        with warnings.catch_warnings():
-            warnings.simplefilter("always")  # it must not fail a test that runs with -W error
-            warnings.warn(started["warning"], stacklevel=1)
     return TemporaryDaemon(Path(started["folder"]), started["pid"], owner)

@@ -282,7 +282,6 @@ def _up_database(
     load: Path | None,
     output: str,
 ) -> None:
-    from replication.addons.engines.install.preflight import exposure_warning
     from replication.addons.service.detached import start_database_cluster
     from replication.addons.service.requests import query_overview
     from replication.plan.load import apply_overrides
@@ -293,8 +292,6 @@ def _up_database(
         raise ConfigError([f"up: {problem}" for problem in errors])
     script, on_wait = read_script(load), partial(_report_wait, name)
     state = start_database_cluster(name, backend.name, nodes, chosen, folder, script, on_wait)
-    if warning := exposure_warning(backend):
-        click.echo(f"warning: {warning}", err=True)
     overview = query_overview(state)
     lines = [
         f"{name} is up: {pluralize(nodes, 'node')}",

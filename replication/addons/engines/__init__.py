@@ -33,8 +33,7 @@ To add a database, write one file such as ``leader/databases/etcd.py``:
    (``await host.run("initdb", ...)``); it is called before every start, so check what already
    exists. Setup that needs all nodes to respond belongs in ``form``. Prefix a program that refuses
    to run as root with ``non_root_prefix()``.
-   ``ports`` lists the ports for traffic between nodes. If it is set, the nodes can also run
-   without namespaces, with a proxy between them.
+   The nodes need namespaces, which keep other users out, unless ``unix_sockets`` is set.
 3. ``connect(host)`` opens a connection and sends a request; after every start of a node it is
    retried until it succeeds. ``status(host)`` reports the role and the leader. ``ConnectionPool``
    pools connections that handle one request at a time; ``await_callback`` awaits a threaded driver.

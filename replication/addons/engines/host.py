@@ -66,7 +66,7 @@ class Host:
 
     @property
     def shares_network(self) -> bool:
-        """Whether the node runs without namespaces, so that every user can reach its ports."""
+        """Whether the node runs without namespaces, and so must listen only on Unix sockets."""
         return self.binds != self.address
 
     def socket_folder(self) -> AbstractContextManager[str]:

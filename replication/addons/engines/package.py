@@ -26,8 +26,6 @@ class Package:
     drivers: tuple[str, ...] = ()  # Python modules, imported when a cluster starts
     version: tuple[str, ...] = ()  # command that prints the version as its first dotted number
     version_min: tuple[int, ...] = ()
-    # Older versions let a client run code, so they need namespaces to keep other users out.
-    version_min_on_shared_network: tuple[int, ...] = ()
     memory_mb: int  # per node
     disk_mb: int = 5  # per running node
     start_s: float  # startup time of a three-node cluster on an idle machine

@@ -14,10 +14,8 @@ from typing import Any
 
 import msgspec
 
-from replication.addons.engines.install.preflight import exposure_warning
 from replication.addons.service import launcher
 from replication.addons.service.messages import Reply, encode_message, error_reply
-from replication.backends.registry import load_backend
 from replication.errors import ConfigError, ReplicationError
 from replication.host.pidfd import open_pidfd
 from replication.testing.daemon import PROTOCOL_VERSION
@@ -72,8 +70,7 @@ def main() -> None:
         send(error_reply(error))
         return
     try:
-        warning = exposure_warning(load_backend(request.system))
-        send(Reply({"folder": str(daemon.folder), "pid": daemon.pid, "warning": warning}))
+        send(Reply({"folder": str(daemon.folder), "pid": daemon.pid}))
         select.select([sys.stdin, client_pidfd], [], [])
     finally:
         signal.signal(signal.SIGTERM, signal.SIG_IGN)

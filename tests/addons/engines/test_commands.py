@@ -38,7 +38,7 @@ def test_program_reads_only_the_given_input(tmp_path: Path) -> None:
 @pytest.mark.long
 def test_exited_proxy_fails_every_request(tmp_path: Path) -> None:
     async def run() -> None:
-        proxy = PartitionProxy(["n1"], tmp_path, [-1])
+        proxy = PartitionProxy(["n1"], tmp_path, {-1: "socket"})
         with pytest.raises(NodeFailed, match=r"(?s)the partition proxy exited: .*port"):
             await proxy.start()
         for _ in range(50):

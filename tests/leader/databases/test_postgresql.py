@@ -303,7 +303,7 @@ def test_writes_waiting_for_a_standby_are_not_cancelled_and_do_not_block_reads(
 ) -> None:
     installation = packages.find_installation("postgresql", postgresql.Postgresql.package)
     monkeypatch.setattr(postgresql_server, "WRITE_POOL_SIZE", 5)
-    address = PartitionProxy(["n1"], tmp_path, ()).bind_address("n1")
+    address = PartitionProxy(["n1"], tmp_path, {}).bind_address("n1")
     host = Host("n1", address, address, tmp_path, environment=installation.environment)
     engine = postgresql.Postgresql(postgresql.PostgresqlSettings(copies=0), {"n1": host})
 

@@ -1,9 +1,7 @@
 """Checks the prerequisites of a run with real databases before anything starts."""
 
 import shutil
-import sys
 from collections.abc import Iterator, Sequence
-from functools import cache
 from importlib.util import find_spec
 
 import psutil
@@ -17,7 +15,6 @@ from replication.addons.engines.install.packages import (
     find_installation,
     install_hint,
     is_version_too_old,
-    version_key,
 )
 from replication.addons.engines.sandbox import namespaces
 from replication.backends.packages import install_command
@@ -31,10 +28,7 @@ SUPPORTED_FAULT_KINDS = [kind for kind in FaultKind if kind.spec.supported_on_da
 
 
 def database_problems(plan: Plan, families: Sequence[Family]) -> Iterator[str]:
-    """Yield each reason why this machine cannot run the plan's databases for ``families``.
-
-    An ``exposure_warning`` is printed, once in each process.
-    """
+    """Yield each reason why this machine cannot run the plan's databases for ``families``."""
     backends = {family: load_backend(plan.backends[family].path) for family in families}
     if len({backend.engine.site is None for backend in backends.values() if backend.engine}) > 1:
         yield (
@@ -44,26 +38,6 @@ def database_problems(plan: Plan, families: Sequence[Family]) -> Iterator[str]:
     for family, backend in backends.items():
         if backend.engine is not None:
             yield from _side_problems(plan, family, backend)
-            if warning := exposure_warning(backend):
-                _print_once(warning)
-
-
-@cache
-def _print_once(warning: str) -> None:
-    print(f"warning: {warning}", file=sys.stderr)
-
-
-def exposure_warning(backend: Backend) -> str:
-    """Return what other users could do to a cluster that is started here; "" if nothing."""
-    engine: type[Engine] | None = backend.engine
-    if engine is None or engine.site is not None or namespaces.supports_namespaces():
-        return ""
-    if not engine.exposure:
-        return ""
-    return (
-        f"{backend.title} shares this machine's network, so other users can "
-        f"{engine.exposure}. A private network needs {_missing_namespace_support()}"
-    )
 
 
 def _side_problems(plan: Plan, family: Family, backend: Backend) -> Iterator[str]:
@@ -98,7 +72,8 @@ def missing_prerequisites(backend: Backend, nodes: int) -> Iterator[str]:
     """Yield a message for each requirement of a database that this machine does not meet.
 
     An attached cluster needs only the Python driver. A cluster that the run starts also needs the
-    database's programs, enough memory for ``nodes`` nodes and, for some databases, namespaces.
+    database's programs, enough memory for ``nodes`` nodes, and a way to keep other users out:
+    a private network, or else Unix sockets in place of all its ports.
     """
     assert backend.engine is not None, "the backend is a real database"
     package = backend.engine.package
@@ -119,20 +94,11 @@ def missing_prerequisites(backend: Backend, nodes: int) -> Iterator[str]:
     elif is_version_too_old(package, installed_version):
         oldest = ".".join(map(str, package.version_min))
         yield f"{backend.title} {installed_version} is too old, expected {oldest} or later"
-    elif (
-        version_key(installed_version) < package.version_min_on_shared_network
-        and not namespaces.supports_namespaces()
-    ):
-        oldest = ".".join(map(str, package.version_min_on_shared_network))
-        yield (
-            f"{backend.title} {installed_version} would let other users run code as you; it needs "
-            f"version {oldest} or later, or {_missing_namespace_support()}"
-        )
     if (free_mb := _free_memory_mb()) < nodes * package.memory_mb:
         needed = f"{nodes} nodes of {backend.title} need {nodes * package.memory_mb:,} MB"
         yield f"{needed} of memory, but only {free_mb:,} MB are free"
-    if not namespaces.supports_namespaces() and not backend.engine.ports:
-        yield f"{backend.title} needs {_missing_namespace_support()}"
+    if not namespaces.supports_namespaces() and not backend.engine.unix_sockets:
+        yield f"to keep other users out, {backend.title} needs {_missing_namespace_support()}"
 
 
 def _free_memory_mb() -> int:

@@ -15,11 +15,6 @@ class FixtureRole:
     supports_load_script: ClassVar[bool] = False  # whether ``reset_database`` takes a script
     # The protocol of applications, if ``kill(at=...)`` can parse it: postgresql, redis or mysql.
     wire_protocol: ClassVar[str] = ""
-    # Default port -> the Unix socket in a node's folder that is used if ``Host.shares_network``,
-    # so that other users cannot reach the server. "{port}" in a name is the node's actual port.
-    unix_sockets: ClassVar[Mapping[int, str]] = {}
-    # What other users of the machine can do if ``Host.shares_network``; "" if nothing.
-    exposure: ClassVar[str] = "read and change its data"
     takes_server_settings: ClassVar[bool] = False  # whether a test cluster accepts other settings
     # One sentence on what expires when a client is unreachable, if anything does.
     expiry_note: ClassVar[str] = ""

@@ -59,11 +59,11 @@ def short_path(path: Path) -> Iterator[str]:
 
 
 async def connect_to_node(
-    host: str, port: int, source: tuple[str, int] | None = None
+    host: str, port: int
 ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
     """Connect to a server by TCP, or to the Unix socket ``host`` if that is an absolute path."""
     if not host.startswith("/"):
-        return await asyncio.open_connection(host, port, local_addr=source)
+        return await asyncio.open_connection(host, port)
     with short_path(Path(host)) as path:
         return await asyncio.open_unix_connection(path)
 
@@ -71,15 +71,14 @@ async def connect_to_node(
 class Listener:
     """A proxy's listening socket for one port of one node.
 
-    It closes the connections of other users than this one and root, unless ``is_public``. It can
-    refuse all connections temporarily, to imitate a node that is down.
+    It closes the connections of other users than this one and root. It can refuse all connections
+    temporarily, to imitate a node that is down.
     """
 
     # Set by a process that has inherited its listening sockets from another network namespace.
     socket_lookup: ClassVar[socket.socket | None] = None
 
-    def __init__(self, sock: socket.socket, port: int, node: str, is_public: bool = False) -> None:
-        self._is_public = is_public
+    def __init__(self, sock: socket.socket, port: int, node: str) -> None:
         self.port = port
         self.node = node
         self._socket = sock
@@ -96,9 +95,7 @@ class Listener:
         def accept() -> None:
             with contextlib.suppress(BlockingIOError, ConnectionError):  # the client has gone
                 client, _ = self._socket.accept()
-                if not (
-                    self._is_public or is_connection_from_same_user(client, self.socket_lookup)
-                ):
+                if not is_connection_from_same_user(client, self.socket_lookup):
                     client.close()
                     return
                 client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

@@ -7,9 +7,11 @@ from click.testing import CliRunner
 
 from replication import api
 from replication.addons.engines.disk import control
-from replication.addons.engines.install import packages
+from replication.addons.engines.install import packages, preflight
 from replication.addons.engines.package import Package
 from replication.addons.engines.sandbox import namespaces
+from replication.addons.service.launcher import load_startable_backend
+from replication.backends.registry import load_backend
 from replication.cli import main
 from replication.cluster.execute import check_prerequisites
 from replication.plan.plan import Plan
@@ -69,14 +71,27 @@ def test_without_namespaces_partitions_work_but_delays_do_not(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(namespaces, "supports_namespaces", lambda: False)
-    check_prerequisites(plan("real-partition"), LEADER)
-    message = preflight_error(plan("real-crash", "fault[1].kind=delay", "fault[1].delay=20ms"))
-    assert "cannot inject delay into etcd: this needs user namespaces, which are" in message
-    message = preflight_error(plan("real-crash", "cluster.leader=patroni"))
-    assert (
-        "PostgreSQL with Patroni needs user namespaces, which are disabled on this machine"
-        in message
+    check_prerequisites(plan("real-partition", "cluster.leader=postgresql"), LEADER)
+    delayed = plan(
+        "real-crash", "cluster.leader=postgresql", "fault[1].kind=delay", "fault[1].delay=20ms"
     )
+    assert "our monitor: this needs user namespaces, which are" in preflight_error(delayed)
+
+
+@pytest.mark.usefixtures("installed")
+@pytest.mark.parametrize(
+    "name", ["etcd", "patroni", "galera", "redis", "redis_cluster", "zookeeper", "cassandra"]
+)
+def test_a_database_that_other_users_could_reach_refuses_to_start(
+    name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    backend = load_backend(name)
+    isolated = set(preflight.missing_prerequisites(backend, 1))
+    monkeypatch.setattr(namespaces, "supports_namespaces", lambda: False)
+    (problem,) = set(preflight.missing_prerequisites(backend, 1)) - isolated
+    assert "user namespaces" in problem
+    with pytest.raises(api.ConfigError, match="user namespaces"):
+        load_startable_backend(name, 1)
 
 
 @pytest.mark.usefixtures("installed")

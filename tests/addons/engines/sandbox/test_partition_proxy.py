@@ -10,7 +10,7 @@ import pytest
 import uvloop
 
 from replication.addons.engines.sandbox.partition_proxy import PartitionProxy
-from replication.addons.engines.sandbox.relay import LINGER_RESET
+from replication.addons.engines.sandbox.relay import LINGER_RESET, short_path
 from replication.plan.model import LinkRule
 from replication.system import Link, NodeFailed
 
@@ -23,22 +23,21 @@ NETCAT = "exec 3<>/dev/tcp/$0/$1 4<&0; cat <&4 >&3 & exec cat <&3"
 class ProxiedNodes:
     """n1 listens in this process; the other nodes are subprocesses that connect to it."""
 
-    def __init__(self, folder: Path, serves_clients: bool) -> None:
+    def __init__(self, folder: Path) -> None:
         with socket.create_server(("127.0.0.1", 0)) as free:
             self.port = free.getsockname()[1]
         self.folder = folder
-        client_ports = [self.port] if serves_clients else []
-        self.proxy = PartitionProxy(
-            ["n1", "n2", "n3"], folder, [self.port], client_ports=client_ports
-        )
+        self.proxy = PartitionProxy(["n1", "n2", "n3"], folder, {self.port: "socket"})
         self.server: asyncio.Server
         self.accepted: asyncio.Queue[tuple[asyncio.StreamReader, asyncio.StreamWriter]]
 
     async def start_n1(self) -> None:
         self.accepted = asyncio.Queue()
-        self.server = await asyncio.start_server(
-            lambda *ends: self.accepted.put_nowait(ends), self.proxy.bind_address("n1"), self.port
-        )
+        (self.folder / "n1").mkdir()
+        with short_path(self.folder / "n1") as folder:
+            self.server = await asyncio.start_unix_server(
+                lambda *ends: self.accepted.put_nowait(ends), f"{folder}/socket"
+            )
 
     @asynccontextmanager
     async def connect_from(
@@ -68,11 +67,9 @@ class ProxiedNodes:
             pass
 
 
-def run_with_proxy(
-    folder: Path, scenario: Callable[[ProxiedNodes], Awaitable[None]], serves_clients: bool = False
-) -> None:
+def run_with_proxy(folder: Path, scenario: Callable[[ProxiedNodes], Awaitable[None]]) -> None:
     async def run() -> None:
-        nodes = ProxiedNodes(folder, serves_clients)
+        nodes = ProxiedNodes(folder)
         await nodes.start_n1()
         await nodes.proxy.start()
         try:
@@ -124,12 +121,12 @@ def test_a_partition_holds_back_new_connections(tmp_path: Path) -> None:
     run_with_proxy(tmp_path, scenario)
 
 
-def test_a_source_that_closes_before_it_is_identified_counts_as_partitioned(tmp_path: Path) -> None:
+def test_a_source_that_is_no_node_counts_as_partitioned(tmp_path: Path) -> None:
     async def scenario(nodes: ProxiedNodes) -> None:
         await nodes.partition(("n2", "n1"))
         _, writer = await asyncio.open_connection(nodes.proxy.address("n1"), nodes.port)
-        writer.close()
         await nodes.wait_until_held_back(("", "n1"))
+        writer.close()
         assert nodes.accepted.empty()
 
     run_with_proxy(tmp_path, scenario)
@@ -142,26 +139,6 @@ def test_a_connection_to_a_node_that_is_down_closes_at_once(tmp_path: Path) -> N
             assert await stdout.read() == b""
 
     run_with_proxy(tmp_path, scenario)
-
-
-def test_a_restarted_node_is_reachable_at_the_first_attempt(tmp_path: Path) -> None:
-    """Set-up tools, such as pg_basebackup and redis-cli, do not retry a refused connection."""
-
-    async def scenario(nodes: ProxiedNodes) -> None:
-        def is_refused() -> bool:
-            with socket.socket() as client:
-                return bool(client.connect_ex((nodes.proxy.address("n1"), nodes.port)))
-
-        nodes.server.close()
-        async with nodes.connect_from("n2") as (stdout, _):
-            assert await stdout.read() == b""
-        await nodes.partition()  # a round trip, after which the proxy has noticed
-        assert is_refused()
-        await nodes.start_n1()
-        await nodes.proxy.accept_connections_to("n1")
-        assert not is_refused()
-
-    run_with_proxy(tmp_path, scenario, serves_clients=True)
 
 
 def test_a_partition_holds_back_eof(tmp_path: Path) -> None:
@@ -181,7 +158,7 @@ def test_a_partition_holds_back_eof(tmp_path: Path) -> None:
 
 def test_a_second_proxy_on_the_same_address_fails_to_start(tmp_path: Path) -> None:
     async def scenario(nodes: ProxiedNodes) -> None:
-        second = PartitionProxy(["n1"], tmp_path, [nodes.port])
+        second = PartitionProxy(["n1"], tmp_path, {nodes.port: "socket"})
         with pytest.raises(NodeFailed, match="Address already in use"):
             await second.start()
         await second.stop()

@@ -8,11 +8,11 @@ from collections.abc import Mapping
 Files = Mapping[str, str | bytes]
 
 
-def make_zip(files: Files, compression: int = zipfile.ZIP_STORED) -> bytes:
+def make_zip(files: Files, compression: int = zipfile.ZIP_STORED, *, day: int = 1) -> bytes:
     packed = io.BytesIO()
     with zipfile.ZipFile(packed, "w") as archive:
         for name, data in files.items():
-            archive.writestr(zipfile.ZipInfo(name), data, compression)
+            archive.writestr(zipfile.ZipInfo(name, (2026, 11, day, 12, 0, 0)), data, compression)
     return packed.getvalue()
 
 

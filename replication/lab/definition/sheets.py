@@ -11,7 +11,7 @@ from typing import Any
 from jinja2 import Environment, StrictUndefined, TemplateError, TemplateSyntaxError
 
 from replication.errors import ConfigError
-from replication.lab.definition.catalogue import SHEET, Lab
+from replication.lab.definition.catalogue import FORMAT, SHEET, Lab
 from replication.lab.definition.courses import all_labs
 from replication.lab.student_code.rules import CPU_S, STANDARD_MODULES
 from replication.lab.system_model import REACTION_MS, RULES
@@ -75,7 +75,7 @@ def render_guide() -> str:
 
 def render_teaching(format_page: str) -> str:
     """Return the guide to teaching, whose links to the format of a lab lead to ``format_page``."""
-    names = {"labs": {lab.number: lab for lab in all_labs()}}
+    names = {"labs": {lab.number: lab for lab in all_labs()}, "lock_format": FORMAT}
     guide = _render_own(Path(__file__).with_name("guide.md"), names)
     return guide.replace("](format.md#", f"]({format_page}#") + "\n"
 

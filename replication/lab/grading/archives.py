@@ -49,6 +49,7 @@ class SubmittedFile:
     size: int  # in bytes; ``read`` returns no more than this
     read: Callable[[], bytes]
     skip_reason: str = ""  # why an archive was not opened
+    saved: tuple[int, ...] | None = None  # the date and time, if the file is in a zip
 
     @property
     def name(self) -> str:
@@ -159,7 +160,8 @@ class _ArchiveReader:
             for entry in entries:
                 if not entry.filename.endswith("/"):
                     read = partial(_read_zip_entry, path, archive, entry)
-                    yield SubmittedFile(f"{path}/{entry.filename}", entry.file_size, read)
+                    name = f"{path}/{entry.filename}"
+                    yield SubmittedFile(name, entry.file_size, read, saved=entry.date_time)
 
     def _tar_entries(self, path: str, data: bytes) -> Iterator[SubmittedFile]:
         with _unpacking(path), tarfile.open(fileobj=self._decompress(data), mode="r:") as archive:

@@ -17,7 +17,13 @@ from pathlib import Path
 from statistics import mode
 
 from replication.errors import ConfigError
-from replication.lab.grading.platforms import Person, Platform, normalize_name, split_words
+from replication.lab.grading.platforms import (
+    Person,
+    Platform,
+    normalize_name,
+    split_words,
+    with_user_names,
+)
 from replication.plan.files import FILE_BYTES_MAX, read_text
 from replication.wording.phrases import join_names
 
@@ -39,6 +45,8 @@ _CANVAS_HEADINGS = (
     *("Student", "LastName", "FirstName", "ID", "SIS User ID", "SIS Login ID"),
     *("Integration ID", "Root Account", "Section"),
 )
+# The columns of either platform that identify a person.
+_IDENTITY_HEADINGS = ("SIS User ID", "SIS Login ID", "ID number", "Username", "Email address")
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,6 +86,13 @@ class GradeSheet:
         name_column = _find_column(self.header, "Full name")
         is_named = name_column is not None and row.cells[name_column].strip()
         return row if not is_named or _resembles(person.name, row.cells) else None
+
+    def identities(self, person: Person) -> list[str]:
+        """Return the ids and login names that the sheet has for ``person``."""
+        if (row := self.find_row(person)) is None:
+            return []
+        columns = (_find_column(self.header, heading) for heading in _IDENTITY_HEADINGS)
+        return with_user_names([row.cells[column] for column in columns if column is not None])
 
 
 def _has_name(row: Row, name: str) -> bool:

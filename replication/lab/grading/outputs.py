@@ -12,6 +12,7 @@ GRADES = "grades.csv"
 UPLOAD = "upload.csv"  # the grade sheet of Moodle or Canvas, filled in
 GRADE = "grade.json"  # of one submission
 MANIFEST = ".replication-lab.json"  # a site may be published into the same folder
+REGRADE = "regrade"  # has a folder of submissions for each earlier release that is needed
 KEY = "seeds.key"  # the hidden seeds are derived from it
 
 

@@ -7,14 +7,14 @@ such as ``lab_12_7001_final`` has too, so the whole class or a grade sheet must 
 import re
 import unicodedata
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Literal
 
 import msgspec
 
 from replication.lab.definition.catalogue import Task
 
-Platform = Literal["Moodle", "Canvas"]
+Platform = Literal["Moodle", "Canvas", "Gradescope"]
 
 # A folder for each kind of submission, or a prefix of each file's name
 # (moodle/moodle, mod/assign/classes/downloader.php).
@@ -34,8 +34,15 @@ class Person(msgspec.Struct, frozen=True):
     """The person whose submission a platform has exported."""
 
     platform: Platform
-    id: str  # Moodle's participant number in this assignment, or Canvas's user id
+    id: str  # Moodle's participant number in this assignment, or the platform's id of the user
     name: str
+    aliases: tuple[str, ...] = ()  # further names, ids and email addresses in the export
+
+    @property
+    def identities(self) -> list[str]:
+        """The texts that may be the person's student id. Moodle's id is for only one assignment."""
+        own = [self.name] if self.platform == "Moodle" else [self.name, self.id]
+        return with_user_names([*own, *self.aliases])
 
     @property
     def key(self) -> tuple[Platform, str]:
@@ -51,6 +58,17 @@ def parse_person(file_name: str) -> Person | None:
             found.append((match.start("id"), Person(platform, match["id"], match["name"])))
     # The student chooses the end of the name, which may look like another id.
     return min(found, key=lambda each: each[0])[1] if found else None
+
+
+def with_user_names(identities: Sequence[str]) -> list[str]:
+    """Return ``identities``, and the user name of each email address among them."""
+    return [*identities, *(text.partition("@")[0] for text in identities if "@" in text)]
+
+
+def uploaded_name(path: str) -> str:
+    """Return ``path`` without the prefix that Canvas adds, which differs for each file."""
+    match = _CANVAS_NAME.match(path)
+    return path[match.start("stem") :] if match and match["file_id"] else path
 
 
 def identify_people(

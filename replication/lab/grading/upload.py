@@ -140,7 +140,7 @@ def _reason_to_leave_out(sheet: GradeSheet, row: Row, grades: Sequence[Grade]) -
 
 def _scale(grade: Grade, maximum: Decimal) -> Decimal:
     """Return the points as a fraction of ``maximum``, or as they are if that is 0."""
-    points = Decimal(sum(grade.points))
+    points = Decimal(grade.total)
     if not (maximum and grade.maximum):
         return points
     # Moodle ignores a grade above the maximum, which may have more decimals.

@@ -159,7 +159,7 @@ def test_private_part_runs_only_with_the_lecturers_folder(course: Path) -> None:
     *_, private = json.loads(Path("grades/ada/results.json").read_text())["tests"]
     assert (private["score"], private["visibility"]) == (0, "after_published")
     forgotten = invoke("lab", "grade", "class")
-    assert (forgotten.exit_code, "--course FOLDER" in flat(forgotten.output)) == (2, True)
+    assert (forgotten.exit_code, "--course FOLDER" in flat(forgotten.output)) == (4, True)
     refused = invoke("lab", "grade", "class", "--course", "class/ada/checks")
     assert (refused.exit_code, "use your own folder" in flat(refused.output)) == (2, True)
 

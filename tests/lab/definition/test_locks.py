@@ -6,7 +6,7 @@ from shutil import copy
 import pytest
 
 from replication.errors import ConfigError
-from replication.lab.definition.catalogue import ANSWERS, FORMAT, LOCK, NewerLock, Task, read_task
+from replication.lab.definition.catalogue import ANSWERS, FORMAT, LOCK, Task, read_task
 from replication.lab.definition.locks import lock_copy_line, lock_text, move_to_this_release
 from replication.lab.definition.releases import release_of
 from tests.support.paths import TESTS
@@ -43,7 +43,7 @@ def test_a_lock_without_a_format_is_moved():
 
 
 def test_a_lock_is_never_moved_back_or_in_part():
-    with pytest.raises(NewerLock):
+    with pytest.raises(ConfigError, match="newer version"):
         move_to_this_release({LOCK: lock_text(Task("01-one-crash", format=FORMAT + 1))})
     with pytest.raises(ConfigError):
         move_to_this_release({ANSWERS: '[whose]\nlab = "01-one-crash"\nformat = 13'})

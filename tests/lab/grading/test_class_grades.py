@@ -15,19 +15,12 @@ from click.testing import CliRunner
 from replication.cli import ExitCode, main
 from replication.lab.checking import graded_parts
 from replication.lab.checking.graded_parts import check_lab, read_source
-from replication.lab.definition.catalogue import Lab, Task, read_task
+from replication.lab.definition.catalogue import FORMAT, Lab, Task, read_task
 from replication.lab.definition.courses import all_labs, built_in_course, find_lab, open_course
 from replication.lab.grading import class_grades
 from replication.lab.grading.class_grades import Grade, grade, submit, write_grades
 from replication.lab.grading.outputs import RESULTS
-from replication.lab.grading.unpacking import (
-    Submission,
-    find_shared_locks,
-    infer_task,
-    safe_file_name,
-    submission_names,
-    unpack,
-)
+from replication.lab.grading.unpacking import infer_task, safe_file_name, unpack
 from replication.lab.student_code import sandbox
 from replication.plan.load import find_suite, load_scenario
 from tests.support.archives import make_tar, make_zip
@@ -51,7 +44,7 @@ def forged(plan, family):
 
 runner.simulate = forged
 """
-LOCK = 'lab = "05-quorums"\nstudent = "{student}"\n'
+LOCK = 'lab = "05-quorums"\nstudent = "{student}"\n' + f"format = {FORMAT}\n"
 
 
 def write_submission(folder: Path, student: str, text: str | None) -> None:
@@ -145,7 +138,7 @@ def test_bad_submission_does_not_affect_the_others(
     assert "writes acknowledged: 0 %, but must be 100 %" in grades["ada"].words.replace("\xa0", " ")
     assert grades["bob"].words == "its lab.lock belongs to ada, who also submitted"
     assert grades["carl"].words == "quorum.py is missing"
-    assert grades["dora"].words == "dora.zip is corrupt and cannot be unpacked"
+    assert grades["dora"].words == "not graded: dora.zip is corrupt and cannot be unpacked"
     assert "import os" in grades["eve"].words
     assert json.loads((out / "carl" / RESULTS).read_text())["score"] == 0
     # A second call resumes, and finds every grade cached.
@@ -174,10 +167,9 @@ COMPLETE_FILES = {"lab.lock": ADA, "quorum.py": SOLUTION}
 def test_common_submission_formats_are_read(name: str, data: bytes, tmp_path: Path) -> None:
     (tmp_path / name).write_bytes(data)
     assert unpack(tmp_path / name, tmp_path / "ada", built_in_course()) == ""
-    task, guessed = infer_task(tmp_path / "ada", built_in_course())
-    assert isinstance(task, Task)
+    task, has_lock = infer_task(tmp_path / "ada", built_in_course())
     assert (task.lab, task.student) == (QUORUMS.name, "ada")
-    assert bool(guessed) == (not (tmp_path / "ada/lab.lock").is_file())
+    assert has_lock == (tmp_path / "ada/lab.lock").is_file()
     source, refused = read_source(tmp_path / "ada/quorum.py")
     assert (source.text.lstrip("\ufeff"), refused) == (SOLUTION, [])
 
@@ -186,9 +178,8 @@ def test_answers_file_alone_identifies_its_student(tmp_path: Path) -> None:
     begin = ["lab", "start", "1", str(tmp_path / "lab"), "--student", "ada", "--course", "x"]
     assert CliRunner().invoke(main, begin).exit_code == 0
     unpack(tmp_path / "lab/answers.toml", tmp_path / "Ada Lovelace", built_in_course())
-    task, note = infer_task(tmp_path / "Ada Lovelace", built_in_course())
-    assert task == Task("01-one-crash", "ada", "x")
-    assert note == "no lab.lock: assumed to be 01-one-crash of ada"
+    task, has_lock = infer_task(tmp_path / "Ada Lovelace", built_in_course())
+    assert (task, has_lock) == (Task("01-one-crash", "ada", "x"), True)
 
 
 def test_students_without_an_id_get_distinct_seeds(tmp_path: Path) -> None:
@@ -201,23 +192,12 @@ def test_every_entry_in_the_folder_gets_a_row(tmp_path: Path) -> None:
     for name in ("Ada.zip", "ada.py", "report.pdf", ".DS_Store"):
         (tmp_path / name).write_bytes(b"?")
     (tmp_path / "ada.lovelace").mkdir()
-    assert [*submission_names(tmp_path).values()] == ["Ada", "ada.lovelace", "ada-py", "report"]
+    rows = [*grade(tmp_path, tmp_path / "grades", workers=1)]
+    assert [row.name for row in rows] == ["Ada", "ada.lovelace", "ada-py", "report"]
     reason = unpack(tmp_path / "report.pdf", tmp_path / "out", built_in_course())
     assert reason == "report.pdf: expected the zip of `replication lab submit`"
     reason = unpack(tmp_path / "ada.lovelace", tmp_path / "out", built_in_course())
     assert reason == "ada.lovelace is empty: expected the zip of `replication lab submit`"
-
-
-def test_resubmission_is_not_a_borrowed_lock(tmp_path: Path) -> None:
-    folders = [tmp_path / name for name in ("Ada", "ada (late)", "bob")]
-    for folder in folders:
-        write_submission(folder, "ada", SOLUTION)
-    submissions = [Submission(folder.name, (folder,)) for folder in folders]
-    locks = find_shared_locks(submissions, tmp_path, built_in_course())
-    assert [*locks.borrowed] == ["bob"]
-    shared, repeated = locks.notes["Ada"].split("; ")
-    assert shared == "shares the lab.lock of ada with bob"
-    assert repeated == "submitted more than once: see also ada (late)"
 
 
 def test_names_stay_text_in_a_spreadsheet(tmp_path: Path) -> None:
@@ -293,11 +273,8 @@ def test_script_reports_a_missing_message(tmp_path: Path) -> None:
 
 
 def test_answers_without_a_lock_are_matched_to_their_lab(tmp_path: Path) -> None:
-    answers = TESTS / "earlier/daea6dd/lab/answers.toml"
-    unpack(answers, tmp_path / "mia", built_in_course())
-    task, note = infer_task(tmp_path / "mia", built_in_course())
-    assert task == Task("06-table", "mia", format=1)
-    assert note == "no lab.lock: assumed to be 06-table of mia"
+    unpack(find_lab("6").starter, tmp_path / "mia", built_in_course())
+    assert infer_task(tmp_path / "mia", built_in_course()) == (Task("06-table", "mia"), False)
 
 
 @pytest.mark.long

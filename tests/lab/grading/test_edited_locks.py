@@ -11,7 +11,7 @@ from replication.lab.definition.courses import read_course
 from replication.lab.definition.handout import student_files, write_new_course
 from replication.lab.grading.class_grades import grade
 from replication.plan.units import to_toml
-from tests.support.labs import correct_answer
+from tests.support.labs import apply_edits, correct_answer
 
 LAB = """
 title = "Latency"
@@ -89,7 +89,8 @@ def test_no_edit_of_one_field_raises_a_grade(course, cheat, tmp_path):
             text, count = re.subn(rf"(?m)^{field} = .*", line, lock.read_text())
             assert count == 1
             lock.write_text(text)
-            assert points(course, edited) == {"bob": 1, "mia": 0}, line or field
+            found = points(course, edited)
+            assert (found.pop("bob"), any(found.values())) == (1, False), line or field
 
 
 @pytest.mark.long
@@ -108,9 +109,8 @@ def test_no_field_of_a_lock_selects_the_seeds_that_check_code(course):
     task = Task(lab.name, "ada", "c", course_folder=True)
     edits = {"student": "bob", "lab": "11", "course_folder": False, "format": FORMAT - 1}
     for field, value in edits.items():
-        assert replace(task, **{field: value}).within_rules_of(lab).for_code(lab) == task.for_code(
-            lab
-        )
+        edited, part = replace(task, **{field: value}).for_code(lab), lab.part[0]
+        assert edited.seeds(1, part) == task.for_code(lab).seeds(1, part)
 
 
 @pytest.mark.long
@@ -127,3 +127,21 @@ def test_two_ids_with_the_same_seed_get_a_note_and_keep_their_points(course, tmp
     assert grades[student].note.endswith(f" as {twin}")
     assert grades[twin].note.endswith(f" as {student}")
     assert grades["ada"].note == ""
+
+
+@pytest.mark.long
+def test_a_wrong_answer_counts_only_if_the_students_seed_and_release_are_known(course, tmp_path):
+    locks = {
+        "known": {},
+        "other-code": {'course = "c"': 'course = "typo"'},
+        "earlier": {f"format = {FORMAT}": "format = 13"},
+        "no-lock": None,
+    }
+    for name, edits in locks.items():
+        hand_in(course, tmp_path / "class" / name, name, "77 s")
+        lock = tmp_path / "class" / name / "lab.lock"
+        if edits is None:
+            lock.unlink()
+        else:
+            lock.write_text(apply_edits(lock.read_text(), edits.items()))
+    assert points(course, tmp_path / "class") == dict.fromkeys(locks) | {"known": 0}

@@ -22,6 +22,7 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.lab.checking import graded_parts
+from replication.lab.definition.catalogue import FORMAT
 from replication.lab.definition.courses import all_labs
 from replication.lab.grading import class_grades
 from replication.lab.questions import answers
@@ -86,7 +87,7 @@ def toml_file(rng: Random, table: dict[str, str], mutations: int) -> bytes:
 def lab_files(rng: Random) -> dict[str, bytes]:
     lab = rng.choice([lab for lab in LABS if lab.is_experiment or rng.random() < 0.2])
     lock = {"lab": f'"{lab.name}"', "student": '"ada"', "course": '""'}
-    lock["format"] = rng.choice("1123")
+    lock["format"] = str(rng.choice((1, 13, FORMAT, FORMAT)))
     parts = (*lab.part, *(twist.part for twist in lab.twist))
     blank = {question.name: '""' for part in parts for question in part.question}
     files = {
@@ -146,7 +147,7 @@ def random_submission(rng: Random) -> tuple[str, bytes]:
 
 
 @pytest.mark.long
-def test_every_mutated_submission_gets_one_row(tmp_path: Path, monkeypatch) -> None:
+def test_every_mutated_submission_gets_a_row(tmp_path: Path, monkeypatch) -> None:
     short = ["run.duration=300ms", "run.warmup=0s", "run.settle=0s", "cluster.nodes=3"]
     history = simulate(make_plan(load_scenario("steady", short), 1), Family.LEADER).history
     run = analyse(history), history
@@ -158,15 +159,14 @@ def test_every_mutated_submission_gets_one_row(tmp_path: Path, monkeypatch) -> N
         name, data = random_submission(rng)
         submissions.mkdir()
         (submissions / name).write_bytes(data)
-        [row] = class_grades.grade(submissions, out, workers=1)
-        # A mutation can raise the format number. Only then is the score unknown, instead of 0.
-        is_newer = "lab.lock: written by a newer version" in row.words
-        assert row.broke == is_newer, row.words
-        assert (row.student + row.words + row.note).isprintable()
-        with class_grades.write_grades(out, [row]).open(encoding="utf-8-sig", newline="") as table:
-            assert len([*csv.reader(table)]) == 2
+        rows = [*class_grades.grade(submissions, out, workers=1)]
+        for row in rows:
+            assert "internal error" not in row.words
+            assert (row.student + row.words + row.note).isprintable()
+        with class_grades.write_grades(out, rows).open(encoding="utf-8-sig", newline="") as table:
+            assert len([*csv.reader(table)]) == 1 + len(rows) > 1
         shutil.rmtree(submissions)
-        return "graded" if row.lab else "refused"
+        return "graded" if rows[0].points else "refused"
 
     outcomes = run_cases(case, 60)
     assert min(outcomes["graded"], outcomes["refused"]) > outcomes.total() / 10

@@ -11,10 +11,12 @@ import pytest
 from replication.errors import ConfigError
 from replication.lab.checking.graded_parts import PartResult
 from replication.lab.definition.catalogue import FORMAT
+from replication.lab.definition.courses import find_lab
 from replication.lab.grading import class_grades
 from replication.lab.grading.class_grades import Grade
 from replication.lab.grading.grade_sheets import CELLS_MAX, COLUMNS_MAX, ROWS_MAX, read_grade_sheet
 from replication.lab.grading.platforms import Person, normalize_name, parse_person
+from replication.lab.grading.unpacking import LAB_FILES_MAX
 from replication.lab.grading.upload import write_upload
 from tests.support.archives import make_zip
 from tests.support.harness.small_suite import invoke
@@ -44,12 +46,12 @@ ZOE = Grade("zoe", points=(3, 4), maximum=10, person=Person("Moodle", "71", "Zo�
 ROSSI = Grade("rossi", points=(3, 4), maximum=10, person=Person("Canvas", "81", "rossiåse"))
 
 
-def lock(student, lab="05-quorums", lock_format=5):
+def lock(student, lab="05-quorums", lock_format=FORMAT):
     return f'lab = "{lab}"\nstudent = "{student}"\nformat = {lock_format}\n'
 
 
-def solution(student, passed_parts):
-    return make_zip({"lab.lock": lock(student), "quorum.py": f"# {passed_parts}"})
+def solution(student, passed_parts, day=1):
+    return make_zip({"lab.lock": lock(student), "quorum.py": f"# {passed_parts}"}, day=day)
 
 
 def election(student):
@@ -60,7 +62,7 @@ MOODLE_CLASS = {
     "Zoë Müller_71_assignsubmission_file/s1-05-quorums.zip": solution("s1", 4),
     "Zoë Müller_71_assignsubmission_onlinetext/onlinetext.html": "<p>Sorry, late.</p>",
     "José Núñez_72_assignsubmission_file_/s2-05-quorums.zip": solution("s2", 1),
-    "Seán O'Brien_73_assignsubmission_file_s2-05-quorums.zip": solution("s2", 1),
+    "Seán O'Brien_73_assignsubmission_file_s5-05-quorums.zip": solution("s5", 1),
 }
 CANVAS_CLASS = {
     "rossiåse_81_901_lab.lock": lock("s3"),
@@ -76,13 +78,12 @@ def graded(tmp_path, monkeypatch):
     names = []
 
     def check_lab(lab, task, folder, **_):
-        # These locks have an earlier format, so each grading also checks by today's rules.
-        if task.format < FORMAT:
-            names.append(folder.name)
-        passed = int((folder / lab.file).read_text()[2:])
+        names.append(folder.name)
+        passed = int((folder / lab.file).read_text().rpartition("#")[2])
         results = [PartResult(number, part) for number, part in enumerate(lab.part, 1)]
         for result in results:
             result.ran, result.score = True, result.part.points * (result.number <= passed)
+            result.own_release = "" if task.is_of_this_release else "0.11.0"
         return results
 
     monkeypatch.setattr(class_grades, "check_lab", check_lab)
@@ -143,13 +144,11 @@ def test_each_person_of_a_moodle_class_gets_one_row_with_the_id_and_the_maximum(
     assert grade_class(MOODLE_CLASS).exit_code == 0
     assert summarize("platform", "platform id", "student", "points", "maximum") == [
         ("Moodle", "72", "s2", "2", "10"),
-        ("Moodle", "73", "s2", "2", "10"),
+        ("Moodle", "73", "s5", "2", "10"),
         ("Moodle", "71", "s1", "10", "10"),
     ]
-    jose, sean, zoe = read_table("grades/grades.csv")
+    *_, zoe = read_table("grades/grades.csv")
     assert [*zoe][-5:] == ["why", "note", "maximum", "platform", "platform id"]
-    assert jose["note"] == f"shares the lab.lock of s2 with {sean['submission']}"
-    assert sean["note"] == f"shares the lab.lock of s2 with {jose['submission']}"
     assert zoe["note"] == ""
 
 
@@ -176,9 +175,7 @@ def test_canvas_class_without_a_sheet_names_the_files_that_it_joins():
 )
 def test_ordinary_names_hide_neither_a_copy_nor_a_student(names):
     grade_class(dict(zip(names, (solution("501", 4), solution("501", 4), "%PDF"), strict=True)))
-    expected = [
-        (name[:-4], points, "") for name, points in zip(names, ("10", "0", "0"), strict=True)
-    ]
+    expected = [(name[:-4], points, "") for name, points in zip(names, ("", "", "0"), strict=True)]
     assert summarize("submission", "points", "platform") == sorted(expected)
 
 
@@ -186,12 +183,17 @@ def test_ordinary_names_hide_neither_a_copy_nor_a_student(names):
     ("student", "names", "points"),
     [
         ("s1", ("s1.zip", "s12.zip"), ("10", "0")),
-        ("s1", ("Ada.zip", "s12.zip"), ("10", "10")),  # neither is known to be the owner
-        ("ada", ("lovelaceada.zip", "turing.zip"), ("10", "0")),
+        ("s1", ("Ada.zip", "s12.zip"), ("", "")),
+        ("ada", ("lovelaceada.zip", "turing.zip"), ("", "")),
+        ("ada", ("Ada Smith.zip", "Augusta King.zip"), ("", "")),
+        ("ada", ("ada-05-quorums.zip", "adam-05-quorums.zip"), ("10", "0")),
+        ("ada", ("Lovelace.zip", "ada-05-quorums.zip"), ("", "")),
         ("81", ("rossi_81_1_a.zip", "silva_82_2_a.zip"), ("10", "0")),
+        ("71", ("A_71_assignsubmission_file_a.zip", "B_72_assignsubmission_file_a.zip"), ("", "")),
+        ("li", ("Li_1_assignsubmission_file_a.zip", "Li_2_assignsubmission_file_a.zip"), ("", "")),
     ],
 )
-def test_owner_of_a_lock_has_its_whole_id_in_the_name(student, names, points):
+def test_owner_of_a_lock_has_its_id_as_a_whole_name(student, names, points):
     grade_class(dict.fromkeys(names, solution(student, 4)))
     assert summarize("points") == [(each,) for each in points]
 
@@ -228,7 +230,9 @@ def test_column_takes_the_grades_of_one_lab(title, labs, options, cells):
         files[f"{name}_8{number}_9{number}_work.zip"] = content
     result = grade_class(files, "--grade-sheet", "class/s.csv", *options)
     entered = [row[f"{title} (7)"] for row in read_table("grades/upload.csv")[1:]]
-    assert (result.exit_code, entered) == ((0, cells) if cells else (2, ["", "", ""]))
+    assert (result.exit_code, entered) == (
+        (4 if "x" in labs else 0, cells) if cells else (2, ["", "", ""])
+    )
     assert result.stdout.count("Not entered") == len(labs) - entered.count("10")
 
 
@@ -241,9 +245,16 @@ def test_canvas_id_counts_only_with_the_name_of_its_person(name, is_entered):
     assert fill(CANVAS, [grade], "501")[1].entered == is_entered
 
 
-def test_owner_who_renamed_the_zip_does_not_lose_to_a_copy():
-    grade_class({"ada_1_3_lab.zip": solution("s2", 4), "bob_2_4_s2.zip": solution("s2", 4)})
-    assert [row["points"] for row in read_table("grades/grades.csv")] == ["10", "10"]
+@pytest.mark.parametrize(
+    ("student", "entered"), [("ada", ["", ""]), ("silva", ["0", "10"]), ("007", ["10", "0"])]
+)
+def test_a_shared_lock_is_uploaded_only_if_the_sheet_shows_its_owner(student, entered):
+    names = (f"{prefix}_{student}-05-quorums.zip" for prefix in ("rossiåse_81_1", "silvarui_82_2"))
+    files = dict.fromkeys(names, solution(student, 4)) | {"s.csv": CANVAS}
+    result = grade_class(files, "--grade-sheet", "class/s.csv", "--column", "501")
+    assert [row["Lab 5 (501)"] for row in read_table("grades/upload.csv")[1:]] == entered
+    assert result.exit_code == (0 if any(entered) else 4)
+    assert summarize("student", "maximum") == [(student.replace("007", "'007"), "10")] * 2
 
 
 def test_similar_names_of_different_students_stay_separate():
@@ -255,29 +266,145 @@ def test_similar_names_of_different_students_stay_separate():
     ]
 
 
-def test_two_versions_of_one_person_are_left_to_the_lecturer():
-    Path("sheet.csv").write_text(CANVAS, encoding="utf-8")
-    files = {"rossi_81_1_a.zip": solution("s3", 1), "rossi_81_2_b.zip": solution("s3", 4)}
-    result = grade_class(files, "--grade-sheet", "sheet.csv", "--column", "501")
-    first, second = read_table("grades/grades.csv")
-    assert (first["points"], second["points"]) == ("2", "10")
-    assert first["note"] == "submitted more than once: see also rossi_81_2_b"
-    assert read_table("grades/upload.csv")[1]["Lab 5 (501)"] == ""
-    assert "Not entered: rossi_81_1_a: this person has 2 different submissions" in result.stdout
+OLD, NEW = solution("ada", 1), solution("ada", 4)
+LATER = solution("ada", 4, day=2)
+ADA = {"lab.lock": lock("ada"), "quorum.py": "# 4"}
+DOWNLOAD = "ada-05-quorums"
 
 
-def test_files_that_were_not_graded_are_noted():
-    folder = "Ada_1_assignsubmission_file"
-    files = {f"{folder}/a.zip": solution("s1", 1), f"{folder}/b.zip": solution("s1", 4)}
-    bob, eve = "Bob_2_assignsubmission_file", "Eve_5_assignsubmission_file"
-    files |= {f"{bob}_a.zip": "no zip", f"{bob}_b.zip": solution("s2", 4)}
-    grade_class(files | {f"{eve}_a.pdf": "%PDF", f"{eve}_b.zip": "no zip"})
-    ada, bob, eve = read_table("grades/grades.csv")
-    assert ada["note"] == "has several versions of quorum.py: used b.zip/quorum.py"
-    assert bob["note"] == "Bob_2_assignsubmission_file_a.zip is corrupt and cannot be unpacked"
-    assert ada["points"] == bob["points"] == "10"
-    assert eve["why"] == "Eve_5_assignsubmission_file_b.zip is corrupt and cannot be unpacked"
-    assert (eve["points"], eve["maximum"], eve["platform id"]) == ("0", "", "5")
+@pytest.mark.parametrize(
+    ("files", "points"),
+    [
+        ({f"{DOWNLOAD}.zip": OLD, f"{DOWNLOAD} (1).zip": NEW}, "10"),
+        ({f"{DOWNLOAD} (9).zip": OLD, f"{DOWNLOAD} (10).zip": NEW}, "10"),
+        ({f"{DOWNLOAD}.zip": OLD, f"{DOWNLOAD}-2.zip": NEW}, "10"),
+        ({f"{DOWNLOAD}.zip": LATER, f"{DOWNLOAD} (1).zip": OLD}, "10"),
+        ({"a.zip": LATER, "b.zip": OLD}, "10"),
+        (ADA | {"quorum.py": "# 1", "quorum (1).py": "# 4"}, "10"),
+        ({"lab.lock": lock("ada"), "mine.py": find_lab("5").starter_text() + "# 4"}, "10"),
+        ({"a.zip": NEW, "b.zip": OLD}, ""),
+        ({"a.zip": OLD, "quorum.py": "# 4"}, ""),
+        ({"a.zip": OLD, "b.zip": "truncated"}, ""),
+        ({"a.zip": OLD, "b.zip": solution("bob", 4, day=2)}, ""),
+        ({"a.7z": "?"}, ""),
+        ({"a.pdf": "%PDF"}, "0"),
+    ],
+    ids=range(13),
+)
+@pytest.mark.parametrize("prefix", ["Zoë Müller_71_assignsubmission_file/", "rossi_81_NUMBER_"])
+def test_the_newest_version_is_uploaded_or_else_none(files, points, prefix):
+    is_moodle = prefix.endswith("/")
+    named = {"s.csv": MOODLE.replace("100.00", "10") if is_moodle else CANVAS}
+    for number, name in enumerate(files, 1):
+        named[prefix.replace("NUMBER", str(number)) + name] = files[name]
+    column = "Grade" if is_moodle else "Lab 5 (501)"
+    result = grade_class(named, "--grade-sheet", "class/s.csv", "--column", column)
+    assert (summarize("points"), result.exit_code) == ([(points,)], 0 if points else 4)
+    assert read_table("grades/upload.csv")[0 if is_moodle else 1][column] == points
+
+
+def test_repeated_downloads_in_a_flat_folder_are_one_submission():
+    files = {f"{DOWNLOAD}.zip": OLD, f"{DOWNLOAD} (1).zip": NEW}
+    grade_class(files | {"lab.zip": solution("bob", 1), "lab (1).zip": solution("cy", 4)})
+    assert summarize("student", "points") == [("ada", "10"), ("bob", "2"), ("cy", "10")]
+
+
+def test_the_backups_and_packages_in_a_working_folder_are_not_graded():
+    others = ["old_quorum.py", "old/quorum.py", "venv/lib/quorum.py", "venv/lib/log.py"]
+    files = ADA | dict.fromkeys(others, "# 1") | {f"{DOWNLOAD}.zip": OLD}
+    grade_class({f"ada/{name}": content for name, content in files.items()})
+    assert summarize("lab", "points") == [("05-quorums", "10")]
+
+
+def test_each_lab_in_a_folder_gets_its_row():
+    files = {"a.zip": NEW, "b.zip": election("ada"), "log.py": "# 0"}
+    files = {f"Zoë Müller_71_assignsubmission_file/{name}": data for name, data in files.items()}
+    grade_class(files | {"s.csv": MOODLE}, "--grade-sheet", "class/s.csv", "--lab", "5")
+    expected = [("02-election", "10"), ("03-log", "0"), ("05-quorums", "10")]
+    assert sorted(summarize("lab", "points")) == expected
+    assert read_table("grades/upload.csv")[0]["Grade"] == "100"
+
+
+@pytest.mark.parametrize(
+    "inner",
+    [
+        {"ada.zip": OLD, "bob.zip": solution("bob", 4, day=2)},
+        {"ada/quorum.py": "# 1", "bob/quorum.py": "# 4"},
+        {f"{number}/lab.lock": lock("ada") for number in range(LAB_FILES_MAX + 1)},
+    ],
+    ids=["locks", "no locks", "large"],
+)
+def test_a_zip_of_a_whole_class_is_not_one_student(inner):
+    assert grade_class({"all.zip": make_zip(inner)}).exit_code == 4
+    assert summarize("submission", "points") == [("all", "")]
+
+
+GRADESCOPE = """\
+---
+submission_1:
+  :submitters:
+  - :name: Augusta King
+    :sid: 007
+  :created_at: 2026-11-03 17:34:00.861687000 Z
+  :results: !ruby/hash:ActiveSupport::HashWithIndifferentAccess
+    output: |-
+      submission_9:
+submission_2:
+  :submitters:
+  - :name: Bob Jones
+    :sid:
+    :email: bob@example.org
+  - :name: Dee Lee
+    :sid: '9'
+submission_3:
+  :submitters:
+  - :name: Cy Young
+    :sid: cy
+submission_4:
+  :submitters:
+  - :name: Eve Absent
+"""
+
+
+@pytest.mark.parametrize("parent", ["", "assignment_4711_export/"])
+def test_an_export_of_gradescope_names_its_submitters(parent):
+    files = {f"{parent}submission_metadata.yml": GRADESCOPE}
+    for number, student in enumerate(("007", "bob", "007"), 1):
+        files[f"{parent}submission_{number}/lab.lock"] = lock(student)
+        files[f"{parent}submission_{number}/quorum.py"] = "# 4"
+    assert grade_class(files).exit_code == 4
+    assert summarize("submission", "platform id", "points") == [
+        ("Augusta King submission_1", "'007", "10"),
+        ("Bob Jones, Dee Lee submission_2", "bob@example.org, 9", "10"),
+        ("Cy Young submission_3", "cy", "0"),
+        ("Eve Absent submission_4", "submission_4", ""),
+    ]
+
+
+@pytest.mark.parametrize("text", ["", "a: [", "submission_1: 3"])
+def test_invalid_metadata_of_gradescope_is_refused(text):
+    result = grade_class({"submission_metadata.yml": text, "submission_1/a.zip": NEW})
+    assert (result.exit_code, "submission_metadata.yml" in result.stderr) == (2, True)
+
+
+def test_the_failed_parts_of_an_earlier_release_are_left_to_that_release():
+    def earlier(student, passed):
+        return {
+            f"{student}/lab.lock": lock(student, lock_format=13),
+            f"{student}/quorum.py": passed,
+        }
+
+    result = grade_class(
+        earlier("ada", "# 1") | earlier("bob", "# 4") | {"cy.zip": solution("cy", 1)}
+    )
+    assert result.exit_code == 4
+    expected = [("", "2", ""), ("10", "2", "4"), ("2", "2", "0")]
+    assert summarize("points", "part 1", "part 2") == expected
+    folder = Path("grades/regrade/0.11.0")
+    assert f"@187d8bcd replication lab grade {folder} --out" in result.stdout
+    assert {*folder.glob("*/*")} == {folder / "ada/lab.lock", folder / "ada/quorum.py"}
+    assert grade_class(earlier("ada", "# 4")).exit_code == 0
+    assert not folder.exists()
 
 
 @pytest.mark.long
@@ -458,8 +585,8 @@ ORDINARY_NAMES = (
 
 
 def draw_class(rng, platform):
-    """Return the files of a class, its sheet, and each person's points in lab 5 by their id."""
-    files, points, rows = {}, {}, []
+    """Return a class's files, its sheet, its points in lab 5 by id, and if some are held back."""
+    files, points, rows, holders = {}, {}, [], []
     patterns = rng.sample(ORDINARY_NAMES, rng.randint(1, 3))
     count = rng.randint(5, 7)
     serials = iter(rng.sample(range(1000, 2400), 3 * count))
@@ -489,16 +616,18 @@ def draw_class(rng, platform):
                 name = f"{normalize_name(last + first)}_{late}{person_id}_{serial}_{name}"
             files[name + ending] = content
         scored = {"pdf": "0", "other lab": ""}.get(kind, {0: "0", 1: "2", 4: "10"}[passed])
-        if platform:
-            points[str(person_id)] = scored
-        else:
-            points[name] = "0" if kind == "copy" else scored
+        points[key := str(person_id) if platform else name] = scored
+        if kind == "copy" or number == 0:
+            holders.append(key)
         moodle_row = f"Participant {person_id},{first} {last},,10"
         rows.append(moodle_row if platform == "Moodle" else f'"{last}, {first}",{person_id},DS,')
+    # Only the names of downloads show who owns the shared lock.
+    is_held_back = len(holders) > 1 and not all(key.endswith("-quorums") for key in holders)
+    points |= dict.fromkeys(holders, "") if is_held_back else dict.fromkeys(holders[1:], "0")
     header = "Student,ID,Section,Grade (7)\nPoints Possible,,,10"
     if platform == "Moodle":
         header = "Identifier,Full name,Grade,Maximum grade"
-    return files, "\n".join([header, *rows]), points
+    return files, "\n".join([header, *rows]), points, is_held_back
 
 
 @pytest.mark.long
@@ -510,7 +639,7 @@ def test_every_person_has_one_row_and_no_grade_of_another_person_or_lab(
         (tmp_path / str(seed)).mkdir()
         monkeypatch.chdir(tmp_path / str(seed))
         platform = ("Moodle", "Canvas", "")[seed % 3]
-        files, sheet, expected = draw_class(Random(seed), platform)
+        files, sheet, expected, is_held_back = draw_class(Random(seed), platform)
         Path("sheet.csv").write_text(sheet, encoding="utf-8")
         for options in ((), ("--grade-sheet", "sheet.csv"))[: 2 if platform else 1]:
             exit_code = grade_class(files, *options).exit_code
@@ -520,7 +649,7 @@ def test_every_person_has_one_row_and_no_grade_of_another_person_or_lab(
                     row.get("Grade") or (row.get("ID") and row["Grade (7)"]) for row in rows
                 )
                 exit_code = grade_class({}, *options, "--lab", "5").exit_code
-            assert exit_code == 0, seed
+            assert exit_code == (4 if is_held_back else 0), seed
             rows = summarize("platform id" if platform else "submission", "lab", "points")
             found = [(key, "" if lab == "02-election" else points) for key, lab, points in rows]
             assert sorted(found) == sorted(expected.items()), seed

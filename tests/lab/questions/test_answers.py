@@ -14,7 +14,7 @@ from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.cli import main
 from replication.lab.checking.course_verification import verify_lab
 from replication.lab.checking.graded_parts import check_lab
-from replication.lab.definition.catalogue import FORMAT, Task
+from replication.lab.definition.catalogue import Task
 from replication.lab.definition.courses import find_lab, read_course
 from replication.lab.questions import answers
 from replication.lab.questions.experiments import Command, analyse_side
@@ -78,9 +78,9 @@ def test_the_grader_has_every_result_of_the_students_command(target: str, tmp_pa
     for side, reported in both.sides.items():
         assert_equal_results(analyse_side(str(path), side, 3)[0], reported)
     alone = simulated(tmp_path / "alone", path, "--seed", 3, "--side", "leaderless")["hang"]
-    checked, _ = analyse_side(str(path), "leaderless", 3, FORMAT, Command.ONE_SIDE)
+    checked, _ = analyse_side(str(path), "leaderless", 3, Command.ONE_SIDE)
     assert_equal_results(checked, alone.sides["leaderless"])
-    checked, _ = analyse_side(str(path), "leader", 3, FORMAT, Command.ONE_SIDE)
+    checked, _ = analyse_side(str(path), "leader", 3, Command.ONE_SIDE)
     assert_equal_results(checked, both.sides["leader"])
 
 
@@ -89,7 +89,7 @@ def test_a_side_with_named_targets_has_the_same_results_alone(tmp_path: Path) ->
     path = tmp_path / "hang.toml"
     path.write_text(SCENARIO.format(target="all").replace('"random"', '"n2"'))
     both = simulated(tmp_path / "runs", path, "--seed", 4)["hang"]
-    checked, _ = analyse_side(str(path), "leaderless", 4, FORMAT, Command.ONE_SIDE)
+    checked, _ = analyse_side(str(path), "leaderless", 4, Command.ONE_SIDE)
     assert_equal_results(checked, both.sides["leaderless"])
 
 
@@ -100,7 +100,7 @@ def test_the_grader_has_the_results_of_variants_that_share_a_run(tmp_path: Path)
     runs = simulated(tmp_path / "runs", path, "--seed", 3)
     assert_equal_results(runs["hang:one"].sides["leader"], runs["hang:two"].sides["leader"])
     for side in ("leader", "leaderless"):
-        checked, _ = analyse_side(f"{path}:one", side, 3, FORMAT, Command.ALL_VARIANTS)
+        checked, _ = analyse_side(f"{path}:one", side, 3, Command.ALL_VARIANTS)
         assert_equal_results(checked, runs["hang:one"].sides[side])
 
 
@@ -150,7 +150,6 @@ def test_ctrl_c_during_a_simulation_ends_the_check(monkeypatch: pytest.MonkeyPat
 
 
 @pytest.mark.long
-@pytest.mark.core_cases(str(FORMAT))
 def test_no_message_contains_the_correct_answer() -> None:
     lab, seed = LABS[0], 5
     for question in (question for part in lab.part for question in part.question):

@@ -1,0 +1,161 @@
+"""Sorts the files of one submitter by lab, and selects the newest version of each file.
+
+A student may submit several labs, several downloads of one lab, or a whole working folder with
+backups and a virtual environment. If nothing shows which version is the newest, none is graded.
+"""
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+
+from replication.errors import ConfigError
+from replication.lab.definition.catalogue import ANSWERS, LOCK, Lab, Task
+from replication.lab.definition.courses import Course
+from replication.lab.grading.platforms import uploaded_name
+from replication.wording.phrases import join_names
+
+CLASS_ADVICE = "if it is a whole class, unzip it and grade the folder of its submissions"
+# Chrome and Firefox number a repeated download "a (1).zip" or "a(1).zip", and Safari "a-2.zip".
+_DOWNLOAD_NUMBER = re.compile(r"(?: ?\(([0-9]{1,3})\)|-([0-9]{1,3}))(?=\.[A-Za-z]+(?:/|\Z))")
+
+
+@dataclass(frozen=True, slots=True)
+class LabFile:
+    """One version of a file that belongs to a lab."""
+
+    name: str  # that the lab expects
+    path: str  # begins with the submission's name, and includes the archives that contain it
+    data: bytes | None  # None if the file is too large
+    saved: tuple[int, ...] | None = None  # the date and time that its zip records
+    task: Task | None = None  # that it states, if it is a lock or has a copy of one
+    has_starter_classes: bool = False
+
+    @property
+    def folder(self) -> str:
+        return self.path.rpartition("/")[0]
+
+    @property
+    def depth(self) -> int:
+        return self.path.count("/")
+
+    @property
+    def is_renamed(self) -> bool:
+        """Whether its name differs from the expected one by more than a download's number."""
+        return split_download_number(self.path.rpartition("/")[2])[0] != self.name
+
+
+@dataclass(slots=True)
+class HandIn:
+    """The work of one submitter on one lab."""
+
+    files: dict[str, LabFile] = field(default_factory=dict)  # by the name that the lab expects
+    problem: str = ""  # why it cannot be graded
+    notes: list[str] = field(default_factory=list)  # for the lecturer
+    is_unrelated: bool = False  # it is readable, but has nothing of a lab
+
+
+def split_download_number(path: str) -> tuple[str, int]:
+    """Return ``path`` without the number of a repeated download, and that number or 0."""
+    numbers = [int(found[1] or found[2]) for found in _DOWNLOAD_NUMBER.finditer(path)]
+    return _DOWNLOAD_NUMBER.sub("", path), max(numbers, default=0)
+
+
+def select_hand_ins(files: Sequence[LabFile], course: Course) -> dict[str, HandIn]:
+    """Return a hand-in for each lab in ``files``, by the lab's name or else by its file's name.
+
+    Raises ConfigError if they have the locks of several students for one lab.
+    """
+    by_lab: dict[str, list[LabFile]] = defaultdict(list)
+    locks = [(file, _lab_of(file.task, course)) for file in files if file.task is not None]
+    for file in files:
+        for lab in _labs_of(file, files, locks, course):
+            by_lab[lab].append(file)
+    hand_ins = {}
+    for lab, own in sorted(by_lab.items()):
+        students = sorted({file.task.student for file in own if file.task is not None})
+        if len(students) > 1:
+            problem = f"it has the work of {len(students)} student ids ({join_names(students)})"
+            raise ConfigError([f"{problem}; {CLASS_ADVICE}"])
+        hand_ins[lab] = _select_versions(own)
+    return hand_ins
+
+
+def _lab_of(task: Task, course: Course) -> Lab | None:
+    return next((lab for lab in course.labs if lab.name == task.lab), None)
+
+
+def _labs_of(
+    file: LabFile,
+    files: Sequence[LabFile],
+    locks: Sequence[tuple[LabFile, Lab | None]],
+    course: Course,
+) -> set[str]:
+    """Return the labs for which ``file`` may be meant; none if it is no work on any lab."""
+    if file.task is not None:
+        return {file.task.lab}
+    beside = [(lock, lab) for lock, lab in locks if lock.folder == file.folder]
+    for nearby in (beside, locks):
+        labs = {lab.name for _, lab in nearby if lab is not None and file.name in lab.files}
+        # The folder of an experiment has copies of the solutions to other labs.
+        if labs or any(lab is None or lab.is_experiment for _, lab in beside):
+            return labs
+    if file.depth > min(other.depth for other in files) and not file.has_starter_classes:
+        return set()
+    if file.name == ANSWERS:
+        names = {other.name for other in files if other.folder == file.folder} - {ANSWERS}
+        if with_code := {lab.file for lab in course.labs if ANSWERS in lab.files} & names:
+            return with_code
+    return {file.name}
+
+
+def _select_versions(files: Sequence[LabFile]) -> HandIn:
+    hand_in = HandIn()
+    downloads = {file.folder for file in files if file.name == LOCK and not file.is_renamed}
+    locked = {file.folder for file in files if file.task is not None}
+    # The lock comes first, so that a problem names the student's own file if that differs too.
+    for name in sorted({file.name for file in files}, key=lambda name: (name != LOCK, name)):
+        versions = [file for file in files if file.name == name]
+        candidates = [*_without_backups(versions, downloads, locked)]
+        newest = _newest(candidates, downloads)
+        hand_in.files[name] = newest[0]
+        if len({file.data for file in newest}) > 1:
+            paths = join_names([file.path for file in newest])
+            hand_in.problem = f"nothing shows which of {paths} is the newest; keep only that one"
+        elif name != LOCK and len({file.data for file in versions}) > 1:
+            hand_in.notes.append(f"has several versions of {name}: used {newest[0].path}")
+    return hand_in
+
+
+def _without_backups(
+    versions: Sequence[LabFile], downloads: set[str], locked: set[str]
+) -> Iterator[LabFile]:
+    """Yield the versions other than backups, such as "old_quorum.py" and "old/quorum.py"."""
+
+    def is_backup_of(file: LabFile, other: LabFile) -> bool:
+        if file.folder == other.folder:
+            return bool(file.folder) and file.is_renamed and not other.is_renamed
+        if file.folder not in locked:
+            return file.depth > other.depth
+        # A student's working folder contains the zip of `lab submit`, which may be out of date.
+        return other.folder in downloads and file.folder.startswith(f"{other.folder}/")
+
+    for file in versions:
+        if not any(is_backup_of(file, other) for other in versions):
+            yield file
+
+
+def _newest(versions: list[LabFile], downloads: set[str]) -> list[LabFile]:
+    """Return the versions that are not known to be older than another one.
+
+    The time in a zip decides if each version is in a zip next to its lock, as in a download. The
+    numbers in the names of repeated downloads decide otherwise. The times of files on the grader's
+    disk are not used, because they only show when the files were copied there.
+    """
+    times = [file.saved for file in versions if file.saved and file.folder in downloads]
+    if len(times) == len(versions):
+        versions = [file for file in versions if file.saved == max(times)]
+    numbered = [split_download_number(uploaded_name(file.path)) for file in versions]
+    if len({path for path, _ in numbered}) > 1:
+        return versions
+    return [file for file, each in zip(versions, numbered, strict=True) if each == max(numbered)]

@@ -97,6 +97,8 @@ class Finding:
     guaranteed: bool | None = field(default=None, kw_only=True)
     # What the system guarantees instead, if the property holds only for some of the requests.
     weaker_guarantee: str = field(default="", kw_only=True)
+    # Whether the property is not guaranteed, but required unless an expectation sets another limit.
+    is_required: bool = field(default=False, kw_only=True)
 
     @property
     def is_guaranteed(self) -> bool:

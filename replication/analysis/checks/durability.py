@@ -80,6 +80,8 @@ def check_durability(view: View) -> Finding:
         from_nowhere=len(fate.unwritten_versions),
         duplicated=len(fate.duplicated),
     )
+    if view.history.promises.loss_fails_run and not finding.promised:
+        finding.promised, finding.guaranteed, finding.is_required = True, False, True
     if not fate.acknowledged:
         finding.reason = "no write was acknowledged, so none can have been lost"
     elif fate.unread_keys:

@@ -45,6 +45,10 @@ RECOVERY_TIMEOUT_S = 30.0  # timeout for all nodes to be available after recover
 CLEANUP_TIMEOUT_S = 30.0  # timeout for deleting our keys
 EFFECT_TIMEOUT_S = 5.0  # how long a node may still answer after its kill or stop command
 RECONNECT_INTERVAL_S = 0.5  # while a node is down; each attempt may run an address lookup
+ATTACHED_NOTE = (
+    "The cluster was already running, so its settings are unknown. A lost write fails the run "
+    "unless an expectation allows it."
+)
 COMPOSE_START_PATTERN = re.compile(r"\bdocker[ -]compose\b[^;&|()]* start\b")
 COMPOSE_START_WARNING = (
     "warning: `docker compose start` in the cluster file also starts the service's dependencies, "
@@ -186,7 +190,7 @@ class AttachedCluster(DatabaseCluster):
         """Run no failover monitor: an attached cluster manages its own failover."""
 
     def _describe_conditions(self) -> str:
-        """Say which commands did something else than their fault; the settings are unknown."""
+        """Say that the cluster is attached, and which commands did not inject their own fault."""
         faults = {"kill": "a crash", "cut": "a partition between the nodes"}
         sentences = dict.fromkeys(
             f"Instead of {faults.get(command, command)}, {substitute}."
@@ -194,7 +198,7 @@ class AttachedCluster(DatabaseCluster):
             for command, substitute in node.substitutes.items()
         )
         sentences |= dict.fromkeys(self._early_recoveries)
-        return f"{self._backend.title}: {' '.join(sentences)}" if sentences else ""
+        return " ".join((f"{self._backend.title}: {ATTACHED_NOTE}", *sentences))
 
     # Lifecycle.
 

@@ -55,19 +55,23 @@ def attached(file: str) -> Backend:
     attributes = {"site": site, "cannot": dict(_unsupported_faults(site))}
     engine: type[Any] = type(backend.engine.__name__, (backend.engine,), attributes)
     title = f"{engine.product or backend.title} ({Path(file).stem})"
-    promises = backend.promises
-    if engine.durable_with:
-        promises = partial(_guarantees_without_durability, promises, engine.durable_with)
+    promises = partial(_attached_guarantees, backend.promises, engine.durable_with)
     # An attached cluster keeps its leader.
     return replace(backend, title=title, engine=engine, promises=promises, preferred_leaders=None)
 
 
-def _guarantees_without_durability(
-    base_guarantees: Callable[[Any, int], Promises], setting: str, settings: Any, members: int
+def _attached_guarantees(
+    base_guarantees: Callable[[Any, int], Promises], durable_with: str, settings: Any, members: int
 ) -> Promises:
-    """Drop the guarantee of durability: an attached cluster may not have ``setting`` enabled."""
-    sentence = f"An acknowledged write survives a failover only with {setting}."
-    return replace(base_guarantees(settings, members), durable=False, sentence=sentence)
+    """Return the guarantees of an attached cluster, whose owner needs to know of any lost write.
+
+    Durability is not guaranteed if it needs the setting ``durable_with``, which may be off.
+    """
+    guarantees = replace(base_guarantees(settings, members), loss_fails_run=True)
+    if not durable_with:
+        return guarantees
+    sentence = f"An acknowledged write survives a failover only with {durable_with}."
+    return replace(guarantees, durable=False, sentence=sentence)
 
 
 def _unsupported_faults(site: Site) -> Iterator[tuple[str, str]]:

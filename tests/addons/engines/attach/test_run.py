@@ -213,7 +213,7 @@ def test_report_says_what_a_command_did_instead(tmp_path: Path, servers: FakePos
 
     async def inject() -> str:
         async with attach(tmp_path, site, 2) as cluster:
-            assert cluster.observations().conditions == ""
+            assert "Instead" not in cluster.observations().conditions
             assert "SIGTERM" in (await cluster.kill("n1")).description
             await cluster.set_links([LinkRule("n2", "n1", loss=1), LinkRule("n1", "n2", loss=1)])
             return cluster.observations().conditions

@@ -31,7 +31,8 @@ def run(family: Family, *changes: str, scenario: str = "steady") -> History:
 @pytest.mark.parametrize("family", Family)
 def test_clients_that_are_late_once_do_not_stay_late(family: Family) -> None:
     """At a latency of 120 ms, ten clients can complete 55 % of 150 operations per second."""
-    changes = ('simulation.processor.turn="40ms"', "workload.clients=10", 'run.duration="4s"')
+    costs = 'simulation.processor={turn="40ms", message="0s", request="0s", entry="0s", event="0s"}'
+    changes = (costs, "workload.clients=10", 'run.duration="4s"')
     assert success_rate(run(family, *changes), 2) > 0.5
 
 

@@ -54,7 +54,7 @@ def test_quick_rolling_restart_keeps_a_majority(family: Family) -> None:
     row = measure(family, faults, FAST_MS)
     assert not row["write-outage"]
     assert row["writes-acknowledged"] == 1
-    assert measure(family, faults, SLOW_MS)["write-outage"] > 0
+    assert measure(family, faults, start_ms=500)["write-outage"] > 0
 
 
 @pytest.mark.long

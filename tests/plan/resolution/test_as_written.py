@@ -160,6 +160,13 @@ def test_other_overrides_keep_the_stretch() -> None:
     assert load_scenario("leader-crash", overrides).plan.stretch > 1
 
 
+def test_a_stored_plan_with_the_removed_key_restart_opens(tmp_path: Path) -> None:
+    plan = load_scenario("steady", ["simulation.processor.turn=200us"]).plan
+    simulation = {"processor": {"turn": "200us", "restart": "slow"}}
+    record = {**plan.to_json(), "scenario": {**plan.scenario, "simulation": simulation}}
+    assert stored_and_read(record, tmp_path) == plan
+
+
 def test_stored_plans_are_stretched_as_they_were_run(tmp_path: Path) -> None:
     for overrides in ([SLOW], [SLOW, "duration=9s"]):
         plan = load_scenario("leader-crash", overrides).plan

@@ -34,8 +34,14 @@ QUESTION = "Are its figures true?"
 
 @cache
 def load_cases() -> dict[str, Table]:
-    """Return the scenarios of ``cases.toml`` by name."""
+    """Return the scenarios of ``cases.toml`` by name.
+
+    Most cases need slow restarts for what they show, so these are the default.
+    """
     cases = tomllib.loads(Path(__file__).with_name("cases.toml").read_text(encoding="utf-8"))
+    slow = {"start": "350ms", "start_jitter": "100ms", "reconnect": "80ms"}
+    for case in cases.values():
+        case.setdefault("simulation", {}).setdefault("processor", slow)
     return {name: {"title": name, "question": QUESTION} | case for name, case in cases.items()}
 
 

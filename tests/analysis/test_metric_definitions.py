@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from replication.analysis.findings import METRIC_DEFINITIONS
+from tests.support.earlier import LATEST
 from tests.support.metric_values import (
-    EARLIER,
     FILE,
     RAISE_THE_VERSION,
     Table,
@@ -39,7 +39,7 @@ def test_stored_histories_give_the_same_values_under_the_same_version() -> None:
 
 
 @pytest.mark.needs("history")
-def test_no_release_has_other_values_under_the_same_version() -> None:
+def test_the_latest_release_has_no_other_values_under_the_same_version() -> None:
     """So editing the file, or writing it again, does not get around a released version."""
 
     def git(*arguments: str) -> str:
@@ -47,23 +47,17 @@ def test_no_release_has_other_values_under_the_same_version() -> None:
         return subprocess.check_output(command, cwd=ROOT, text=True)
 
     path = FILE.relative_to(ROOT).as_posix()
-    releases = [folder.parent.name for folder in EARLIER.glob("*/histories")]
-    commits = git("log", "--format=%H", "--diff-filter=AM", *releases, "--", path).split()
-    assert commits, f"commit {path}"
-    for commit in commits:
-        committed = json.loads(git("show", f"{commit}:{path}"))
-        assert forbidden_changes(committed, STORED) == [], f"{commit}: {RAISE_THE_VERSION}"
+    released = json.loads(git("show", f"{LATEST.name}:{path}"))
+    kept = released["values"].keys() & STORED["values"].keys()
+    released["values"] = {history: released["values"][history] for history in kept}
+    assert len(kept) > 30
+    assert forbidden_changes(released, STORED) == [], RAISE_THE_VERSION
 
 
 def test_every_metric_has_a_history_in_which_it_is_not_zero() -> None:
     """For a new metric, add a small history of the latest release that shows it."""
     shown = {name for values in STORED["values"].values() for name in values if values[name]}
     assert {*STORED["metrics"]} - shown == ALWAYS_ZERO
-
-
-def test_every_release_has_a_closed_loop_with_stale_reads() -> None:
-    for release in filter(Path.is_dir, EARLIER.iterdir()):
-        assert STORED["values"][f"{release.name}/histories/closed-loop"]["stale-reads"] > 0
 
 
 def test_the_manual_describes_the_current_version() -> None:

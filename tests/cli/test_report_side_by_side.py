@@ -44,12 +44,12 @@ def edit_scenario(run: Path, **tables: object) -> None:
 
 @pytest.fixture
 def a(tmp_path: Path) -> Path:
-    return Path(copytree(EARLIER / "8971c842/run", tmp_path / "a"))
+    return Path(copytree(EARLIER / "d679dd64/run", tmp_path / "a"))
 
 
 @pytest.fixture
 def b(tmp_path: Path) -> Path:
-    return Path(copytree(EARLIER / "8971c842/run", tmp_path / "b"))
+    return Path(copytree(EARLIER / "d679dd64/run", tmp_path / "b"))
 
 
 def report(*arguments: object) -> Result:
@@ -168,7 +168,7 @@ def assert_refused(reason: str, *arguments: object) -> None:
 
 def test_what_cannot_be_compared_is_refused(a: Path, b: Path) -> None:
     assert_refused("both refer to", a, b, a)
-    assert_refused("is a suite", a, EARLIER / "8971c842/suite")
+    assert_refused("is a suite", a, EARLIER / "d679dd64/suite")
     assert_refused("--open needs a single run", a, b, "--open")
     assert_refused("--svg needs a single run", a, b, "--svg", a / "chart.svg")
     (b / "plan.json").write_text("[]")

@@ -2,70 +2,18 @@
 
 import inspect
 import os
-import re
-import shlex
 import subprocess
 import sys
 from pathlib import Path
 
-import click
 import pytest
 
 from replication.addons.record.manual.options import commands
-from replication.cli import expand_aliases, main
-from replication.cli.arguments import CommandOptions, resolve_arguments
-from replication.errors import ConfigError
-from replication.plan.load import find_scenario, find_suite
-from tests.support.page_commands import block_commands, inline_commands
+from tests.support.page_commands import block_commands
+from tests.support.page_examples import rejected
 from tests.support.page_outputs import OUTPUT
 from tests.support.pages import DOCS, all_pages, page_id, website_pages
 from tests.support.paths import ROOT
-
-
-def parse(arguments: list[str]) -> None:
-    """Parse a command without running it, and look up its scenarios and systems."""
-    rest = [word for word in expand_aliases(arguments) if word not in ("--help", "--all")]
-    if rest == ["--version"]:
-        return
-    context = main.make_context("replication", rest)
-    rest = [*context._protected_args, *context.args]
-    while isinstance(context.command, click.Group) and rest:
-        with context:
-            _, command, rest = context.command.resolve_command(context, rest)
-        assert command is not None
-        context = command.make_context(command.name or "", [*rest], parent=context)
-        rest = [*context._protected_args, *context.args]
-    if "scenarios" in context.params:
-        names = context.params.keys() & {"scenarios", "leader", "leaderless", "side", "resume"}
-        given = CommandOptions(command="", **{name: context.params[name] for name in names})
-        with context:
-            chosen = resolve_arguments(given, one_per_side="resume" not in names)
-        context.params["scenarios"] = chosen.scenarios
-    for name in context.params.get("scenarios") or [context.params.get("scenario")]:
-        if name and ".toml" not in name and not find_suite(name):
-            find_scenario(name.partition(":")[0])
-
-
-def rejected(text: str) -> list[str]:
-    """Return each command of a page that the command line rejects, with the reason."""
-    problems = []
-    in_blocks = block_commands(text)
-    for command in [*in_blocks, *inline_commands(text)]:
-        # Some commands check while parsing that the reader's own files exist.
-        for word in command:
-            if re.fullmatch(r"submissions/?|[\w-]+/", word):
-                Path(word).mkdir(exist_ok=True)
-            elif re.fullmatch(r"[\w-]+\.(toml|zip|sql|csv)", word):
-                Path(word).touch()
-        try:
-            parse(command)
-        except (click.ClickException, ConfigError) as error:
-            # A sentence may name a command or an option without its arguments.
-            lacks_value = isinstance(error, click.MissingParameter | click.BadOptionUsage)
-            lacks_subcommand = str(error).startswith("Usage:")
-            if command in in_blocks or not (lacks_value or lacks_subcommand):
-                problems.append(f"replication {shlex.join(command)}: {error}")
-    return problems
 
 
 @pytest.fixture

@@ -6,21 +6,16 @@ its imports. ``test_commands.py`` tests the commands, ``test_outputs.py`` their 
 and ``test_links.py`` the links.
 """
 
-import ast
 import re
 import sqlite3
 import tomllib
-from collections.abc import Iterator
 from contextlib import closing
-from importlib import import_module
 from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
 
 from replication import api
-from replication.addons.decide.needs import make_needs
-from replication.addons.engines.attach.system import attached
 from replication.addons.record.manual.labs import lecturer_pages
 from replication.addons.record.manual.options import commands
 from replication.analysis.checks import CHECKS
@@ -31,6 +26,7 @@ from replication.plan.model import DiskEffect, FaultKind, PartitionShape
 from replication.report.storage import old_columns, results_db
 from replication.suite.definition import schema
 from tests.support import manual
+from tests.support.page_examples import check_python, check_toml
 from tests.support.page_outputs import SAVED_FILE
 from tests.support.pages import page_id, website_pages
 from tests.support.paths import files_in
@@ -43,15 +39,7 @@ TEXTS = {
 SUBPAGE_FOLDERS = ("docs/teaching/labs/", "docs/add-ons/record/")
 HOW_TO_REGENERATE = "run: uv run python tests/support/manual.py"
 FENCED = re.compile(r"^```(\w*)\n(.*?)^```$", re.DOTALL | re.MULTILINE)
-# The manual says to install these, or they belong to the reader's application.
-OPTIONAL = {"matplotlib", "pandas", "alembic", "django", "sqlalchemy", "shop"}
 WRITTEN_BY_THE_READER = {"replication/analysis/metrics/missed_targets.py"}
-# Required parts of a scenario, which an example may omit.
-REQUIRED_PARTS = {
-    "title": 'title = "t"\n',
-    "question": 'question = "q"\n',
-    "workload": '\n[workload]\narrival = { kind = "closed" }\n',
-}
 
 
 def examples(language: str) -> list[object]:
@@ -165,25 +153,7 @@ def test_sql_examples_run(run: Path, query: str) -> None:
 @pytest.mark.long
 @pytest.mark.parametrize("text", examples("toml"))
 def test_toml_examples_are_valid_scenarios_suites_or_clusters(text: str, tmp_path: Path) -> None:
-    path, found = tmp_path / "example.toml", tomllib.loads(text)
-    if found.keys() & {"labs", "part", "twist", "model"}:
-        return  # tests/lab/definition/test_courses.py builds a course from these
-    if "engine" in found:
-        path.write_text(text, encoding="utf-8")
-        assert attached(str(path)).engine is not None
-        return
-    if "longest_outage" in found:
-        make_needs(found, "example")
-        return
-    if "suite" in found:
-        path.write_text(text, encoding="utf-8")
-        result = CliRunner().invoke(main, ["validate", str(path)])
-        assert result.exit_code == 0, result.output
-        return
-    first = "".join(REQUIRED_PARTS[key] for key in ("title", "question") if key not in found)
-    rest = "" if "workload" in found else REQUIRED_PARTS["workload"]
-    path.write_text(first + text + rest, encoding="utf-8")
-    api.load_scenario(path)
+    check_toml(text, tmp_path)
 
 
 @pytest.mark.long
@@ -213,22 +183,9 @@ def test_the_scenarios_that_illustrate_the_designs_exist() -> None:
     assert names <= {scenario.name for scenario in list_scenarios()}
 
 
-def imported(text: str) -> Iterator[tuple[str, list[str]]]:
-    for node in ast.walk(ast.parse(text)):
-        if isinstance(node, ast.Import):
-            yield from ((alias.name, []) for alias in node.names)
-        elif isinstance(node, ast.ImportFrom):
-            yield node.module or "", [alias.name for alias in node.names]
-
-
 @pytest.mark.parametrize("text", examples("python"))
 def test_python_examples_compile_and_resolve_their_imports(text: str) -> None:
-    compile(text, "example", "exec")
-    for module, names in imported(text):
-        if module.partition(".")[0] not in OPTIONAL:
-            found = import_module(module)
-            __import__(found.__name__, fromlist=names)  # a name may be a submodule
-            assert [name for name in names if not hasattr(found, name)] == []
+    check_python(text)
 
 
 @pytest.mark.parametrize("page", TEXTS, ids=lambda name: Path(name).stem)

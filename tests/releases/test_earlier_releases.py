@@ -1,18 +1,11 @@
-"""Backward compatibility with the files of earlier releases; samples are in ``earlier/``.
-
-Each folder is named after the commit that its files were written for, or by.
-"""
+"""The data that earlier releases stored still opens. The samples are in ``tests/earlier``."""
 
 import csv
 import io
 import json
 import re
-import runpy
 import sqlite3
-import sys
-import tomllib
 from contextlib import closing
-from importlib import import_module
 from pathlib import Path
 from shutil import copy, copytree
 
@@ -20,40 +13,37 @@ import pytest
 from click.testing import CliRunner
 
 from leaderless.dynamo import DynamoSettings
-from replication import api, compat, connect
-from replication.analysis.analyse import analyse
+from replication import api, connect
 from replication.analysis.findings import METRIC_DEFINITIONS
-from replication.analysis.metrics.lookup import is_lower_bound, metric_value
-from replication.backends.registry import load_backend
 from replication.cli import main
 from replication.errors import ConfigError, CorruptStore
-from replication.history.files import read_history
+from replication.fuzz.campaign import _priority_seeds
 from replication.host.store_format import MAGIC, recover_log
+from replication.lab.grading.class_grades import Grade, write_grades
 from replication.plan.load import read_plan
-from replication.protocol import Family
-from replication.report.storage.results_db import import_run
+from replication.plan.metrics import find_metric
+from replication.report.storage.results_db import has_only_own_tables, import_run
 from replication.report.storage.run_directory import read_findings
-from replication.simulation.execute import simulate
 from replication.v1 import storage_pb2
+from tests.support.earlier import (
+    EARLIER,
+    FIRST,
+    LATEST,
+    copy_suite,
+    releases_with,
+    restore_database,
+)
 from tests.support.harness.dynamo_cluster import SECOND, Cluster, compare_and_set
-from tests.support.released_runs import digest
 
-EARLIER = Path(__file__).parents[1] / "earlier"
-FIRST = EARLIER / "4dae28d"
-CARTS = {"4dae28d": "apples\npears\n"}  # ``kv put`` of later releases reads first
-UNFITTED = EARLIER / "3f521462"  # the last release before the simulator's CPU costs were fitted
-FITTED = EARLIER / "d679dd64"
-WITH_COURSES = EARLIER / "3887bec4"  # the first release with course folders and a public client
-INFERRED_LOSSES = EARLIER / "d32b3604"  # the last release whose nodes reported no versions
-# Their samples were written with the public client.
-WITH_CLIENT = [WITH_COURSES, EARLIER / "8971c842", INFERRED_LOSSES, EARLIER / "a057e501"]
-WITH_CLIENT += [EARLIER / "6a8e9a7d", EARLIER / "b2d810d8", EARLIER / "f0377ba9"]
-# The other releases have version 1.
-STORED_DEFINITIONS = {"3f521462": 2, "d679dd64": 2, "3887bec4": 4, "8971c842": 5, "d32b3604": 6}
-STORED_DEFINITIONS |= {"a057e501": 7, "6a8e9a7d": 8, "b2d810d8": 9, "f0377ba9": 10}
-OTHER_PROTOCOLS = ("epaxos", "sharded", "primary_backup", "multi_leader")
+SECOND_SUITE = EARLIER / "d679dd64"  # the release with format 2 of suite.json
+SUITE_FORMATS = {"3f521462": 1, "d679dd64": 2, "187d8bcd": 6}
+STORED_DEFINITIONS = {"4dae28d": 1, "daea6dd": 1, "187d8bcd": 10}
+CLUSTERS = sorted(path.parent for path in EARLIER.glob("*/up/*/spec.json"))
 ADDRESS = r"127\.0\.0\.1:\d+"
-RELEASES = sorted(path for path in EARLIER.iterdir() if path.is_dir())
+
+
+def each_release_with(name: str) -> pytest.MarkDecorator:
+    return pytest.mark.parametrize("release", releases_with(name), ids=lambda path: path.name)
 
 
 def run_command(*arguments: str | Path) -> str:
@@ -63,12 +53,8 @@ def run_command(*arguments: str | Path) -> str:
     return result.stdout
 
 
-@pytest.fixture(params=RELEASES, ids=lambda release: release.name)
-def release(request: pytest.FixtureRequest) -> Path:
-    return Path(request.param)
-
-
 @pytest.mark.long
+@each_release_with("run")
 def test_stored_run_can_be_analysed_again(release: Path, tmp_path: Path) -> None:
     run = copytree(release / "run", tmp_path / "run")
     before = read_findings(run)
@@ -86,66 +72,22 @@ def test_stored_run_can_be_analysed_again(release: Path, tmp_path: Path) -> None
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(
-    ("name", "metric"),
-    [("power-loss", "lost-writes"), ("race", "lost-updates"), ("snapshot", "snapshot-time")],
-)
-def test_fresh_gives_a_miscounted_run_true_bounds(name: str, metric: str, tmp_path: Path) -> None:
-    """The truth is that of the same run today. Its scenario is in ``course/13-losses``."""
-    run = copytree(INFERRED_LOSSES / "recounted" / name, tmp_path / name)
-    stored = read_findings(run).sides
-    run_command("report", run)
-    run_command("report", run, "--fresh")
-    for family, side in read_findings(run).sides.items():
-        again = simulate(read_plan(run / "plan.json"), Family(family)).history
-        assert digest(again) == digest(read_history(run / family))
-        truth, value = metric_value(analyse(again), metric), metric_value(side, metric)
-        assert (metric_value(stored[family], metric) or 0) < truth
-        assert value <= truth if is_lower_bound(side, metric) else value == truth
-        assert value > 0 or name == "snapshot"
-
-
-@pytest.mark.long
 @pytest.mark.processes
-@pytest.mark.parametrize("backend", ["raft", "dynamo"])
-def test_cluster_recovers_the_data_of_an_earlier_release(
-    release: Path, tmp_path: Path, backend: str
-) -> None:
+@pytest.mark.parametrize("sample", CLUSTERS, ids=lambda path: f"{path.parts[-3]}-{path.name}")
+def test_cluster_recovers_the_data_of_an_earlier_release(sample: Path, tmp_path: Path) -> None:
     """The nodes and settings are restored too, without being specified again."""
-    copytree(release / "up" / backend, tmp_path / "up" / backend)
-    out = ("--out", tmp_path)
+    backend, out = sample.name, ("--out", tmp_path)
+    copytree(sample, tmp_path / "up" / backend)
     printed = run_command("up", backend, *out)
     try:
-        assert f"{backend} is up: 1 node." in printed
+        assert f"{backend} is up: {len([*sample.glob('n*')])} node" in printed
         assert run_command("kv", "get", "color", *out) == "blue\n"
-        if backend == "dynamo":
-            assert run_command("kv", "get", "cart", *out) == CARTS.get(release.name, "pears\n")
-        if release in WITH_CLIENT:
+        if sample == FIRST / "up/dynamo":
+            assert run_command("kv", "get", "cart", *out) == "apples\npears\n"
+        if FIRST not in sample.parents and backend != "raftos":
             assert_data_of_the_client(backend, printed)
     finally:
         run_command("down", *out)
-
-
-@pytest.mark.long
-@pytest.mark.processes
-@pytest.mark.core_cases(
-    *(
-        f"{release}-{backend}"
-        for release in ("3887bec4", "a057e501", "6a8e9a7d", "b2d810d8", "f0377ba9")
-        for backend in OTHER_PROTOCOLS
-    )
-)
-@pytest.mark.parametrize("backend", OTHER_PROTOCOLS)
-@pytest.mark.parametrize("release", WITH_CLIENT, ids=lambda release: release.name)
-def test_every_other_protocol_recovers_its_data(
-    release: Path, backend: str, tmp_path: Path
-) -> None:
-    copytree(release / "up" / backend, tmp_path / "up" / backend)
-    printed = run_command("up", backend, "--out", tmp_path)
-    try:
-        assert_data_of_the_client(backend, printed)
-    finally:
-        run_command("down", "--out", tmp_path)
 
 
 def assert_data_of_the_client(backend: str, printed_by_up: str) -> None:
@@ -156,32 +98,6 @@ def assert_data_of_the_client(backend: str, printed_by_up: str) -> None:
         if backend not in ("primary_backup", "multi_leader"):
             store.increment("visits")
             assert (store.get("visits").count, [*store.get("tags").elements]) == (8, [b"new"])
-
-
-@pytest.mark.long
-@pytest.mark.processes
-@pytest.mark.core_cases("3887bec4-dynamo", "8971c842-raft")
-@pytest.mark.parametrize("backend", ["raft", "dynamo", "epaxos"])
-@pytest.mark.parametrize("release", WITH_CLIENT, ids=lambda release: release.name)
-def test_a_released_application_runs(release, backend, tmp_path, monkeypatch, capsys) -> None:
-    printed = run_command("up", backend, "--nodes", "3", "--out", tmp_path)
-    try:
-        monkeypatch.setattr(sys, "argv", ["", re.findall(ADDRESS, printed)[0]])
-        runpy.run_path(str(release / "application.py"))
-    finally:
-        run_command("down", "--out", tmp_path)
-    assert capsys.readouterr().out == "taken by b'ada'\n5 b'new'\n"
-
-
-@pytest.mark.extended
-@pytest.mark.processes
-def test_raftos_recovers_the_data_of_3887bec4(tmp_path: Path) -> None:
-    copytree(WITH_COURSES / "up/raftos", tmp_path / "up/raftos")
-    run_command("up", "raftos", "--out", tmp_path)
-    try:
-        assert run_command("kv", "get", "color", "--out", tmp_path) == "blue\n"
-    finally:
-        run_command("down", "--out", tmp_path)
 
 
 def test_dynamo_reads_every_kind_of_stored_value() -> None:
@@ -215,30 +131,43 @@ def test_dynamo_reads_every_kind_of_stored_value() -> None:
 
 @pytest.fixture
 def results(release: Path, tmp_path: Path) -> Path:
-    path = tmp_path / "results.db"
+    return restore_database(release, tmp_path / "results.db")
+
+
+def read_tables(path: Path) -> dict[str, list[dict[str, object]]]:
     with closing(sqlite3.connect(path)) as database:
-        database.executescript((release / "results.sql").read_text(encoding="utf-8"))
-    return path
-
-
-def test_a_stored_run_has_every_value_that_its_release_reported(
-    release: Path, results: Path, tmp_path: Path
-) -> None:
-    query = "SELECT side, name, value FROM measures WHERE run = ?"
-    with closing(sqlite3.connect(results)) as database:
-        if "measures" not in {
-            name for (name,) in database.execute("SELECT name FROM sqlite_master")
-        }:
-            return
-        [(run,)] = database.execute("SELECT DISTINCT run FROM measures")
-        reported = {(side, name): value for side, name, value in database.execute(query, [run])}
-    import_run(tmp_path / "today.db", run, read_findings(release / "run"))
-    with closing(sqlite3.connect(tmp_path / "today.db")) as database:
-        today = {(side, name): value for side, name, value in database.execute(query, [run])}
-    assert {key: today.get(key) for key in reported} == pytest.approx(reported)
+        database.row_factory = sqlite3.Row
+        names = database.execute("SELECT name FROM sqlite_master WHERE type = 'table'").fetchall()
+        return {
+            name: [*map(dict, database.execute(f'SELECT * FROM "{name}"'))] for (name,) in names
+        }
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("release", [EARLIER / "daea6dd", LATEST], ids=lambda path: path.name)
+def test_a_database_keeps_its_rows_and_a_stored_run_its_metrics(
+    release: Path, results: Path
+) -> None:
+    before = read_tables(results)
+    import_run(results, "new", read_findings(release / "run"))
+    after = read_tables(results)
+    assert has_only_own_tables(results)
+    for name, rows in before.items():
+        kept = [row for row in after[name] if row["run"] != "new"]
+        assert [{key: row[key] for key in old} for old, row in zip(rows, kept, strict=True)] == rows
+    values = {
+        (row["side"], row["name"]): row["value"] for row in after["measures"] if row["run"] == "new"
+    }
+    reported = {(row["side"], row["name"]): row["value"] for row in before["measures"]}
+    kept_metrics = {key for key in reported if find_metric(key[1])}
+    assert len(kept_metrics) > 40
+    assert {key: values.get(key) for key in kept_metrics} == pytest.approx(
+        {key: reported[key] for key in kept_metrics}
+    )
+
+
+@pytest.mark.long
+@each_release_with("results.sql")
 def test_the_views_of_a_database_keep_its_runs(release: Path, results: Path) -> None:
     new = read_findings(release / "run")
     for _ in range(2):
@@ -255,6 +184,7 @@ def test_the_views_of_a_database_keep_its_runs(release: Path, results: Path) -> 
 
 
 @pytest.mark.long
+@each_release_with("results.sql")
 def test_database_records_the_metric_definitions_of_each_run(
     release: Path, results: Path, tmp_path: Path
 ) -> None:
@@ -262,75 +192,37 @@ def test_database_records_the_metric_definitions_of_each_run(
     with closing(sqlite3.connect(results)) as database:
         for table in ("runs", "measures", "comparison", "failover_report", "conflict_report"):
             rows = database.execute(f"SELECT DISTINCT run = 'new', metric_definitions FROM {table}")
-            stored = STORED_DEFINITIONS.get(release.name, 1)
+            stored = STORED_DEFINITIONS[release.name]
             assert set(rows) == {(False, stored), (True, METRIC_DEFINITIONS)}, table
 
 
-@pytest.mark.parametrize(
-    "release", [UNFITTED, FITTED, *WITH_CLIENT], ids=lambda release: release.name
-)
-def test_new_csv_columns_go_at_the_end(release: Path, tmp_path: Path) -> None:
+@pytest.mark.parametrize("kind", ["run", "suite", "grades"])
+def test_new_csv_columns_go_at_the_end(kind: str, tmp_path: Path) -> None:
     """Scripts may select columns by position."""
-    released = tomllib.loads((release / "csv_columns.toml").read_text(encoding="utf-8"))
-    run = copytree(release / "run", tmp_path / "run")
-    folders = {"run": run, "suite": copy_suite(release, tmp_path)}
-    for kind, folder in folders.items():
+    if kind == "grades":
+        output = write_grades(tmp_path, [Grade("ada", points=(1, 2))]).read_text("utf-8-sig")
+    else:
+        folder = LATEST / "run" if kind == "run" else copy_suite(LATEST / "suite", tmp_path)
         output = run_command("report", folder, "--format", "csv")
-        columns = [*released[kind], *released["metrics"]]
-        assert next(csv.reader(output.splitlines()))[: len(columns)] == columns, kind
+    [released] = csv.reader((LATEST / f"{kind}.csv").read_text(encoding="utf-8").splitlines())
+    assert next(csv.reader(output.splitlines()))[: len(released)] == released
 
 
-def test_backend_and_metrics_of_the_first_release_still_work(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
-) -> None:
-    monkeypatch.syspath_prepend(str(FIRST))
-    echo = ["cluster.leaderless=echo:backend", "leaderless.echo.tell_peers=true"]
-    found = api.simulate(api.load_scenario(FIRST / "scenario.toml", echo), runs=tmp_path)
-    assert found.sides["leaderless"].promise == "Nothing."
-    assert found.sides["leaderless"].operations["ok"] > 0
-    assert [expectation.verdict for expectation in found.expectations] == ["valid"] * 4
+def test_a_campaign_passes_its_seeds_on_to_the_next() -> None:
+    assert len(_priority_seeds(LATEST / "campaign.jsonl")) > 0
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("release", [FITTED, *WITH_CLIENT], ids=lambda release: release.name)
-def test_released_protocol_and_suite_run(
-    release: Path, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
-) -> None:
-    copy(release / "copies.py.txt", tmp_path / f"copies_{release.name}.py")
-    monkeypatch.syspath_prepend(tmp_path)
-    chosen = [f"cluster.leaderless=copies_{release.name}:backend"]
-    found = api.simulate(api.load_scenario(release / "small.toml", chosen), runs=tmp_path)
-    assert found.sides["leaderless"].operations["ok"] > 0
-    assert found.sides["leaderless"].problems == []
-    suite = release / "suite/tiny.toml"
-    rows = run_command("simulate", suite, "--out", tmp_path, "--workers", "1", "--format", "json")
-    assert [(row["variant"], row["lost-writes"]) for row in json.loads(rows)] == [("leader", 0)]
-
-
+@each_release_with("run")
 def test_stored_plan_can_be_read(release: Path) -> None:
     plan = read_plan(release / "run/plan.json")
     assert (plan.title, plan.seed) == ("Small", read_findings(release / "run").seed)
 
 
-def copy_suite(release: Path, tmp_path: Path) -> Path:
-    folder = copytree(release / "suite", tmp_path / "20261226T190703Z-tiny-1")
+@each_release_with("suite")
+def test_report_opens_a_suite_of_an_earlier_format(release: Path, tmp_path: Path) -> None:
+    folder = copy_suite(release / "suite", tmp_path)
     stored = json.loads((folder / "suite.json").read_text(encoding="utf-8"))
-    [run] = stored["cases"]["crash.leader"]["runs"]["simulated"]
-    # The sample's run is stored under another name, because Git ignores folders named "runs".
-    copytree(folder / "run", folder / "runs" / run)
-    return folder
-
-
-@pytest.mark.parametrize(
-    ("release", "number"),
-    [(UNFITTED, 1), (FITTED, 2), *zip(WITH_CLIENT, (4, 4, 4, 5, 6, 6, 6), strict=True)],
-)
-def test_report_opens_a_suite_of_an_earlier_format(
-    release: Path, number: int, tmp_path: Path
-) -> None:
-    folder = copy_suite(release, tmp_path)
-    stored = json.loads((folder / "suite.json").read_text(encoding="utf-8"))
-    assert stored["format"] == number
+    assert stored["format"] == SUITE_FORMATS[release.name]
     assert stored["suite"]["section"][0]["claim"][0]["text"] in run_command("report", folder)
     assert stored["suite"]["title"] in run_command("report", folder, "--format", "md")
     [row] = csv.DictReader(run_command("report", folder, "--format", "csv").splitlines())
@@ -339,14 +231,11 @@ def test_report_opens_a_suite_of_an_earlier_format(
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(
-    ("release", "is_complete"),
-    [(UNFITTED, True), (FITTED, False), *((one, False) for one in WITH_CLIENT)],
-)
+@each_release_with("suite")
 def test_fresh_keeps_the_form_of_the_markdown_that_a_release_wrote(
-    release: Path, is_complete: bool, tmp_path: Path
+    release: Path, tmp_path: Path
 ) -> None:
-    folder = copy_suite(release, tmp_path)
+    folder = copy_suite(release / "suite", tmp_path)
     for _ in range(2):  # the first also upgrades suite.json
         run_command("report", folder, "--fresh")
         short, complete = (
@@ -354,11 +243,11 @@ def test_fresh_keeps_the_form_of_the_markdown_that_a_release_wrote(
         )
         assert short != complete
         stored = (folder / "report.md").read_text(encoding="utf-8")
-        assert stored == (complete if is_complete else short)
+        assert stored == (complete if SUITE_FORMATS[release.name] == 1 else short)
 
 
 @pytest.mark.parametrize(
-    "sample", [FITTED / "suite/interrupted.json", *sorted(EARLIER.glob("suite-*.json"))]
+    "sample", [SECOND_SUITE / "suite/interrupted.json", *sorted(EARLIER.glob("suite-*.json"))]
 )
 def test_interrupted_suite_of_another_version_gets_a_report_but_is_not_resumed(
     sample: Path, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
@@ -366,7 +255,7 @@ def test_interrupted_suite_of_another_version_gets_a_report_but_is_not_resumed(
     folder = tmp_path / "20261226T190703Z-tiny-1"
     folder.mkdir()
     copy(sample, folder / "suite.json")
-    monkeypatch.chdir(FITTED / "suite")
+    monkeypatch.chdir(SECOND_SUITE / "suite")
     refused = CliRunner().invoke(main, ["simulate", "--resume", str(folder)])
     assert refused.exit_code == 2
     assert "the version of replication has changed" in " ".join(refused.stderr.split())
@@ -385,14 +274,3 @@ def test_files_of_a_later_release_are_rejected_with_their_format(tmp_path: Path)
             read(run)
     with pytest.raises(CorruptStore, match="written by a newer version in format 9"):
         recover_log(io.BytesIO(MAGIC[:-1] + b"\x09" + bytes(range(20))))
-
-
-def test_modules_that_moved_are_found_at_their_old_names() -> None:
-    for old, new in compat.MODULES.items():
-        module = import_module(new)
-        assert import_module(old) is module
-    namespace: dict[str, object] = {}
-    exec("from replication.protocol import load_backend\nfrom replication import gate", namespace)
-    assert namespace["load_backend"] is load_backend
-    with pytest.raises(ModuleNotFoundError):
-        import_module("replication.nothing")

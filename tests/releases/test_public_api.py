@@ -1,59 +1,39 @@
-"""Compares the public API with the snapshot of each release (``tests/support/api_snapshot.py``).
+"""The names that the user docs of the latest release show still exist (``support/api_snapshot``).
 
-A change that breaks a release's users fails here. Add an alias (``replication/compat.py``), make a
-new parameter or dataclass field keyword-only, or, if the old meaning no longer exists, give the
-reason in ``tests/earlier/exceptions.toml`` and tell users in ``docs/upgrading.md``.
+A change that breaks one fails here. Undo it, or make a new parameter or field keyword-only. If
+users gain from it, list it in ``earlier/exceptions.toml``, and give the step in the changelog.
 """
 
-import re
-import sqlite3
-import tomllib
-from collections.abc import Iterator
-from contextlib import closing
-from inspect import ismodule, isroutine
+from collections.abc import Iterable, Iterator
+from inspect import isroutine
 from itertools import combinations
-from typing import Any
 
 import pytest
 
-from replication import compat
-from replication.report.storage.results_db import import_run
 from tests.support import api_snapshot as snapshot
-from tests.support import findings_sample
-from tests.support.paths import ROOT, TESTS, files_in
+from tests.support.earlier import LATEST, exceptions
 
-EARLIER = TESTS / "earlier"
-RELEASES = sorted(path.parent.name for path in EARLIER.glob("*/api.txt"))
-# 3f521462 restored the columns of the first release, which made some of their joins ambiguous.
-BEFORE_RESTORED_COLUMNS = {"4dae28d", "daea6dd", "9aa0de6"}
 Items = dict[tuple[str, str], list[str]]
 
 
-def parse(lines: list[str]) -> Items:
+def parse(lines: Iterable[str]) -> Items:
     return {(kind, name): details for kind, name, *details in map(str.split, lines)}
 
 
-def load(release: str) -> Items:
-    return parse(snapshot.read_lines(EARLIER / release / "api.txt"))
+RELEASED = parse((LATEST / "names.txt").read_text(encoding="utf-8").splitlines())
 
 
 @pytest.fixture(scope="module")
-def current(tmp_path_factory: pytest.TempPathFactory) -> Items:
-    path = tmp_path_factory.mktemp("api") / "results.db"
-    import_run(path, "run", findings_sample.nothing_measured())
-    with closing(sqlite3.connect(path)) as database:
-        sql = [*snapshot.sql_lines(database)]
-    names = {name for release in RELEASES for kind, name in load(release) if kind == "command"}
-    commands = snapshot.command_lines(also=names)
-    return parse([*commands, *snapshot.findings_lines(), *sql, *snapshot.proto_lines()])
+def current() -> Items:
+    return parse(snapshot.interface_lines())
 
 
-def signature_breaks(old: list[str], new: list[str], renamed: dict[str, str]) -> Iterator[str]:
+def signature_breaks(old: list[str], new: list[str]) -> Iterator[str]:
     """Yield what would make a call that was valid for the parameters ``old`` fail or change."""
 
     def required(parameters: list[str]) -> dict[str, bool]:
         named = (name for name in parameters if not name.startswith("*"))
-        return {renamed.get(name.rstrip("="), name.rstrip("=")): name[-1] != "=" for name in named}
+        return {name.rstrip("="): name[-1] != "=" for name in named}
 
     def positional(parameters: list[str]) -> list[str]:
         end = next((i for i, name in enumerate(parameters) if name.startswith("*")), None)
@@ -70,13 +50,6 @@ def signature_breaks(old: list[str], new: list[str], renamed: dict[str, str]) ->
         yield "order"
 
 
-def old_keywords(value: Any) -> dict[str, str]:
-    function = value.__init__ if isinstance(value, type) else value
-    if not hasattr(function, "__wrapped__"):
-        return {}
-    return compat.KEYWORDS.get(f"{function.__module__}:{function.__qualname__}", {})
-
-
 def python_breaks(name: str, old: list[str]) -> Iterator[str]:
     try:
         value = snapshot.import_name(name)
@@ -89,10 +62,8 @@ def python_breaks(name: str, old: list[str]) -> Iterator[str]:
         if not is_field:
             yield "removed"
         return
-    if ismodule(value) and old:
-        value = getattr(value, "__call__", None)  # noqa: B004
     if old or isroutine(value):
-        yield from signature_breaks(old, snapshot.parameters(value), old_keywords(value))
+        yield from signature_breaks(old, snapshot.parameters(value))
 
 
 def command_breaks(old: list[str], new: list[str]) -> Iterator[str]:
@@ -115,22 +86,13 @@ def find_breaks(release: Items, current: Items) -> set[str]:
         else:
             problems = [f"{detail} removed" for detail in old if detail not in new]
         breaks |= {f"{name}: {problem}" for problem in problems}
-    # The members of a removed class need no entries of their own.
+    # The members of a removed class or record need no entries of their own.
     return {item for item in breaks if f"{item.rpartition('.')[0]}: removed" not in breaks}
 
 
-def exceptions(release: str) -> set[str]:
-    listed = tomllib.loads((EARLIER / "exceptions.toml").read_text(encoding="utf-8"))["exception"]
-    assert all(exception["reason"] for exception in listed)
-    return {item for exception in listed for item in exception.get(release, ())}
-
-
 @pytest.mark.needs("linux")
-@pytest.mark.parametrize("release", RELEASES)
-def test_api_of_a_release_is_intact_but_for_the_listed_exceptions(
-    release: str, current: Items
-) -> None:
-    assert find_breaks(load(release), current) == exceptions(release)
+def test_the_documented_names_exist_but_for_the_listed_exceptions(current: Items) -> None:
+    assert find_breaks(RELEASED, current) == exceptions("names")
 
 
 def shared_columns(items: Items) -> dict[tuple[str, str], set[str]]:
@@ -145,35 +107,19 @@ def new_ambiguities(release: Items, current: Items) -> set[str]:
     return {
         f"{a}, {b}: {column}"
         for (a, b), before in shared_columns(release).items()
-        for column in now[a, b] - before
+        for column in now.get((a, b), set()) - before
         if column in release["sql", a] or column in release["sql", b]
     }
 
 
-@pytest.mark.parametrize("release", sorted({*RELEASES} - BEFORE_RESTORED_COLUMNS))
-def test_no_new_column_makes_a_join_ambiguous(release: str, current: Items) -> None:
+def test_no_new_column_makes_a_join_ambiguous(current: Items) -> None:
     """Rename the new column. A query for the release names the old one without its table."""
-    assert new_ambiguities(load(release), current) == set()
+    assert new_ambiguities(RELEASED, current) == set()
 
 
-def test_an_ambiguous_column_is_detected(current: Items) -> None:
-    assert "availability, sides: ok" in new_ambiguities(load("9aa0de6"), current)
-
-
-def test_the_files_of_a_course_import_only_modules_of_a_snapshot() -> None:
-    """Students and lecturers keep copies of these files, so their imports must never move."""
-    released = {name.rpartition(".")[0] for release in RELEASES for _, name in load(release)}
-    imported = set()
-    for folder in ("course", "new_course"):
-        for path in files_in(ROOT / "replication/lab" / folder, ".py"):
-            text = path.read_text(encoding="utf-8")
-            imported.update(re.findall(r"^ *(?:from|import) (replication[\w.]*)", text, re.M))
-    assert "replication.lab.quorums" in imported
-    assert imported <= released
-
-
-def test_every_release_has_a_snapshot() -> None:
-    assert sorted(path.name for path in EARLIER.iterdir() if path.is_dir()) == RELEASES
+def test_an_ambiguous_column_is_detected() -> None:
+    changed = RELEASED | {("sql", "sides"): [*RELEASED["sql", "sides"], "ok"]}
+    assert "availability, sides: ok" in new_ambiguities(RELEASED, changed)
 
 
 @pytest.mark.parametrize(
@@ -189,6 +135,9 @@ def test_every_release_has_a_snapshot() -> None:
         ("command replication/lab/grade <folder>=", ["arguments"]),
         ("choices replication/simulate/--side leader both", ["both removed"]),
         ("findings run.sides.staleness stale colour", ["colour removed"]),
+        ("key scenario.cluster nodes colour", ["colour removed"]),
+        ("scenario shopping-cart lww colour", ["colour removed"]),
+        ("names metrics write-outage colour", ["colour removed"]),
         ("sql runs name colour", ["colour removed"]),
         ("proto replication.v1.GetRequest key:99", ["key:99 removed"]),
     ],

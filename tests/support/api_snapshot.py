@@ -1,37 +1,70 @@
-"""Describes the public API of the importable ``replication``, one item per line.
+"""Lists the names and the examples that the user docs of a release show.
 
-To take the snapshot of a release, unpack it and run this script with that release on the path::
+Run this script with the Python of an installation of that release, whose checkout is CHECKOUT::
 
-    git archive COMMIT | tar -x -C FOLDER
-    PYTHONPATH=FOLDER python tests/support/api_snapshot.py tests/earlier/COMMIT
+    CHECKOUT/.venv/bin/python -P tests/support/api_snapshot.py tests/earlier/COMMIT
 
-It reads ``public_names.txt`` and ``results.sql`` in the given folder, and writes ``api.txt`` there.
-A line is ``KIND NAME [DETAIL...]``:
+It writes two files into the given folder. ``examples.txt`` has the commands and the blocks of code
+of each page, as Markdown. A line of ``names.txt`` is ``KIND NAME [DETAIL...]``:
 
     python   a name or a member of a class; for a callable, its parameters ("=": has a default)
     command  a command, with its arguments ("=": optional) and options
     choices  the values that an option accepts
+    key      a table of a scenario or a suite, with its keys
+    scenario a built-in scenario, with its variants
+    names    the built-in suites, systems, metrics, checks or faults
     findings a record of findings.json, with its fields
     sql      a table or view of results.db, with its columns
     proto    a message, enum or service of storage.proto, with its numbered fields or its methods
-
-The script must work with every release, so it imports only modules that all of them have.
 """
 
 import inspect
-import sqlite3
+import re
+import shlex
 import sys
+import tomllib
 from collections.abc import Iterable, Iterator
-from contextlib import closing
 from dataclasses import fields, is_dataclass
 from enum import Enum
 from functools import reduce
+from importlib import import_module
 from pathlib import Path
+from textwrap import dedent
 from typing import Any, get_args, get_type_hints
 
 import click
 
+import replication
+from replication.analysis.checks import CHECKS
+from replication.analysis.findings import RunFindings
+from replication.backends.registry import installed_backends
+from replication.cli import main
+from replication.plan.load import list_scenarios, shipped_suites
+from replication.plan.metrics import METRICS
+from replication.plan.model import FaultKind
+from replication.report.storage.results_db import schema_columns
+from replication.suite.definition.schema import Suite
+from replication.v1.storage_pb2 import DESCRIPTOR
+
+CHECKOUT = Path(replication.__file__).parents[1]
 PACKAGES = ("replication", "leader", "leaderless")
+DIAGRAMS = ("picture", "space_time")  # the fields of findings.json that are not public
+USER_PAGES = (
+    "README.md",
+    "docs/README.md",
+    "docs/guide/*.md",
+    "docs/reference/*.md",
+    "docs/add-ons/*.md",
+    "docs/teaching/*.md",
+    "docs/contributing/extend.md",
+    "replication/lab/course/*/README.md",
+    "replication/lab/definition/**/*.md",
+    "scenarios/README.md",
+)
+
+
+def read_page(name: str) -> str:
+    return (CHECKOUT / name).read_text(encoding="utf-8")
 
 
 def import_name(name: str) -> Any:
@@ -64,6 +97,33 @@ def members(cls: type) -> list[str]:
     return sorted(name for name in names if not name.startswith(("_", "model_")))
 
 
+def public_names() -> Iterator[str]:
+    """Yield the Python names that the section "Public API" of the manual makes public."""
+    section = read_page("docs/reference/python-api.md").partition("## Public API")[2]
+    for module_name, cell in re.findall(r"^\| `([\w.]+)` \| (.*?) \|", section, re.MULTILINE):
+        listed = re.findall(r"`(\w+)`", cell)
+        module = __import__(module_name, fromlist=listed)
+        if module_name == "replication":
+            listed += module.__all__
+        elif module_name == "replication.errors":
+            listed += (name for name, value in vars(module).items() if _is_error(value))
+        elif module_name == "replication.protocol":
+            signatures = inspect.getsource(module.Core)
+            listed += re.findall(r"(?:: |-> |\[)([A-Z]\w+)", signatures)
+        for name in listed:
+            owner = getattr(getattr(module, name, None), "__module__", module_name)
+            if hasattr(module, name) and owner.partition(".")[0] in PACKAGES:
+                yield f"{module_name}.{name}"
+    for package in PACKAGES[1:]:
+        for path in (CHECKOUT / package).glob("*/__init__.py"):
+            module = import_module(f"{package}.{path.parent.name}")
+            yield from (f"{module.__name__}.{name}" for name in getattr(module, "__all__", ()))
+
+
+def _is_error(value: object) -> bool:
+    return isinstance(value, type) and issubclass(value, Exception)
+
+
 def python_lines(names: Iterable[str]) -> Iterator[str]:
     for name in names:
         value = import_name(name)
@@ -78,15 +138,16 @@ def python_lines(names: Iterable[str]) -> Iterator[str]:
                 yield " ".join(["python", f"{name}.{member}", *detail])
 
 
-def command_lines(also: Iterable[str] = ()) -> Iterator[str]:
-    """Describe the commands that ``--help`` lists, and those in ``also`` that exist as aliases."""
-    from replication.cli import main
+def command_lines() -> Iterator[str]:
+    """Describe the commands and the options that ``--help`` lists."""
 
     def walk(command: click.Command, path: str) -> Iterator[str]:
         words = []
         for parameter in command.params:
             if isinstance(parameter, click.Argument):
                 words.append(f"<{parameter.name}>" + ("" if parameter.required else "="))
+            elif getattr(parameter, "hidden", False):
+                continue
             else:
                 words += [*parameter.opts, *parameter.secondary_opts]
             if isinstance(parameter.type, click.Choice):
@@ -95,42 +156,60 @@ def command_lines(also: Iterable[str] = ()) -> Iterator[str]:
         yield " ".join(["command", path, *words])
         if isinstance(command, click.Group):
             context = click.Context(command)
-            extra = {other.rpartition("/")[2] for other in also if other.rpartition("/")[0] == path}
-            for name in {*command.list_commands(context), *extra}:
+            for name in command.list_commands(context):
                 inner = command.get_command(context, name)
-                if inner is not None and (name in extra or not inner.hidden):
+                if inner is not None and not inner.hidden:
                     yield from walk(inner, f"{path}/{name}")
 
     return walk(main, "replication")
 
 
 def findings_lines() -> Iterator[str]:
-    from replication.analysis.findings import RunFindings
-
     def records(hint: Any) -> list[Any]:
         return (
             [hint] if is_dataclass(hint) else [r for part in get_args(hint) for r in records(part)]
         )
 
     def walk(record: Any, path: str) -> Iterator[str]:
-        yield " ".join(["findings", path, *(field.name for field in fields(record))])
+        yield " ".join(
+            ["findings", path, *(f.name for f in fields(record) if f.name not in DIAGRAMS)]
+        )
         for name, hint in get_type_hints(record).items():
-            for inner in records(hint):
+            for inner in () if name in DIAGRAMS else records(hint):
                 yield from walk(inner, f"{path}.{name}")
 
     return walk(RunFindings, "run")
 
 
-def sql_lines(database: sqlite3.Connection) -> Iterator[str]:
-    query = "SELECT name FROM sqlite_master WHERE type IN ('table', 'view')"
-    for (name,) in database.execute(query).fetchall():
-        columns = database.execute(f'SELECT * FROM "{name}" LIMIT 0').description
-        yield " ".join(["sql", name, *(column[0] for column in columns)])
+def key_lines() -> Iterator[str]:
+    """Describe the reference of all scenario keys, and the tables of a suite."""
+    keys: dict[str, list[str]] = {}
+    table = "scenario"
+    for line in read_page("scenarios/README.md").partition("```toml")[2].splitlines():
+        if heading := re.match(r"(?:# )?\[+([\w.:\"-]+)\]", line):
+            table = f"scenario.{heading[1]}"
+        elif assignment := re.match(r"(?:# )?([\w-]+) = ", line):
+            keys.setdefault(table, []).append(assignment[1])
+    schema = Suite.model_json_schema()
+    for name, model in {"Suite": schema, **schema["$defs"]}.items():
+        keys[f"suite.{name}"] = [*model.get("properties", ())]
+    return (" ".join(["key", table, *names]) for table, names in keys.items() if names)
+
+
+def catalogue_lines() -> Iterator[str]:
+    for scenario in list_scenarios():
+        variants = tomllib.loads(scenario.path.read_text(encoding="utf-8")).get("variant", ())
+        yield " ".join(["scenario", scenario.name, *(variant["name"] for variant in variants)])
+    yield " ".join(["names", "suites", *shipped_suites()])
+    yield " ".join(["names", "systems", *sorted(installed_backends())])
+    yield " ".join(["names", "metrics", *(metric.name for metric in METRICS)])
+    yield " ".join(["names", "checks", *(check.name for check in CHECKS)])
+    yield " ".join(["names", "faults", *(kind.value for kind in FaultKind)])
+    for (_, name), columns in schema_columns().items():
+        yield " ".join(["sql", name, *columns])
 
 
 def proto_lines() -> Iterator[str]:
-    from replication.v1.storage_pb2 import DESCRIPTOR
-
     def walk(messages: Iterable[Any], enums: Iterable[Any]) -> Iterator[str]:
         for enum in enums:
             yield " ".join(
@@ -148,22 +227,35 @@ def proto_lines() -> Iterator[str]:
         yield " ".join(["proto", service.full_name, *service.methods_by_name])
 
 
-def read_lines(path: Path) -> list[str]:
-    """Return the lines of a file, without comments and empty lines."""
-    lines = path.read_text(encoding="utf-8").splitlines()
-    return [line for line in lines if line and not line.startswith("#")]
+def interface_lines() -> Iterator[str]:
+    """Yield all lines of a snapshot except for those of Python names."""
+    for lines in (command_lines, key_lines, catalogue_lines, findings_lines, proto_lines):
+        yield from lines()
+
+
+def example_blocks() -> Iterator[str]:
+    """Yield a heading for each page, followed by its examples."""
+    sys.path.append(str(CHECKOUT))
+    from tests.support.page_commands import FENCED, block_commands, inline_commands
+
+    for page in (page for pattern in USER_PAGES for page in sorted(CHECKOUT.glob(pattern))):
+        text = page.read_text(encoding="utf-8").replace("{seed}", "1")
+        text = re.sub(r"(?m)^.*replication .*\{\{.*\n", "", text)  # a command of a template
+        blocks = []
+        if commands := [shlex.join(["replication", *words]) for words in block_commands(text)]:
+            blocks.append("\n".join(["```sh", *dict.fromkeys(commands), "```"]))
+        inline = (f"`{shlex.join(['replication', *words])}`" for words in inline_commands(text))
+        blocks += dict.fromkeys(inline)
+        for language, code in FENCED.findall(text):
+            # The reference of all keys is no example.
+            if language in ("python", "toml", "sql") and page.parent.name != "scenarios":
+                blocks.append(f"```{language}\n{dedent(code)}```")
+        if blocks:
+            yield "\n".join([f"## {page.relative_to(CHECKOUT).as_posix()}", *blocks, ""])
 
 
 if __name__ == "__main__":
     folder = Path(sys.argv[1])
-    with closing(sqlite3.connect(":memory:")) as connection:
-        connection.executescript((folder / "results.sql").read_text(encoding="utf-8"))
-        snapshot = {
-            *python_lines(read_lines(folder / "public_names.txt")),
-            *command_lines(),
-            *findings_lines(),
-            *sql_lines(connection),
-            *proto_lines(),
-        }
-    header = f"# The public API of {folder.name}, written by tests/support/api_snapshot.py."
-    (folder / "api.txt").write_text("\n".join([header, *sorted(snapshot), ""]), encoding="utf-8")
+    names = sorted({*python_lines(public_names()), *interface_lines()})
+    (folder / "names.txt").write_text("\n".join([*names, ""]), encoding="utf-8")
+    (folder / "examples.txt").write_text("\n".join(example_blocks()), encoding="utf-8")

@@ -4,8 +4,7 @@ The command updates ``tests/earlier/metric_values.json``. It adds new metrics an
 changes a value only after ``METRIC_DEFINITIONS`` has been raised.
 
 The histories are in ``tests/earlier/COMMIT``, and were written by that commit. Each
-``histories/closed-loop`` comes from ``simulate closed-loop.toml --side leaderless --seed 1``,
-and ``histories/refused`` from ``simulate refused.toml --seed 1``.
+``histories/NAME`` comes from a command in ``commands.txt``, or from simulating ``NAME.toml``.
 """
 
 import json
@@ -25,8 +24,8 @@ EARLIER = TESTS / "earlier"
 FILE = EARLIER / "metric_values.json"
 RAISE_THE_VERSION = (
     "A metric changes only with its version. Undo the change, or raise METRIC_DEFINITIONS, "
-    "describe the change in docs/upgrading.md and CHANGELOG.md, keep lab answers valid "
-    "(lab/legacy/metrics.py), and run: python -m tests.support.metric_values"
+    "describe the change in docs/upgrading.md and CHANGELOG.md, and run: "
+    "python -m tests.support.metric_values"
 )
 # "metric_definitions", the names of the "metrics", and their "values" by history and metric.
 Table = dict[str, Any]

@@ -20,10 +20,10 @@ from replication.report.storage.jobs import using_run
 from replication.report.storage.run_contents import record_node_files
 from replication.util.ownership import OutputFolder, walk
 from tests.support import findings_sample as sample
+from tests.support.earlier import releases_with
 from tests.support.harness.small_suite import invoke
 from tests.support.paths import TESTS
 
-RELEASES = sorted(path.parent for path in (TESTS / "earlier").glob("*/run"))
 SUITES = sorted((TESTS / "earlier").glob("*/suite"))
 SAMPLE = TESTS / "earlier/3f521462"
 DAY_NS = 86_400 * 10**9
@@ -73,21 +73,28 @@ def row_counts(database):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("is_upgraded", [False, pytest.param(True, marks=pytest.mark.long)])
-@pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.name)
-def test_a_run_of_every_release_is_deleted_but_not_its_copy_nor_the_rows_of_the_user(
+@pytest.mark.parametrize("release", releases_with("run"), ids=lambda release: release.name)
+def test_a_run_of_every_release_is_deleted_but_not_its_copy(release, tmp_path, delete):
+    run = add_run(tmp_path, release)
+    copy = shutil.copytree(run, tmp_path / f"{run.name}-keep-2026")
+    assert delete() == {copy.name: COPY}
+    assert (run.exists(), files(copy)) == (False, files(release / "run"))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("is_upgraded", [False, True])
+@pytest.mark.parametrize("release", releases_with("results.sql"), ids=lambda release: release.name)
+def test_the_rows_of_a_run_are_deleted_in_every_schema_but_not_those_of_the_user(
     release, is_upgraded, tmp_path, delete
 ):
     run, database = add_run(tmp_path, release), tmp_path / "results.db"
-    copy = shutil.copytree(run, tmp_path / f"{run.name}-keep-2026")
     with closing(sqlite3.connect(database)) as connection:
         connection.execute("PRAGMA synchronous = OFF")
         connection.executescript((release / "results.sql").read_text(encoding="utf-8"))
         connection.execute("CREATE TABLE my_archive AS SELECT * FROM comparison")
     if is_upgraded:
         results_db.import_run(database, run.name, run_directory.read_findings(run))
-    assert delete() == {copy.name: COPY}
-    assert (run.exists(), files(copy)) == (False, files(release / "run"))
+    assert delete() == {}
     assert row_counts(database) == {"my_archive": 2}
 
 

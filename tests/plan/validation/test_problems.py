@@ -331,7 +331,8 @@ ARRIVALS = [
     (
         "{ count = 20 }",
         "{ count = 20, theta = 0.9 }",
-        'workload.keys.theta: applies only to pick = "zipfian", "scrambled-zipfian" or "latest"',
+        'workload.keys.theta: applies only to pick = "zipfian", "scrambled-zipfian", "latest" '
+        'or "unique"',
     ),
 ]
 

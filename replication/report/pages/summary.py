@@ -40,7 +40,6 @@ from replication.report.labels.verdicts import (
     VERDICT_STYLES,
     conclusion,
     describe_kept_guarantees,
-    describe_uncounted_timeouts,
     describe_verdict,
     name_expectations,
     variant_name,
@@ -159,7 +158,6 @@ def note_blocks(runs: Sequence[RunFindings], notes: Sequence[Note]) -> Iterator[
             for verdict, text in expectations
         ]
         yield Bullets(lines, marked=False)
-    yield from map(Paragraph, describe_uncounted_timeouts(judged))
 
 
 def has_unreliable_timing(runs: Sequence[RunFindings]) -> bool:

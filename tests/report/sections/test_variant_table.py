@@ -126,18 +126,6 @@ def test_the_measures_of_a_scenario_are_in_csv_and_sql(runs, folder):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("metric", ["failed-writes", "failed-operations"])
-def test_a_met_limit_on_definite_failures_names_the_timeouts_that_it_ignores(tmp_path, metric):
-    text = BASE + f'expect = [{{ side = "leader", measure = "{metric}", below = 1000 }}]'
-    overrides = ["run.side=leader", "workload.read_before_write=false", "fault[1].kind=pause"]
-    for target, has_timeouts in (("leader", True), ("follower", False)):
-        chosen = planned(tmp_path, text, None, [*overrides, f"fault[1].target={target}"])
-        [run] = api.simulate_each(chosen, runs=None, workers=1)
-        for output in (reports.terminal(run), reports.markdown(run)):
-            assert ("leaves out" in output and "unserved-writes" in output) is has_timeouts
-
-
-@pytest.mark.long
 @pytest.mark.parametrize(("method", "is_warned"), [("put", True), ("compare-and-set", False)])
 def test_compare_and_set_rules_out_lost_updates(tmp_path, method, is_warned):
     overrides = [

@@ -156,6 +156,33 @@ def test_requests_that_fail_slowly_break_a_limit_below_their_wait(wait_ms):
     assert metric_value(sides["leader"], "write-p50") == 2
 
 
+def verdict_of_limit(side, measure, **limit):
+    side = replace(side, unserved=None)  # as if the requests had failed during a fault
+    expectation = Expectation("expect[1]", Family.LEADER, measure=measure, **limit)
+    return judge([expectation], {"leader": side})[0].verdict
+
+
+@pytest.mark.parametrize(("refused", "verdict"), [(40, "valid"), (60, "unknown")])
+def test_refusing_most_requests_quickly_meets_no_limit_on_latency(refused, verdict):
+    side = side_with(100 - refused, refused=refused)
+    assert verdict_of_limit(side, "write-p99", below=50) == verdict
+
+
+@pytest.mark.parametrize("measure", ["failed-writes", "failed-operations"])
+@pytest.mark.parametrize(
+    ("limit", "verdict"),
+    [
+        ({"below": 2}, "violated"),
+        ({"equals": 2}, "unknown"),
+        ({"below": 5}, "unknown"),
+        ({"below": 6}, "valid"),
+        ({"above": 1}, "valid"),
+    ],
+)
+def test_a_limit_on_failures_is_unknown_if_the_timeouts_could_break_it(measure, limit, verdict):
+    assert verdict_of_limit(side_with(20, timed_out=3, refused=2), measure, **limit) == verdict
+
+
 def test_a_request_that_never_ended_waited_until_the_end_of_the_load():
     script = Script(load_ms=1_000)
     script.write("c1", "k", 400, None, outcome=UNKNOWN)

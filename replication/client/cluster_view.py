@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from replication.client.routing import Router, Topology
 from replication.host.config import join_address, split_address
 from replication.plan.model import PlannedClient, Route
-from replication.protocol import SECOND_NS, Family, NodeId
+from replication.protocol import SECOND_NS, Family, NodeId, level_name
 from replication.v1 import storage_pb2
 
 FORWARDING_NS = 30 * SECOND_NS  # then a leader without a route is tried again
@@ -40,6 +40,7 @@ class ClusterView:
             [*self.addresses],
             is_multi_leader=description.multi_leader,
             deduplicates=description.deduplicates,
+            follower_read_levels=[*map(level_name, description.follower_read_levels)],
         )
         self.home = next(node for node, address in self.addresses.items() if address == contact)
         client = PlannedClient(secrets.token_hex(), self.home, route)

@@ -26,6 +26,9 @@ def describe_cluster(
         multi_leader=family is Family.LEADER and not promises.has_leader_per_key,
         keeps_siblings=promises.keeps_siblings,
         deduplicates=promises.deduplicates,
+        follower_read_levels=[
+            f"CONSISTENCY_{name.upper()}" for name in promises.follower_read_levels
+        ],
         session_timeout_ms=ceil(session_timeout_ns / MILLISECOND_NS),
         cluster_id=blake2b(repr(identity).encode(), digest_size=8).hexdigest(),
     )

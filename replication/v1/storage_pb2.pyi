@@ -830,6 +830,7 @@ class DescribeResponse(_message.Message):
     DEDUPLICATES_FIELD_NUMBER: _builtins.int
     SESSION_TIMEOUT_MS_FIELD_NUMBER: _builtins.int
     CLUSTER_ID_FIELD_NUMBER: _builtins.int
+    FOLLOWER_READ_LEVELS_FIELD_NUMBER: _builtins.int
     node: _builtins.str
     """the node that answers"""
     leaderless: _builtins.bool
@@ -847,6 +848,12 @@ class DescribeResponse(_message.Message):
     def members(self) -> _containers.RepeatedCompositeFieldContainer[Global___MemberAddress]:
         """with which the cluster was started, including `node`"""
 
+    @_builtins.property
+    def follower_read_levels(self) -> _containers.RepeatedScalarFieldContainer[Global___Consistency.ValueType]:
+        """The levels besides LOCAL at which a follower serves reads itself. With UNSPECIFIED among them,
+        a read at the cluster's default level needs no leader.
+        """
+
     def __init__(
         self,
         *,
@@ -858,10 +865,11 @@ class DescribeResponse(_message.Message):
         deduplicates: _builtins.bool = ...,
         session_timeout_ms: _builtins.int = ...,
         cluster_id: _builtins.str = ...,
+        follower_read_levels: _abc.Iterable[Global___Consistency.ValueType] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_id", b"cluster_id", "deduplicates", b"deduplicates", "keeps_siblings", b"keeps_siblings", "leaderless", b"leaderless", "members", b"members", "multi_leader", b"multi_leader", "node", b"node", "session_timeout_ms", b"session_timeout_ms"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["cluster_id", b"cluster_id", "deduplicates", b"deduplicates", "follower_read_levels", b"follower_read_levels", "keeps_siblings", b"keeps_siblings", "leaderless", b"leaderless", "members", b"members", "multi_leader", b"multi_leader", "node", b"node", "session_timeout_ms", b"session_timeout_ms"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

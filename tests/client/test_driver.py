@@ -175,3 +175,12 @@ def test_a_distant_node_gets_the_whole_timeout_from_the_start():
     model.round_trip_ns = 4500 * MS
     model.run(model.client.connect())
     assert model.put().attempts == 1
+
+
+@pytest.mark.parametrize(
+    ("levels", "address"), [([], "vm:1"), ([pb.CONSISTENCY_UNSPECIFIED], "vm:2")]
+)
+def test_a_default_read_goes_to_the_contact_only_if_followers_serve_it(levels, address):
+    model = Model(contacts=("vm:2",), follower_read_levels=levels)
+    model.put()
+    assert next(model.client.get("k", {})).address == address

@@ -32,7 +32,7 @@ def main(folder: Path, names: list[str]) -> bool:
     run_command(folder, "publish", "site", "--no-manual")
     with open_site(folder / "site") as site:
         start = time.perf_counter()
-        site.open("lab=5")
+        site.start_lab(5, "ada", {})
         print(f"sheet and editor: {time.perf_counter() - start:.1f} s")
         site.wait_for_python()
         print(f"Python: {time.perf_counter() - start:.1f} s")

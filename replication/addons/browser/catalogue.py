@@ -14,6 +14,7 @@ from replication.errors import ConfigError
 from replication.lab.definition.catalogue import FORMAT, Lab, Task, apply_twist
 from replication.lab.definition.courses import Course
 from replication.lab.definition.handout import COURSE_ZIP
+from replication.lab.definition.releases import release_of
 from replication.lab.definition.sheets import render_sheet
 from replication.lab.grading.unpacking import FILE_BYTES_MAX
 from replication.plan.files import read_text, read_toml
@@ -47,6 +48,7 @@ def make_catalogue(course: Course, scenarios: Sequence[Path]) -> dict[str, Any]:
         "title": course.title,
         "courseZip": "" if course.is_built_in else COURSE_ZIP,
         "lockFormat": FORMAT,
+        "earlierReleases": {number: release_of(number).version for number in range(1, FORMAT)},
         "fileBytesMax": FILE_BYTES_MAX,
         "labs": [_describe_lab(lab, course.code or "") for lab in course.labs],
         "scenarios": [_describe_scenario(path) for path in files.values()],

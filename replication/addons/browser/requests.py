@@ -19,8 +19,9 @@ from msgspec.structs import replace
 
 from replication.addons.browser.links import SiteScenarios, require_no_code
 from replication.addons.live.engine import Engine
-from replication.errors import ConfigError, ReplicationError
+from replication.errors import ConfigError, ReplicationError, check_format
 from replication.plan.files import read_toml
+from replication.plan.units import to_toml
 from replication.util.portability import LATEST, linked_folder
 from replication.util.tasks import running_loop_suspended
 
@@ -115,6 +116,12 @@ class Requests:
         files, task = read_work(path, find_lab(lab), Path("unpacked"))
         return {"files": files, "task": task and task.to_table()}
 
+    def move_lock(self, work: Work) -> Response:
+        """Do what ``lab upgrade`` does; return the student's files, and what to do next."""
+        from replication.lab.definition.locks import MEASURE_AGAIN, move_to_this_release
+
+        return {"files": move_to_this_release(work["files"]), "advice": MEASURE_AGAIN}
+
     def simulate_lab(self, work: Work, command: str, solutions: Mapping[str, str]) -> Response:
         """Run a ``replication simulate`` command of a lab's sheet; return its reports.
 
@@ -131,8 +138,8 @@ class Requests:
 
     def simulate_scenario(self, text: str, seed: int | None) -> Response:
         """Simulate the text of a scenario; return its reports."""
-        self._start_scenario(text)
-        return _simulate([SCENARIO, *([] if seed is None else [f"--seed={seed}"])])
+        note = self._start_scenario(text)
+        return _simulate([SCENARIO, *([] if seed is None else [f"--seed={seed}"])]) | {"note": note}
 
     def watch_lab(self, work: Work) -> Response:
         """Let the live page run the student's protocol."""
@@ -154,11 +161,11 @@ class Requests:
 
     def watch_scenario(self, text: str) -> Response:
         """Let the live page run the text of a scenario."""
-        self._start_scenario(text)
+        note = self._start_scenario(text)
         library = SiteScenarios(Path())
         library.plan(SCENARIO, ())  # reports errors next to the editor
         self._engine = Engine(library)
-        return {}
+        return {"note": note}
 
     def live(self, request: Any) -> Response:
         """Answer the live page. Unless a ``watch`` request came first, it shows the lessons."""
@@ -171,16 +178,28 @@ class Requests:
         self.close()
         self._cleanup.enter_context(chdir(self._cleanup.enter_context(TemporaryDirectory())))
 
-    def _start_scenario(self, text: str) -> None:
+    def _start_scenario(self, text: str) -> str:
+        """Write the scenario's file; return a note for the user, or "".
+
+        Saved work and links are stored data, and may have the key ``run.lab_format`` of 0.11.0.
+        """
         self._enter_new_folder()
         _write_text(SCENARIO, text)
-        require_no_code(read_toml(Path(SCENARIO)))
+        tables = read_toml(Path(SCENARIO))
+        require_no_code(tables)
+        run = tables.get("run")
+        if not isinstance(run, dict) or "lab_format" not in run:
+            return ""
+        del run["lab_format"]
+        _write_text(SCENARIO, to_toml(tables))
+        return "This release ignores run.lab_format, so you can delete that line."
 
     def _start_lab(self, work: Work) -> "tuple[Lab, Task]":
         """Do what ``lab start`` does, and replace the starter files with the student's."""
-        from replication.lab.definition.catalogue import read_task
+        from replication.lab.definition.catalogue import FORMAT, LOCK, read_task
         from replication.lab.definition.courses import find_lab
 
+        check_format(LOCK, work["format"], FORMAT)
         self._enter_new_folder()
         options = f"--student={work['student']}", f"--course={work['course']}"
         code, output = _run_command("lab", "start", work["lab"], ".", *options)
@@ -215,6 +234,8 @@ def _describe_result(result: "PartResult") -> Response:
         "isPrivate": part.private,
         "score": result.score,
         "ran": result.ran,
+        # The release that alone can grade this part, or "" if its score counts.
+        "ownRelease": result.own_release if result.ran and not result.is_graded else "",
         "skipReason": result.skip_reason,
         "reasons": [*failure_reasons(result)],
         "printed": failure.printed if failure else result.printed,

@@ -11,8 +11,9 @@ from zipfile import ZIP_DEFLATED, ZipFile
 import pytest
 
 from replication.addons.browser.requests import Requests
-from replication.lab.definition.catalogue import FORMAT
+from replication.lab.definition.catalogue import FORMAT, Task
 from replication.lab.definition.courses import find_lab
+from replication.lab.definition.locks import lock_copy_line
 
 EARLIER = json.loads((Path(__file__).parents[2] / "earlier/d679dd64/browser.json").read_bytes())
 DOWNLOAD = b64decode(EARLIER["downloads"]["ada-01-one-crash.zip"])
@@ -20,10 +21,13 @@ ANSWERS = EARLIER["localStorage"]["/course/:01-one-crash/answers.toml"]
 STARTER = find_lab("5").starter.read_text(encoding="utf-8")
 
 
-def open_file(lab: int, name: str, content: bytes) -> Any:
-    arguments = {"lab": str(lab), "name": name, "content": b64encode(content).decode()}
+def request(method: str, /, **arguments: Any) -> Any:
     with closing(Requests()) as requests:
-        return json.loads(requests.answer("open_file", json.dumps(arguments)))
+        return json.loads(requests.answer(method, json.dumps(arguments)))
+
+
+def open_file(lab: int, name: str, content: bytes) -> Any:
+    return request("open_file", lab=str(lab), name=name, content=b64encode(content).decode())
 
 
 def pack(files: dict[str, bytes]) -> bytes:
@@ -52,19 +56,17 @@ def test_a_download_of_d679dd64_opens(content: bytes) -> None:
     }
 
 
-@pytest.mark.long
-@pytest.mark.parametrize(("lock_format", "score"), [(1, 1), (FORMAT, 0)])
-def test_opened_work_is_checked_by_the_rules_of_its_lock(lock_format: int, score: int) -> None:
-    """Only format 1 accepts a prediction."""
-    files = {
-        "answers.toml": "raft-order = {verdict = 'valid'}\ndynamo-order = {verdict = 'violated'}"
-    }
-    work = {"lab": "01-one-crash", "student": "ada", "course": "", "format": lock_format}
-    with closing(Requests()) as requests:
-        response = json.loads(
-            requests.answer("check", json.dumps({"work": work | {"files": files}}))
-        )
-    assert sum(part["score"] for part in response["parts"]) == score
+def test_moving_a_lab_moves_the_copy_of_the_lock_in_opened_answers() -> None:
+    old = Task("01-one-crash", "ada", format=13)
+    files = {"answers.toml": f"{lock_copy_line(old)}\nraft-lost = 0  # mine\n"}
+    moved = request("move_lock", work=old.to_table() | {"files": files})["files"]
+    new_line = lock_copy_line(Task(old.lab, "ada"))
+    assert moved == {"answers.toml": f"{new_line}\nraft-lost = 0  # mine\n"}
+
+
+def test_work_of_a_later_release_is_refused() -> None:
+    work = Task("05-quorums", "ada", format=FORMAT + 1).to_table() | {"files": {"quorum.py": ""}}
+    assert "lab.lock" in request("check", work=work)["error"]
 
 
 @pytest.mark.parametrize(

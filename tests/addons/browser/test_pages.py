@@ -18,10 +18,12 @@ from replication.addons.live.engine import Engine
 from replication.addons.live.library import InstalledScenarios
 from replication.lab.definition.catalogue import Lab, Task
 from replication.lab.definition.courses import built_in_course, find_lab
+from replication.lab.definition.locks import MEASURE_AGAIN
 from replication.plan.load import find_scenario
 from replication.plan.units import toml_value
 from tests.support.harness.lab_site import PYTHON_LIMIT_MS, LabSite, open_site
 from tests.support.labs import LABS, correct_answer, read_solution
+from tests.support.paths import TESTS
 
 pytestmark = pytest.mark.needs("chromium", "npm")
 QUORUMS = find_lab("5")
@@ -49,6 +51,12 @@ def run_command(folder: Path, *arguments: str) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+def store_work_of_0_11_0(site: LabSite, student: str) -> None:
+    """Store ada's part of the sample under another id, which no other test of this tab uses."""
+    entries = json.loads((TESTS / "earlier/browser-2.json").read_bytes())
+    site.store({key.replace("ada", student): text for key, text in entries.items() if "ada" in key})
+
+
 def focused(site: LabSite) -> str:
     return str(site.page.evaluate("document.activeElement.className"))
 
@@ -59,6 +67,8 @@ def test_sheet_and_editor_work_without_python_and_with_the_keyboard(tab: LabSite
         page = context.new_page()
         page.goto(f"{tab.address}#lab=5")
         assert page.inner_text(".sheet h1") == QUORUMS.title
+        page.wait_for_selector("#student:focus")
+        page.keyboard.type("ada\n")
         editor = page.locator(".cm-content:focus")
         for _ in range(20):
             if not editor.count():
@@ -70,6 +80,7 @@ def test_sheet_and_editor_work_without_python_and_with_the_keyboard(tab: LabSite
         page.keyboard.press("Tab")
         assert page.locator(".results:focus").count()
         page.reload()
+        tab.enter_id("ada", page)
         assert page.inner_text(".cm-line").startswith("    # mine")
         assert page.get_attribute("#python", "data-state") == "loading"
 
@@ -98,7 +109,11 @@ def test_lab_5_from_the_starter_to_full_points(site: LabSite) -> None:
     assert sum(path.stat().st_size for path in site.host.sent) < DOWNLOAD_BYTES_MAX
 
     assert site.points(5) == "10 of 10 points"
+    site.open("lab=5")
+    site.page.press(".check", "Enter")
     site.enter_id("bob")
+    site.wait()
+    assert page.locator(".results :is(.passed, .failed)").count() == 0, "ada asked for the check"
     assert site.points(5) == ""
     site.start_lab(5, "ada", {QUORUMS.file: "# edited"})
     assert site.points(5) == "10 of 10 points, edited since"
@@ -109,10 +124,11 @@ def test_lab_5_from_the_starter_to_full_points(site: LabSite) -> None:
         rebuilt.block_python()
         rebuilt.page.goto(site.address)
         entries = page.evaluate("({...localStorage})")
-        rebuilt.page.evaluate("entries => Object.assign(localStorage, entries) && null", entries)
+        rebuilt.store(entries)
         for course, points in (("", site.points(5)), ("autumn26", "")):
             rebuilt.change_course(course, labs=make_catalogue(built_in_course(), ())["labs"])
             rebuilt.page.reload()
+            rebuilt.enter_id("ada")
             assert rebuilt.points(5) == points
 
 
@@ -123,15 +139,76 @@ def test_a_download_opens_again_and_a_wrong_file_changes_nothing(
     site.start_lab(4, "cy", files)
     download = site.download(tmp_path)
     site.paste("# later")
-    site.enter_id("")
     assert site.open_file(download) == ""
-    assert (site.page.input_value("#student"), site.text()) == ("cy", "# mine")
+    assert site.text() == "# mine"
     site.page.click(".restore")
     assert site.page.locator("#restore pre").all_text_contents() == ["# later"]
 
     site.start_lab(5, "cy", {QUORUMS.file: "# lab 5"})
     assert "lab 04-primary" in site.open_file(download)
     assert site.text() == "# lab 5"
+
+
+def test_a_download_of_another_id_is_opened_only_for_the_student_who_says_so(
+    site: LabSite, tmp_path: Path
+) -> None:
+    site.start_lab(5, "dee", {QUORUMS.file: "# of dee"})
+    download = site.download(tmp_path / "first")
+    site.paste("# of dee, later")
+    site.start_lab(5, "carol", {QUORUMS.file: "# of carol"})
+
+    def answer(choice: str, text: str) -> str:
+        site.open_file(download)
+        site.page.click(f"#question button:has-text('{choice}')")
+        site.page.wait_for_selector(f".cm-line:has-text('{text}')")
+        return site.download(tmp_path / "second").name
+
+    assert answer("Cancel", "# of carol") == "carol-05-quorums.zip"
+    assert answer('I am "dee"', "# of dee") == "dee-05-quorums.zip"
+    site.enter_id("carol")
+    assert site.text() == "# of carol"
+    site.enter_id("dee2")
+    assert answer('I am "dee2"', "# of dee") == "dee2-05-quorums.zip"
+
+
+def test_work_of_0_11_0_has_no_total_until_its_lock_is_moved(site: LabSite, tmp_path: Path) -> None:
+    page = site.page
+    site.start_lab(5, "eve", {})
+    store_work_of_0_11_0(site, "eve")
+    site.open("lab=5")
+    assert "0.11.0" in page.inner_text(".lock")
+    assert site.check() == "? of 10 points"
+    assert "0.11.0" in page.inner_text(".results .ungraded")
+    assert page.locator(".results .failed").count() == 0
+    assert site.points(5) == "? of 10 points"
+
+    site.open("lab=5")
+    assert site.downloaded_task(tmp_path / "before").format == 13
+    site.press(".lock button")
+    assert (site.text(), page.inner_text("#message span")) == ("# second", MEASURE_AGAIN)
+    assert page.is_hidden(".lock")
+    assert site.downloaded_task(tmp_path / "after") == Task(QUORUMS.name, "eve")
+    assert site.check() == "0 of 10 points"
+
+    page.click(".restore")
+    page.locator("#restore li", has_text="# second").locator(".use").click()
+    assert page.is_visible(".lock")
+    assert site.downloaded_task(tmp_path / "restored").format == 13
+
+
+def test_a_saved_scenario_of_0_11_0_runs_and_only_its_student_sees_the_report(
+    site: LabSite,
+) -> None:
+    site.start_lab(5, "fay", {})
+    store_work_of_0_11_0(site, "fay")
+    site.open("scenario=New scenario")
+    assert "lab_format = 4" in site.text()
+    site.press(".simulate")
+    assert site.page.inner_text(".error") == ""
+    assert "lab_format" in site.page.inner_text(".report .message")
+    assert "From a lab" in site.page.frame_locator(".report iframe").locator("body").inner_text()
+    site.enter_id("gus")
+    assert site.page.locator(".report iframe").count() == 0
 
 
 @pytest.mark.extended

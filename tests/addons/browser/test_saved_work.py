@@ -1,6 +1,7 @@
-"""A student's work survives tabs, other students, Reset, a rebuilt site and full storage.
+"""A student's work is shown only to that student.
 
-Each test has a new profile of Chromium, in which Python fails to load.
+It survives tabs, other students, Reset, a rebuilt site and full storage. Each test has a new
+profile of Chromium, in which Python fails to load.
 """
 
 import csv
@@ -12,9 +13,8 @@ from zipfile import ZipFile
 
 import pytest
 
-from replication.lab.definition.catalogue import FORMAT, LOCK, Task, read_task
-from replication.lab.definition.courses import built_in_course, find_lab
-from replication.lab.grading.unpacking import unpack
+from replication.lab.definition.catalogue import LOCK, Task, read_task
+from replication.lab.definition.courses import find_lab
 from tests.support.harness.lab_site import LabSite, open_site
 from tests.support.harness.small_suite import invoke
 from tests.support.labs import read_solution, skip_hidden_seeds
@@ -63,27 +63,31 @@ def stored(site: LabSite) -> dict[str, str]:
 
 def restore(site: LabSite, text: str) -> None:
     site.page.click(".restore")
-    site.page.locator("#restore li", has_text=text).locator(".use").click()
+    if site.page.is_visible("#restore summary"):
+        site.page.click("#restore summary")
+    site.page.locator("#restore li", has_text=text.partition("\n")[0]).locator(".use").first.click()
     assert site.text() == text
 
 
-def copies(site: LabSite) -> list[str]:
+def copies(site: LabSite, *, without_id: bool = False) -> list[str]:
+    """Return the texts that Restore shows, or those that it shows only on request."""
     site.page.click(".restore")
-    texts: list[str] = site.page.locator("#restore pre").all_text_contents()
+    selector = "#restore details pre" if without_id else "#restore pre:visible"
+    texts: list[str] = site.page.locator(selector).all_text_contents()
     site.page.keyboard.press("Escape")
     return texts
 
 
-def downloaded_task(site: LabSite, folder: Path) -> Task:
-    assert unpack(site.download(folder), folder / "unpacked", built_in_course()) == ""
-    return read_task(folder / "unpacked")
+def asks_instead_of_showing(tab: Any, text: str) -> bool:
+    tab.wait_for_selector("#who[open]")
+    return text not in tab.content() and tab.input_value("#student") == ""
 
 
 def store_work_of_d679dd64(site: LabSite, **changes: Any) -> dict[str, str]:
     entries: dict[str, str] = json.loads(EARLIER.read_bytes())["localStorage"]
     entries |= {f"/course/:{name}": text for name, text in changes.items()}
     site.page.goto(f"{site.address}browser/packages.txt")
-    site.page.evaluate("entries => Object.assign(localStorage, entries) && null", entries)
+    site.store(entries)
     return entries
 
 
@@ -94,9 +98,10 @@ def test_typing_with_three_tabs_and_a_slow_cpu_leaves_exactly_the_typed_text(
 ) -> None:
     typed = " # count every replica only once"
     site.open(fragment)
+    site.enter_id("ada")
     first, *rest = site.text().split("\n")
     expected = "\n".join([first + typed, *rest])
-    idle = [site.new_tab(fragment), site.new_tab(fragment)]
+    idle = [site.new_tab(fragment, "ada"), site.new_tab(fragment, "ada")]
     for tab, rate in zip(idle, (2, 6), strict=True):
         site.context.new_cdp_session(tab).send("Emulation.setCPUThrottlingRate", {"rate": rate})
     site.page.focus(".cm-content")
@@ -110,65 +115,122 @@ def test_typing_with_three_tabs_and_a_slow_cpu_leaves_exactly_the_typed_text(
         tab.press(".cm-content", "Control+z")
         assert (site.text(tab), tab.evaluate("writes")) == (expected, 0)
         tab.close()
-    site.page.reload()
+    site.reload()
     assert site.text() == expected
 
 
 def test_a_tab_that_missed_another_tabs_change_keeps_a_copy_of_it(site: LabSite) -> None:
     site.page.add_init_script("addEventListener('storage', e => e.stopImmediatePropagation())")
-    site.open("lab=5")
-    site.new_tab("lab=5").fill(".cm-content", "# newer")
+    site.start_lab(5, "ada", {})
+    site.new_tab("lab=5", "ada").fill(".cm-content", "# newer")
     site.page.wait_for_function("Object.values(localStorage).join().includes('# newer')")
     site.paste("# older")
     assert (site.text(), copies(site)) == ("# older", ["# newer"])
 
 
-def test_work_is_kept_by_student_and_all_tabs_follow_the_id(site: LabSite) -> None:
+def test_a_new_visit_asks_who_is_there_and_shows_only_that_students_work(site: LabSite) -> None:
+    site.start_lab(5, "carol", {QUORUMS.file: "# of carol"})
+    site.page.close()
+    site.page = site.context.new_page()
     site.open("lab=5")
-    site.paste("# before the id")
-    idle = site.new_tab("lab=5")
-    site.enter_id("ada")
-    assert site.text() == "# before the id"
+    assert asks_instead_of_showing(site.page, "carol")
+    site.page.keyboard.press("Escape")
+    assert site.page.is_hidden(".cm-content"), "a lab cannot be edited without an id"
 
-    # A click into the editor also ends the input of the id.
-    site.page.fill("#student", MARKUP)
-    site.page.click(".cm-content")
-    site.page.keyboard.press("Control+z")
+    site.enter_id(MARKUP)
     assert (site.text(), copies(site)) == (STARTER, [])
+    assert "carol" not in site.page.content()
     assert site.page.locator("#injected").count() == 0
-    site.paste("# the other student's")
-    idle.locator(".cm-line", has_text="other student").wait_for()
-    assert (idle.input_value("#student"), idle.evaluate("writes")) == (MARKUP, 0)
+    site.paste("# of the next student")
+    site.enter_id("carol")
+    site.page.press(".cm-content", "Control+z")
+    assert (site.text(), copies(site)) == ("# of carol", [])
+
+
+@pytest.mark.parametrize("end", ["sign out", "reload", "back", "other tab", "idle", "sleep"])
+def test_the_end_of_a_visit_hides_the_work_and_keeps_it(site: LabSite, end: str) -> None:
+    page = site.page
+    page.clock.install()
+    site.start_lab(5, "carol", {QUORUMS.file: "# of carol"})
+    page.click(".reset")
+    restore(site, "# of carol")
+    if end == "sign out":
+        page.click("#sign-out")
+    elif end == "reload":
+        page.reload()
+    elif end == "back":
+        # Playwright turns off the cache from which the Back button would show this very page.
+        page.evaluate("dispatchEvent(new PageTransitionEvent('pagehide', {persisted: true}))")
+    elif end == "other tab":
+        page.click(".restore")
+        assert site.text(site.new_tab("lab=5", "dave")) == STARTER
+    elif end == "idle":
+        for _ in range(2):
+            page.clock.fast_forward("29:00")
+            page.keyboard.press("Shift")
+            assert site.student() == "carol"
+        page.clock.fast_forward("31:00")
+    else:
+        page.clock.set_system_time(page.evaluate("Date.now()") / 1000 + 3600)
+        page.keyboard.press("Delete")
+    assert asks_instead_of_showing(page, "carol")
+    site.enter_id("carol")
+    assert site.text() == "# of carol"
+
+
+def test_a_copy_is_kept_before_the_first_edit_of_a_visit_and_after_a_break(site: LabSite) -> None:
+    site.page.clock.install()
+    site.start_lab(5, "carol", {QUORUMS.file: "# 1"})
+    site.reload()
+    site.paste("# 2")
+    site.paste("# 3")
+    assert copies(site) == ["# 1"]
+    site.page.clock.fast_forward("11:00")
+    site.paste("# 4")
+    assert copies(site) == ["# 3", "# 1"]
+
+    # Only the three newest automatic copies stay. Reset makes the copy of "# 1" permanent.
+    restore(site, "# 1")
     site.page.click(".reset")
-
-    site.enter_id("")
-    assert site.text() == STARTER
-    site.paste("# again without an id")
-    site.enter_id("ada")
-    assert (site.text(), copies(site)) == ("# before the id", ["# again without an id"])
+    for number in range(5, 10):
+        site.reload()
+        site.paste(f"# {number}")
+    assert copies(site) == ["# 8", "# 7", "# 6", "# 1", "# 4"]
 
 
-def test_a_corrected_id_can_take_the_work_of_all_labs_along(site: LabSite) -> None:
-    site.start_lab(2, "adda", {"election.py": "# lab 2"})
-    site.start_lab(5, "adda", {QUORUMS.file: "# lab 5"})
-    site.enter_id("ada")
-    assert site.text() == STARTER
-    site.page.click("#other-id .copy")
-    assert site.text() == "# lab 5"
-    site.open("lab=2")
-    assert site.text() == "# lab 2"
-    site.enter_id("adda")
-    assert site.text() == "# lab 2"
+def test_a_scenario_without_an_id_goes_to_no_later_visit_but_can_be_restored(site: LabSite) -> None:
+    site.open("scenario")
+    original = site.text()
+    for text in ("# first visitor", "# second visitor"):
+        assert (site.text(), copies(site)) == (original, [])
+        site.paste(text)
+        site.open("scenario")
+        assert site.text() == text
+        site.page.reload()
+    site.enter_id("dave")
+    assert (site.text(), copies(site)) == (original, [])
+    assert copies(site, without_id=True) == ["# second visitor", "# first visitor"]
+    restore(site, "# first visitor")
+
+
+def test_an_id_in_other_capitals_is_asked_about(site: LabSite) -> None:
+    site.start_lab(5, "carol", {QUORUMS.file: "# of carol"})
+    for spelling, text in (("carol", "# of carol"), ("Carol", STARTER)):
+        site.enter_id("Carol")
+        assert "# of carol" not in site.page.content()
+        site.page.get_by_role("button", name=f'Continue as "{spelling}"', exact=True).click()
+        assert (site.text(), site.student()) == (text, spelling)
 
 
 @pytest.mark.core_cases("lab=5")
 @pytest.mark.parametrize("fragment", ["lab=5", "scenario"])
 def test_reset_and_restore_keep_a_copy_beyond_a_reload(site: LabSite, fragment: str) -> None:
     site.open(fragment)
+    site.enter_id("ada")
     original = site.text()
     site.paste(MARKUP)
     site.page.click(".reset")
-    site.page.reload()
+    site.reload()
     assert site.text() == original
     site.paste("# second")
     restore(site, MARKUP)
@@ -176,25 +238,26 @@ def test_reset_and_restore_keep_a_copy_beyond_a_reload(site: LabSite, fragment: 
     assert site.page.locator("#injected").count() == 0
     site.page.click(".restore")
     site.page.locator("#restore .delete").last.click()
-    site.page.reload()
+    site.reload()
     assert (site.text(), copies(site)) == (MARKUP, ["# second"])
 
 
 def test_work_of_another_course_is_separate_and_can_be_restored(site: LabSite) -> None:
     site.start_lab(5, "ada", {QUORUMS.file: "# last year"})
     site.change_course("autumn26")
-    site.page.reload()
+    site.reload()
     assert site.text() == TWISTED_STARTER
     assert site.page.is_visible("#message")
     restore(site, "# last year")
     site.paste("# this year")
     site.change_course("")
-    site.page.reload()
+    site.reload()
     assert site.text() == "# last year"
 
 
-def test_work_and_points_of_d679dd64_are_carried_over(site: LabSite, tmp_path: Path) -> None:
+def test_work_and_points_of_format_1_are_migrated_once(site: LabSite, tmp_path: Path) -> None:
     entries = store_work_of_d679dd64(site)
+    site.start_lab(5, "ada", {})
     for fragment, name in {
         "scenario=leader-crash": "scenario/leader-crash",
         "lab=1": "01-one-crash/answers.toml",
@@ -204,39 +267,59 @@ def test_work_and_points_of_d679dd64_are_carried_over(site: LabSite, tmp_path: P
         assert site.text() == entries[f"/course/:{name}"]
     solution = site.text()
     assert site.points(5).startswith("10 of 10 points")
+    assert not stored(site).keys() & entries.keys()
+    site.reload()
     assert site.page.evaluate("writes") == 0
 
-    site.change_course("autumn26", lockFormat=FORMAT + 1)
-    site.page.reload()
-    assert site.points(5) == "", "the lab now has 12 points"
     site.open("lab=5")
-    assert site.text() == solution
     site.paste("# edited")
-    assert downloaded_task(site, tmp_path) == Task(QUORUMS.name, "ada", "autumn26", format=4)
-    site.page.click(".reset")
+    assert site.downloaded_task(tmp_path) == Task(QUORUMS.name, "ada", format=4)
+    site.change_course("autumn26")
     site.page.reload()
-    assert site.text() == TWISTED_STARTER
     site.enter_id("bob")
-    assert (site.text(), copies(site)) == (TWISTED_STARTER, [solution])
+    assert (site.text(), copies(site)) == (TWISTED_STARTER, [])
+    restore(site, solution)
+
+
+def test_format_1_replaces_no_newer_work_and_stays_until_it_has_been_stored(site: LabSite) -> None:
+    site.start_lab(5, "ada", {QUORUMS.file: "# newer"})
+    entries = store_work_of_d679dd64(site) | {"/course/:3:[]": "of a later format"}
+    site.store(entries)
+    site.page.evaluate(FILL_STORAGE)
+    site.start_lab(1, "ada", {})
+    assert site.text() == entries["/course/:01-one-crash/answers.toml"]
     assert stored(site).items() >= entries.items()
 
-
-def test_work_of_d679dd64_without_an_id_goes_to_the_first_id(site: LabSite) -> None:
-    entries = store_work_of_d679dd64(site, student="")
+    site.page.evaluate("localStorage.removeItem('other')")
+    site.reload()
     site.open("lab=5")
-    site.enter_id("cy")
-    site.open("lab=1")
-    assert site.text() == entries["/course/:01-one-crash/answers.toml"]
+    assert site.text() == "# newer"
+    assert copies(site, without_id=True) == [entries["/course/:05-quorums/quorum.py"]]
+    assert stored(site).keys() & entries.keys() == {"/course/:3:[]"}
 
 
-def test_work_of_storage_format_2_opens(site: LabSite) -> None:
+def test_work_of_format_1_without_an_id_can_be_restored(site: LabSite) -> None:
+    entries = store_work_of_d679dd64(site, student="")
+    site.start_lab(5, "cy", {})
+    assert site.text() == STARTER
+    restore(site, entries["/course/:05-quorums/quorum.py"])
+
+
+def test_work_of_0_11_0_opens(site: LabSite) -> None:
     entries = json.loads((EARLIER.parents[1] / "browser-2.json").read_bytes())
     site.page.goto(f"{site.address}browser/packages.txt")
-    site.page.evaluate("entries => Object.assign(localStorage, entries) && null", entries)
-    site.open("lab=5")
-    assert site.page.input_value("#student") == "ada"
+    site.store(entries)
+    site.start_lab(5, "Bob", {})
+    assert site.text() == "# of Bob"
+    site.enter_id("ada")
     assert (site.text(), copies(site)) == ("# second", ["# first"])
-    assert site.points(5).startswith("7 of 10 points")
+    assert site.points(5).startswith("0 of 10 points")
+    site.open("lab=1")
+    assert site.text() == 'raft-outage = "345 ms"  # guess: ½ s\nraft-lost = 0\n'
+    assert stored(site) == entries
+    site.open("lab=2")
+    assert "Restore" in site.page.inner_text("#message")
+    restore(site, "# without an id")
 
 
 def test_full_storage_is_reported_and_no_file_is_replaced_before_its_copy_is_stored(
@@ -252,7 +335,7 @@ def test_full_storage_is_reported_and_no_file_is_replaced_before_its_copy_is_sto
     site.page.evaluate("localStorage.removeItem('other')")
     site.paste("# new")
     assert site.page.is_hidden("#unsaved")
-    site.page.reload()
+    site.reload()
     assert (site.text(), copies(site)) == ("# new", [text])
 
 

@@ -11,7 +11,9 @@ from threading import Thread
 from typing import Any
 
 from replication.addons.browser.catalogue import make_catalogue
-from replication.lab.definition.courses import open_course
+from replication.lab.definition.catalogue import Task, read_task
+from replication.lab.definition.courses import built_in_course, open_course
+from replication.lab.grading.unpacking import unpack
 from tests.support.requirements import CHROMIUM
 
 # Generous, for a busy machine; no assertion depends on them.
@@ -66,10 +68,10 @@ class LabSite:
         body = gzip.compress(json.dumps(make_catalogue(open_course(course), ()) | changes).encode())
         self.context.route("**/catalogue.json.bin", lambda route: route.fulfill(body=body))
 
-    def new_tab(self, fragment: str) -> Any:
+    def new_tab(self, fragment: str, student: str) -> Any:
         tab = self.context.new_page()
         tab.goto(f"{self.address}#{fragment}")
-        tab.wait_for_selector(".cm-content")
+        self.enter_id(student, tab)
         return tab
 
     def open(self, fragment: str) -> None:
@@ -77,7 +79,7 @@ class LabSite:
         self.page.goto(f"{self.address}#")
         self.page.wait_for_selector(".home")
         self.page.goto(f"{self.address}#{fragment}")
-        self.page.wait_for_selector(".cm-content")
+        self.page.wait_for_selector(".cm-content", state="attached")
 
     def start_lab(self, number: int, student: str, files: Mapping[str, str]) -> None:
         self.open(f"lab={number}")
@@ -86,9 +88,24 @@ class LabSite:
             self.page.click(f".files button:text-is('{name}')")
             self.paste(text)
 
-    def enter_id(self, student: str) -> None:
-        self.page.fill("#student", student)
-        self.page.keyboard.press("Tab")
+    def enter_id(self, student: str, tab: Any = None) -> None:
+        """Begin a visit, after signing out if there is one."""
+        tab = tab or self.page
+        tab.wait_for_selector("main > *")
+        if tab.is_hidden("#who"):
+            tab.click("header :is(#sign-in, #sign-out):visible")
+        tab.fill("#student", student)
+        tab.press("#student", "Enter")
+
+    def student(self, tab: Any = None) -> str:
+        """Return the id that the page shows."""
+        return str((tab or self.page).text_content("#signed-in b"))
+
+    def reload(self) -> None:
+        """Load the page again, and enter the same id."""
+        student = self.student()
+        self.page.reload()
+        self.enter_id(student)
 
     def text(self, tab: Any = None) -> str:
         """Return the whole text of the visible editor, which draws only the lines on screen."""
@@ -109,12 +126,22 @@ class LabSite:
         download.value.save_as(path := folder / download.value.suggested_filename)
         return path
 
+    def downloaded_task(self, folder: Path) -> Task:
+        """Download the lab, and return the lock that the grader finds in it."""
+        assert unpack(self.download(folder), folder / "unpacked", built_in_course()) == ""
+        return read_task(folder / "unpacked")
+
+    def store(self, entries: Mapping[str, str]) -> None:
+        """Add entries to the browser's storage."""
+        self.page.evaluate("entries => Object.assign(localStorage, entries) && null", entries)
+
     def open_file(self, path: Path) -> str:
         """Open a file in the lab, and return the error that the page shows."""
         with self.page.expect_file_chooser() as chooser:
             self.page.click(".open")
         chooser.value.set_files(path)
-        self.page.wait_for_selector(".error:not(:empty), #message:visible", timeout=PYTHON_LIMIT_MS)
+        answer = ".error:not(:empty), #message:has-text('Opened'), #question[open]"
+        self.page.wait_for_selector(answer, timeout=PYTHON_LIMIT_MS)
         return str(self.page.inner_text(".error"))
 
     def paste(self, text: str) -> None:

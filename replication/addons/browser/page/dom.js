@@ -1,4 +1,4 @@
-// Builds elements, and shows views and messages.
+// Builds elements, and shows views, messages and questions.
 export const $ = (selector, root = document) => root.querySelector(selector);
 
 // Children that are strings become text, never markup.
@@ -20,4 +20,17 @@ export function showView(name, title) {
 export function say(text) {
   $("#message span").textContent = text;
   $("#message").hidden = !text;
+}
+
+export const closeDialogs = () => document.querySelectorAll("dialog[open]").forEach(dialog => dialog.close());
+
+// Asks a question with a button for each [label, value] of `choices`. Resolves to that value, or to null if cancelled.
+export function choose(title, text, choices) {
+  const dialog = $("#question");
+  $("h2", dialog).textContent = title;
+  $("p", dialog).textContent = text;
+  $(".actions", dialog).replaceChildren(...choices.map(([label], index) => element("button", {value: index}, label)), element("button", {value: ""}, "Cancel"));
+  dialog.returnValue = "";
+  dialog.showModal();
+  return new Promise(resolve => { dialog.onclose = () => resolve(choices[dialog.returnValue]?.[1] ?? null); });
 }

@@ -8,6 +8,7 @@ import {Annotation, Compartment, Transaction} from "@codemirror/state";
 import {EditorView, highlightActiveLineGutter, keymap, lineNumbers} from "@codemirror/view";
 import {classHighlighter} from "@lezer/highlight";
 import {say} from "./dom.js";
+import {isSameVersion} from "./work.js";
 
 // Marks a change that came from storage. Saving it again could overwrite newer text from another tab.
 const loaded = Annotation.define();
@@ -29,7 +30,7 @@ export class Editor {
 
   // It edits the file at `path` in `work`, a SavedWork. New work gets `lockFormat`. Ctrl+Enter calls `onRun`.
   constructor(parent, {name, work, path, original, lockFormat, onRun, onChange}) {
-    Object.assign(this, {name, work, path});
+    Object.assign(this, {name, work, path, onChange});
     this.#original = {text: original, lockFormat};
     this.#version = work.version(path);
     const onUpdate = update => {
@@ -67,10 +68,11 @@ export class Editor {
   // Replaces the file with `version`, and keeps a copy of the present one, with `reason`. Returns whether it did that.
   replace({text, lockFormat = this.#original.lockFormat}, reason) {
     text = this.view.state.toText(text).toString();
-    const needsCopy = !this.isOriginal && text !== this.text;
+    const needsCopy = !this.isOriginal && !isSameVersion({text, lockFormat}, this.version);
     if (needsCopy) this.work.keepCopy(this.path, this.version, reason);
     this.#save({text, lockFormat});
     this.#show();
+    this.onChange?.();
     return needsCopy;
   }
 

@@ -1,13 +1,15 @@
 // A lab: its sheet, an editor for each file, and the results of the checks.
-import {$, element, say, showView} from "./dom.js";
+import {$, choose, element, say, showView} from "./dom.js";
 import {Editor} from "./editor.js";
-import {describeCourse, openRestore} from "./restore.js";
+import {mentionOtherVersions, openRestore} from "./restore.js";
 import {readBase64, saveZip} from "./transfer.js";
 import {openLive, openReport, showReport} from "./viewer.js";
 
 const OPEN_MEGABYTES_MAX = 50;
 const sum = (parts, field) => parts.reduce((total, part) => total + (part[field] ?? 0), 0);
 export const checkedPoints = parts => sum(parts.filter(part => !part.isPrivate), "points");
+// Returns null if the score is unknown, because a part could not be graded.
+const totalScore = parts => parts.some(part => part.ownRelease) ? null : sum(parts, "score");
 const button = (text, onclick) => element("button", {onclick}, text);
 
 function selectTab(section, index) {
@@ -23,7 +25,10 @@ export class LabView {
     const view = this.view = showView("lab", `Lab ${lab.number}: ${lab.title}`);
     for (const [name, original] of Object.entries(lab.files)) {
       const box = $(".editors", view).appendChild(element("div"));
-      const onChange = () => $(".results", view).classList.add("outdated");
+      const onChange = () => {
+        $(".results", view).classList.add("outdated");
+        this.drawLock();
+      };
       this.editors[name] = new Editor(box, {
         name, work: this.saved, path: `${lab.name}/${name}`, original, lockFormat: catalogue.lockFormat, onRun: () => this.check(), onChange,
       });
@@ -44,15 +49,13 @@ export class LabView {
       if (chooser.files.length) this.open(chooser.files[0]);
       chooser.value = "";
     };
-    $("#student").oninput = () => { this.closeReports(); this.loadAssignment(); };
-    this.drawSheet();
-    this.drawResults(lab.parts);
-    this.loadAssignment();
-    this.mentionOtherCourses();
+    $(".lock button", view).onclick = () => this.moveLock();
+    $(".without-id button", view).onclick = () => student.ask();
+    this.showVisit();
+    if (!student.id) student.ask();
   }
 
   destroy() {
-    $("#student").oninput = null;
     for (const editor of Object.values(this.editors)) editor.destroy();
   }
 
@@ -64,22 +67,23 @@ export class LabView {
   }
 
   loadWork() {
-    const isOtherStudent = this.saved !== this.student.work;
+    const isOtherVisit = this.saved !== this.student.work;
     this.saved = this.student.work;
     for (const editor of Object.values(this.editors)) editor.load(this.saved);
-    if (!isOtherStudent) return;
-    this.closeReports();
-    this.drawResults(this.task.parts);
-    this.loadAssignment();
-    this.mentionOtherCourses();
+    isOtherVisit ? this.showVisit() : this.drawLock();
   }
 
-  // After a site is rebuilt with another course code, the student sees the starter file again.
-  mentionOtherCourses() {
-    for (const {name, path, isOriginal} of Object.values(this.editors)) {
-      const [other] = isOriginal ? this.saved.otherVersions(path).ofOtherCourses : [];
-      if (other) say(`Your ${name} from ${describeCourse(other.course)} is under Restore.`);
-    }
+  // Removes everything of the previous visit, and shows the task of the present student.
+  showVisit() {
+    this.task = this.lab;
+    this.closeReports();
+    $(".error", this.view).textContent = "";
+    this.drawSheet();
+    this.drawResults(this.task.parts);
+    this.drawLock();
+    if (!this.saved.student) return;
+    this.loadAssignment();
+    Object.values(this.editors).forEach(mentionOtherVersions);
   }
 
   selectFile(name) {
@@ -87,12 +91,11 @@ export class LabView {
     selectTab($(".work", this.view), Object.keys(this.editors).indexOf(name));
   }
 
-  // The seed and an experiment's twist depend on the student id. The sheet follows the id while it is being typed.
+  // The seed and an experiment's twist depend on the student id.
   async loadAssignment() {
-    const typedId = () => $("#student").value.trim();
-    const work = {...this.work, student: typedId()}, task = await this.python.call("assignment", {work});
-    if (task.error || work.student !== typedId()) return;
-    this.task = work.student ? task : this.lab;
+    const {saved} = this, task = await this.python.call("assignment", {work: this.work});
+    if (task.error || saved !== this.saved) return;
+    this.task = task;
     this.drawSheet();
     if (!this.isBusy) this.drawResults(this.task.parts);
   }
@@ -103,7 +106,7 @@ export class LabView {
     const html = this.lab.sheets[twist ?? ""].replaceAll("{seed}", seed ?? "YOUR-SEED");
     if (html === this.sheetHtml) return;
     sheet.innerHTML = this.sheetHtml = html;
-    if (!this.lab.side && seed === null) ($("h1", sheet) ?? sheet.firstElementChild).after(element("p", {className: "note"}, "Enter your student id above to get your own seed and task."));
+    if (!this.lab.side && seed === null) ($("h1", sheet) ?? sheet.firstElementChild).after(element("p", {className: "note"}, "Your own seed and task appear here once you have entered your student id and Python has loaded."));
     for (const block of sheet.querySelectorAll("pre")) {
       const commands = block.textContent.trim().split("\n").map(line => line.replace(/\s+#.*/, "").trim());
       if (commands.every(command => this.actionFor(command))) block.replaceWith(...commands.map(command =>
@@ -119,10 +122,12 @@ export class LabView {
 
   // Returns the response, or null if there is none to use. An error is shown with the results.
   async request(activity, name, values = {}, onProgress) {
-    return $("#student").reportValidity() ? this.call(activity, name, {work: this.work, ...values}, onProgress) : null;
+    if (this.saved.student) return this.call(activity, name, {work: this.work, ...values}, onProgress);
+    this.student.ask();
+    return null;
   }
 
-  // Like `request`, for a call that needs neither the work nor a student id.
+  // Like `request`, for a call that does not need the work.
   async call(activity, name, values, onProgress) {
     if (this.isBusy) return null;
     const {saved} = this;
@@ -132,7 +137,7 @@ export class LabView {
     heading.textContent = activity;
     error.textContent = "";
     $(".results", this.view).scrollTop = 0;
-    const response = await this.python.call(name, values, onProgress);
+    const response = await this.python.call(name, values, progress => { if (saved === this.saved) onProgress?.(progress); });
     this.isBusy = false;
     this.view.ariaBusy = "false";
     heading.textContent = before;
@@ -152,7 +157,7 @@ export class LabView {
     this.drawResults(response.parts, {work, pages: response.pages});
     $(".results", this.view).classList.toggle("outdated", JSON.stringify(work) !== JSON.stringify(this.work));
     const {version} = this.catalogue, {files} = work;
-    this.saved.savePoints(this.lab.name, {score: sum(response.parts, "score"), total: checkedPoints(response.parts), version, files});
+    this.saved.savePoints(this.lab.name, {score: totalScore(response.parts), total: checkedPoints(response.parts), version, files});
   }
 
   // A command may run the student's files of other labs. The option for a missing one is left out.
@@ -207,7 +212,6 @@ export class LabView {
   }
 
   download() {
-    if (!$("#student").reportValidity()) return;
     const {work} = this, {fileBytesMax} = this.catalogue;
     saveZip(this.catalogue.courseZip ? {...work, course_folder: true} : work);
     const oversized = Object.keys(work.files).find(name => new Blob([work.files[name]]).size > fileBytesMax);
@@ -223,7 +227,7 @@ export class LabView {
     const response = await this.call("Opening…", "open_file", {lab: this.lab.name, name: file.name, content});
     if (!response) return;
     const {files, task} = response, names = Object.keys(files);
-    if (task && !this.student.id) this.student.enter(task.student.trim());
+    if (task && !await this.settleOwner(file.name, task.student.trim())) return;
     const copied = names.filter(name => this.editors[name].replace({text: files[name], lockFormat: task?.format}, "before Open"));
     const sentences = [`Opened ${names.join(" and ")}.`];
     if (copied.length) sentences.push("Your previous text is under Restore.");
@@ -233,10 +237,37 @@ export class LabView {
     say(sentences.join(" "));
   }
 
+  // If a file is from another id, asks whose work it is to become, and changes to that id. Returns false if cancelled.
+  async settleOwner(fileName, owner) {
+    const {id} = this.student;
+    if (!owner || owner === id) return true;
+    const chosen = await choose("Who is working?", `${fileName} is from the id "${owner}", but this tab has the id "${id}".`,
+      [[`I am "${owner}"`, owner], [`I am "${id}": copy the file into my work`, id]]);
+    if (chosen === owner) this.student.enter(owner);
+    return chosen !== null;
+  }
+
+  // Offers to move work that was begun with an earlier release to the site's release.
+  drawLock() {
+    const release = this.catalogue.earlierReleases[this.work.format], note = $(".lock", this.view);
+    note.hidden = !release;
+    $(".release", note).textContent = release;
+  }
+
+  async moveLock() {
+    const {work} = this, response = await this.request("Moving…", "move_lock");
+    if (!response) return;
+    if (JSON.stringify(work) !== JSON.stringify(this.work)) return say("The lab was not moved, because you edited it meanwhile. Try again.");
+    for (const [name, editor] of Object.entries(this.editors))
+      editor.replace({text: response.files[name], lockFormat: this.catalogue.lockFormat}, "before the move to a new release");
+    this.drawResults(this.task.parts);
+    say(response.advice);
+  }
+
   // `checked` has the work that these parts are the results of, and their reports.
   drawResults(parts, checked) {
     const points = sum(parts, "points"), hidden = points - checkedPoints(parts), results = $(".results", this.view);
-    const score = `${sum(parts, "score")} of ${points - hidden} points${hidden ? `, and ${hidden} more for private checks` : ""}`;
+    const score = `${totalScore(parts) ?? "?"} of ${points - hidden} points${hidden ? `, and ${hidden} more for private checks` : ""}`;
     $("h2", results).textContent = checked ? score : `${points} points, not checked yet`;
     results.classList.toggle("checked", Boolean(checked));
     this.drawParts(parts, checked);
@@ -244,11 +275,12 @@ export class LabView {
 
   drawParts(parts, checked) {
     $(".results ol", this.view).replaceChildren(...parts.map((part, index) => {
-      const [className, mark] = part.score ? ["passed", "✔"] : part.ran ? ["failed", "✘"] : ["", "○"];
+      const [className, mark] = part.score ? ["passed", "✔"] : part.ownRelease ? ["ungraded", "?"] : part.ran ? ["failed", "✘"] : ["", "○"];
       const item = element("li", {className}, element("h3", {}, element("b", {}, mark), element("span", {}, `${index + 1}. ${part.name}`),
-        element("small", {}, part.ran ? `${part.score} of ${part.points}` : `${part.points}`)));
+        element("small", {}, part.ran ? `${part.ownRelease ? "?" : part.score} of ${part.points}` : `${part.points}`)));
       const skipReason = part.isPrivate ? "This part is private: it runs only in grading." : part.skipReason;
       if (skipReason) item.append(element("p", {}, skipReason));
+      if (part.ownRelease) item.append(element("p", {}, `Not graded, because you began this lab with release ${part.ownRelease}.`));
       if (part.ran) item.append(...part.reasons.map(reason => element("p", {className: reason.startsWith("Hint: ") ? "hint" : ""}, reason)));
       if (checked && (part.report || part.replaySeed !== null)) item.append(element("div", {className: "actions"},
         part.report && button(part.hasTrace ? "Show the trace" : "Show the report", () => openReport(`Part ${index + 1}: ${part.name}`, checked.pages, part.report)),

@@ -1,10 +1,12 @@
 // Shows the view that the URL's fragment names: #lab=5, #scenario=NAME, #text=PACKED, or the list of labs.
-import {$, element, say, showView} from "./dom.js";
+import {$, closeDialogs, element, say, showView} from "./dom.js";
 import {download} from "./download.js";
 import {checkedPoints, LabView} from "./lab.js";
 import {unpack} from "./link.js";
+import {migrateFormat1} from "./migration.js";
 import {Python} from "./python.js";
 import {ScenarioView} from "./scenario.js";
+import {hasUnsaved, storageEvents} from "./storage.js";
 import {Student} from "./student.js";
 
 const STATES = {loading: "Loading Python…", ready: "", busy: "Running…", failed: "Python could not be loaded"};
@@ -28,7 +30,7 @@ const card = (href, title, text, note) => element("li", {}, element("a", {href},
 function describePoints(lab) {
   const points = student.work.points(lab.name);
   if (points?.total !== checkedPoints(lab.parts)) return "";
-  const text = `${points.score} of ${points.total} points`;
+  const text = `${points.score ?? "?"} of ${points.total} points`;
   if (points.version !== catalogue.version) return `${text} before the site was updated`;
   const isEdited = Object.entries(lab.files).some(([name, original]) =>
     (student.work.version(`${lab.name}/${name}`)?.text ?? original) !== points.files[name]);
@@ -63,8 +65,7 @@ async function showCurrentView() {
     } catch { problem = "This link is incomplete or too long. Ask for a new one."; }
   } else if (location.hash.length > 1 && !lab && !scenario) problem = "This site has no such lab or scenario.";
   $("#notice").textContent = problem;
-  $("#viewer").close();
-  $("#restore").close();
+  closeDialogs();
   say("");
   view?.destroy();
   view = lab ? new LabView(lab, catalogue, student, python)
@@ -73,10 +74,13 @@ async function showCurrentView() {
 }
 
 python.addEventListener("change", drawState);
-student.addEventListener("change", () => {
+student.addEventListener("change", () => view?.loadWork());
+storageEvents.addEventListener("change", () => {
   $("#restore").close();
   view?.loadWork();
 });
+storageEvents.addEventListener("write", () => { $("#unsaved").hidden = !hasUnsaved(); });
+addEventListener("beforeunload", event => { if (hasUnsaved()) event.preventDefault(); });
 $("#message .close").onclick = () => say("");
 $("#stop").onclick = () => python.stop();
 addEventListener("hashchange", async () => {
@@ -84,4 +88,5 @@ addEventListener("hashchange", async () => {
   $("main :is(h1[tabindex], .sheet, select)").focus();
 });
 drawState();
+migrateFormat1(catalogue.course);
 await showCurrentView();

@@ -2,7 +2,7 @@
 import {$, showView} from "./dom.js";
 import {Editor} from "./editor.js";
 import {pack} from "./link.js";
-import {openRestore} from "./restore.js";
+import {mentionOtherVersions, openRestore} from "./restore.js";
 import {openLive, showReport} from "./viewer.js";
 
 export class ScenarioView {
@@ -28,18 +28,32 @@ export class ScenarioView {
 
   destroy() { this.editor?.destroy(); }
 
-  loadWork() { this.editor.load(this.student.work); }
+  loadWork() {
+    const isOtherVisit = this.editor.work !== this.student.work;
+    this.editor.load(this.student.work);
+    if (!isOtherVisit) return;
+    this.clearReport();
+    this.say("");
+    mentionOtherVersions(this.editor);
+  }
 
   edit({name, hash, text}) {
     this.destroy();
     this.editor = new Editor($(".editors", this.view), {
       name: "scenario.toml", work: this.student.work, path: `scenario/${hash ?? name}`, original: text, onRun: () => this.simulate(),
     });
+    mentionOtherVersions(this.editor);
   }
 
   get seed() { return $(".seed", this.view).value === "" ? null : $(".seed", this.view).valueAsNumber; }
 
   say(text) { $(".message", this.view).textContent = text; }
+
+  clearReport() {
+    $(".frame", this.view).replaceChildren();
+    $(".error", this.view).textContent = "";
+    $("details", this.view).hidden = true;
+  }
 
   async request(activity, name, values) {
     if (this.isBusy || !$(".seed", this.view).reportValidity()) return null;
@@ -47,10 +61,12 @@ export class ScenarioView {
     this.view.ariaBusy = "true";
     this.say(activity);
     $(".error", this.view).textContent = "";
-    const response = await this.python.call(name, {text: this.editor.text, ...values});
+    const {work} = this.student, response = await this.python.call(name, {text: this.editor.text, ...values});
     this.isBusy = false;
     this.view.ariaBusy = "false";
-    this.say("");
+    // The response is for the student who asked.
+    if (work !== this.student.work) return null;
+    this.say(response.note ?? "");
     $(".error", this.view).textContent = response.error ?? "";
     return response.error || !this.view.isConnected ? null : response;
   }
@@ -58,8 +74,7 @@ export class ScenarioView {
   async simulate() {
     if (this.isBusy) return;
     const frame = $(".frame", this.view), output = $("details", this.view);
-    frame.replaceChildren();
-    output.hidden = true;
+    this.clearReport();
     const response = await this.request("Simulating…", "simulate_scenario", {seed: this.seed});
     if (!response) return;
     showReport(frame, response.pages, response.report);

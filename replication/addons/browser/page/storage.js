@@ -1,9 +1,8 @@
 // JSON values in the browser's localStorage. A key is an array, and a value that does not fit stays in memory.
 //
-// Format 2 names an entry `FOLDER:2:KEY`, since several sites may share a host. Format 1 had plain text under
-// `FOLDER:NAME`. Its entries are read, but never changed.
+// An entry is named `FOLDER:FORMAT:KEY`, since several sites may share a host.
 const FORMAT = 2;
-const SITE = `${new URL(".", location).pathname}:`;
+export const SITE = `${new URL(".", location).pathname}:`;
 const PREFIX = `${SITE}${FORMAT}:`;
 
 // The writes that the browser has refused so far, oldest first.
@@ -16,16 +15,15 @@ for (const type of ["storage", "pageshow"]) addEventListener(type, () => storage
 export const hasUnsaved = () => unsaved.size > 0;
 
 // If storage is blocked, every access throws.
-function read(name) {
+export function read(name) {
   try { return localStorage.getItem(name); } catch { return null; }
 }
 
-function storedNames() {
+export function storedNames() {
   try { return Object.keys(localStorage); } catch { return []; }
 }
 
 const nameOf = key => PREFIX + JSON.stringify(key);
-const withoutPrefix = (names, prefix) => names.filter(name => name.startsWith(prefix)).map(name => name.slice(prefix.length));
 
 // Returns undefined if there is no such entry.
 export function load(key) {
@@ -34,8 +32,8 @@ export function load(key) {
 }
 
 // Returns the keys whose first element is `kind`.
-export const keys = kind => withoutPrefix([...new Set([...storedNames(), ...unsaved.keys()])], PREFIX)
-  .map(json => JSON.parse(json)).filter(key => key[0] === kind);
+export const keys = kind => [...new Set([...storedNames(), ...unsaved.keys()])].filter(name => name.startsWith(PREFIX))
+  .map(name => JSON.parse(name.slice(PREFIX.length))).filter(key => key[0] === kind);
 
 export function save(key, value) {
   unsaved.delete(nameOf(key));
@@ -57,6 +55,3 @@ function flush() {
   }
   storageEvents.dispatchEvent(new Event("write"));
 }
-
-export const loadFormat1 = name => read(SITE + name);
-export const namesOfFormat1 = () => withoutPrefix(storedNames().filter(name => !name.startsWith(PREFIX)), SITE);

@@ -1,63 +1,81 @@
-// The student id in the page's header, which selects the work that all tabs show.
-import {$, say} from "./dom.js";
-import {hasUnsaved, storageEvents} from "./storage.js";
-import {SavedWork, currentStudent, saveStudent} from "./work.js";
+// Who is working in this tab. Students may share a browser, so the id is stored nowhere: each visit begins without one.
+import {$, choose, closeDialogs, say} from "./dom.js";
+import {SITE} from "./storage.js";
+import {SavedWork, UnnamedWork, studentsWithWork} from "./work.js";
 
-const field = $("#student"), offer = $("#other-id");
+const IDLE_MINUTES_MAX = 30;
+const IDLE_CHECK_INTERVAL_MS = 10_000;
+const dialog = $("#who"), field = $("#student");
 
-// It sends a "change" event if `work` is now another student's, or may have been changed from outside the view.
+// It sends a "change" event when a visit begins or ends. `work` is then a new object.
 export class Student extends EventTarget {
-  // The work of the last id before this one, which may have had a typo.
-  #previous;
+  // Tells the site's other tabs which id was entered.
+  #tabs = new BroadcastChannel(SITE);
+  #lastInputMs = Date.now();
 
   constructor(course) {
     super();
-    this.work = new SavedWork(course, currentStudent());
-    field.value = this.id;
-    // An "input" event would make a student of every prefix of the id.
-    field.onchange = () => this.enter(field.value.trim());
-    $(".copy", offer).onclick = () => this.#copyPrevious();
-    $(".close", offer).onclick = () => { offer.hidden = true; };
-    storageEvents.addEventListener("change", () => this.#show(currentStudent()));
-    storageEvents.addEventListener("write", () => { $("#unsaved").hidden = !hasUnsaved(); });
-    addEventListener("beforeunload", event => { if (hasUnsaved()) event.preventDefault(); });
+    this.work = new UnnamedWork(course);
+    $("#sign-in").onclick = () => this.ask();
+    $("#sign-out").onclick = () => this.#leave("You have signed out.");
+    $(".cancel", dialog).onclick = () => dialog.close();
+    $("form", dialog).onsubmit = () => { this.#confirmSpelling(field.value.trim()); };
+    this.#tabs.onmessage = ({data: id}) => { if (id !== this.id) this.#leave("Another id was entered in another tab."); };
+    // The Back button can show the page again without loading it.
+    addEventListener("pagehide", () => this.#leave(""));
+    setInterval(() => this.#leaveIfIdle(), IDLE_CHECK_INTERVAL_MS);
+    document.addEventListener("visibilitychange", () => this.#leaveIfIdle());
+    for (const type of ["keydown", "pointerdown", "wheel"]) addEventListener(type, () => {
+      this.#leaveIfIdle();
+      this.#lastInputMs = Date.now();
+    }, {capture: true, passive: true});
   }
 
   get id() { return this.work.student; }
 
-  // Work without an id goes to the id that is entered next.
+  // Asks for the id. `reason` says why the previous visit ended.
+  ask(reason = "") {
+    $(".reason", dialog).textContent = reason;
+    field.value = "";
+    dialog.showModal();
+  }
+
+  // Begins a visit of `id`.
   enter(id) {
-    const before = this.work;
-    if (id === before.student) return;
-    const conflicts = before.student ? [] : before.moveTo(new SavedWork(before.course, id));
-    saveStudent(id);
-    this.#show(id);
-    this.#reportConflicts(conflicts);
-    if (before.student) this.#previous = before;
-    if (!id || !this.#previous?.paths.length || this.#previous.student === id) return;
-    $("span", offer).textContent = `The work of "${this.#previous.student}" stays under that id. Did you only correct your id?`;
-    $(".copy", offer).textContent = `Copy the work to "${id}"`;
-    offer.hidden = false;
+    this.#tabs.postMessage(id);
+    this.#show(new SavedWork(this.work.course, id));
   }
 
-  #copyPrevious() {
-    offer.hidden = true;
-    const conflicts = this.#previous.copyTo(this.work);
-    this.#show(this.id);
-    this.#reportConflicts(conflicts);
+  async #confirmSpelling(typed) {
+    const fold = id => id.normalize().toLowerCase(), known = studentsWithWork();
+    const similar = known.filter(id => id !== typed && fold(id) === fold(typed));
+    const id = !similar.length ? typed : await choose(
+      "Which spelling is your id?",
+      `This browser has work of "${similar.join('" and of "')}". Each spelling has its own work and its own seeds.`,
+      [...similar, typed].map(each => [`Continue as "${each}"`, each]));
+    if (id === null) return;
+    this.enter(id);
+    if (!known.includes(id) && $("#message").hidden) say(`This browser has no saved work of "${id}" yet.`);
   }
 
-  #reportConflicts(paths) {
-    if (paths.length) say(`"${this.id}" already has work on ${paths.join(", ")}. The other version is under Restore.`);
+  #leaveIfIdle() {
+    if (Date.now() - this.#lastInputMs > IDLE_MINUTES_MAX * 60_000) this.#leave(`This tab was not used for ${IDLE_MINUTES_MAX} minutes.`);
   }
 
-  #show(id) {
-    if (id !== this.id) {
-      this.work = new SavedWork(this.work.course, id);
-      field.value = id;
-      offer.hidden = true;
-      say("");
-    }
+  #leave(reason) {
+    if (!this.id) return;
+    this.#show(new UnnamedWork(this.work.course));
+    this.ask(reason);
+  }
+
+  #show(work) {
+    this.work = work;
+    this.#lastInputMs = Date.now();
+    // A dialog or a message may show the previous student's work.
+    closeDialogs();
+    say("");
+    $("#signed-in b").textContent = this.id;
+    document.body.classList.toggle("has-id", Boolean(this.id));
     this.dispatchEvent(new Event("change"));
   }
 }

@@ -1,110 +1,106 @@
 // A student's saved work. Only the functions that a user's action calls write; showing the work never does.
 //
-//   ["student"]                              the id that was entered last; "" is work without an id
 //   ["file", course, student, path]          a version, or null for the original text
-//   ["copy", course, student, path, timeMs]  a version that was replaced, with the `reason`
+//   ["copy", course, student, path, timeMs]  a version that was replaced, with `reason` and `isAutomatic`
 //   ["points", course, student, lab]         {score, total, version, files} of the last check
 //
+// The student "" stands for work without an id. A `timeMs` of 0 is unknown, and so is a `score` of null.
 // A path is "05-quorums/quorum.py" or "scenario/NAME". A version is {text, lockFormat}. The latter is the format of
-// lab.lock when the work began, which tells the grader which release's numbers to accept.
-import {hasUnsaved, keys, load, loadFormat1, namesOfFormat1, remove, save} from "./storage.js";
+// lab.lock when the work began, which tells the grader whose numbers and checks the student saw.
+import {keys, load, remove, save} from "./storage.js";
 
-const LOCK_FORMAT_OF_FORMAT_1 = 4;
+// After such a break, another student may have sat down at a tab that was left open.
+const BREAK_MS = 10 * 60_000;
+// For each file. All students of a browser share about 5 MB.
+const AUTOMATIC_COPIES_MAX = 3;
 
-// Format 1 had one version of each file, without a course. It belongs to the id that was entered last.
-const studentOfFormat1 = () => loadFormat1("student") ?? "";
+export const isSameVersion = (one, other) => one.text === other.text && one.lockFormat === other.lockFormat;
 
-function versionOfFormat1(path) {
-  const text = loadFormat1(path);
-  return text === null ? null : {text, lockFormat: LOCK_FORMAT_OF_FORMAT_1};
+// Returns the ids that have a version or a copy of a file, in any course.
+export function studentsWithWork() {
+  const students = [...keys("file"), ...keys("copy")].filter(key => load(key)).map(key => key[2]);
+  return [...new Set(students)].filter(Boolean);
 }
 
-export const currentStudent = () => load(["student"]) ?? studentOfFormat1();
-export const saveStudent = student => save(["student"], student);
+// Returns the stored versions of one kind that `isWanted(course, student)` selects, the newest first.
+function findVersions(kind, path, isWanted) {
+  return keys(kind)
+    .filter(key => key[3] === path && isWanted(key[1], key[2]) && load(key))
+    .map(key => ({...load(key), key, course: key[1], timeMs: key[4] ?? 0}))
+    .sort((a, b) => b.timeMs - a.timeMs);
+}
 
+// The work of one student, during one visit.
 export class SavedWork {
+  // When this visit last saved each path.
+  #savedMs = new Map();
+
   constructor(course, student) { Object.assign(this, {course, student}); }
 
-  // The paths of the files that have a version or a copy.
-  get paths() {
-    const earlier = namesOfFormat1().filter(name => name !== "student" && !name.endsWith("/points"));
-    const paths = [...this.#keys("file"), ...this.#keys("copy")].map(key => key[3]);
-    return [...new Set([...earlier, ...paths])].filter(path => this.version(path) || this.#copies(path).length);
-  }
-
-  // Returns null if the file has its original text. Work of format 1 counts for every course until it is edited in one.
-  version(path) {
-    const version = load(this.#key("file", path));
-    if (version !== undefined) return version;
-    const isEdited = keys("file").some(([, , student, other]) => student === this.student && other === path);
-    return this.student === studentOfFormat1() && !isEdited ? versionOfFormat1(path) : null;
-  }
+  // Returns null if the file has its original text.
+  version(path) { return load(this.#key("file", path)) ?? null; }
 
   // Returns the text of a lab's file such as "log.py", or undefined if the student has not edited one.
   solution(name) {
-    const paths = this.paths.filter(path => path.endsWith(`/${name}`) && !path.startsWith("scenario/"));
+    const paths = keys("file").map(key => key[3]).filter(path => path.endsWith(`/${name}`) && !path.startsWith("scenario/"));
     return paths.map(path => this.version(path)).find(Boolean)?.text;
   }
 
-  saveVersion(path, version) { save(this.#key("file", path), version); }
+  // Keeps a copy of the stored version if this is the visit's first change of the file, or the first after a break.
+  saveVersion(path, version) {
+    const stored = this.version(path), savedMs = this.#savedMs.get(path);
+    if (stored && (savedMs === undefined || Date.now() - savedMs > BREAK_MS)) {
+      const reason = savedMs === undefined ? "before the first edit of a visit" : "before the first edit after a break";
+      this.keepCopy(path, stored, reason, {isAutomatic: true});
+      for (const copy of this.#copies(path).filter(each => each.isAutomatic).slice(AUTOMATIC_COPIES_MAX)) this.delete(copy);
+    }
+    this.#savedMs.set(path, Date.now());
+    save(this.#key("file", path), version);
+  }
 
-  // `reason` is a phrase such as "before Reset". No text is kept twice.
-  keepCopy(path, version, reason, timeMs = Date.now()) {
-    const copies = this.#copies(path);
+  // `reason` is a phrase such as "before Reset". No version is kept twice. Only automatic copies give way to newer ones.
+  keepCopy(path, {text, lockFormat}, reason, {isAutomatic = false, timeMs = Date.now()} = {}) {
+    const copies = this.#copies(path), same = copies.find(copy => isSameVersion(copy, {text, lockFormat}));
+    if (same && !same.isAutomatic) return;
     while (copies.some(copy => copy.timeMs === timeMs)) timeMs++;
-    if (!copies.some(({text}) => text === version.text))
-      save([...this.#key("copy", path), timeMs], {text: version.text, lockFormat: version.lockFormat, reason});
+    save([...this.#key("copy", path), timeMs], {text, lockFormat, reason, isAutomatic});
+    if (same) this.delete(same);
   }
 
-  deleteCopy(path, timeMs) { remove([...this.#key("copy", path), timeMs]); }
+  // Deletes one of `otherVersions`.
+  delete({key}) { remove(key); }
 
-  // The versions that a file can be restored to: {copies, ofOtherCourses, ofFormat1}. In a shared browser, the work of
-  // format 1 may be that of any student, so all can restore it.
+  // The versions that a file can be restored to: {copies, ofOtherCourses, withoutId}. Work without an id may be that of
+  // any student, so all can restore it.
   otherVersions(path) {
-    const ofOtherCourses = keys("file")
-      .filter(([, course, student, other]) => course !== this.course && [this.student, ""].includes(student) && other === path)
-      .filter(key => load(key)).map(key => ({...load(key), course: key[1]}));
-    return {copies: this.#copies(path), ofOtherCourses, ofFormat1: versionOfFormat1(path)};
+    const withoutId = ["file", "copy"].flatMap(kind => findVersions(kind, path, (_, student) => !student));
+    if (!this.student) return {copies: [], ofOtherCourses: [], withoutId};
+    const ofOtherCourses = findVersions("file", path, (course, student) => course !== this.course && student === this.student);
+    return {copies: this.#copies(path), ofOtherCourses, withoutId};
   }
 
-  // Returns undefined if the lab has not been checked. Points of format 1 have neither `version` nor `files`.
-  points(lab) {
-    const earlier = this.student === studentOfFormat1() && loadFormat1(`${lab}/points`)?.match(/^(\d+) of (\d+)$/);
-    return load(this.#key("points", lab)) ?? (earlier ? {score: Number(earlier[1]), total: Number(earlier[2])} : undefined);
-  }
+  // Returns undefined if the lab has not been checked.
+  points(lab) { return load(this.#key("points", lab)); }
 
   savePoints(lab, points) { save(this.#key("points", lab), points); }
 
-  // Copies all files to another student's work, but no points, since seeds depend on the id. A file that has another
-  // version there keeps it, and gets a copy. Returns the paths of such files.
-  copyTo(target) {
-    const conflicts = [];
-    for (const path of this.paths) {
-      for (const copy of this.#copies(path)) target.keepCopy(path, copy, copy.reason, copy.timeMs);
-      const version = this.version(path), existing = target.version(path);
-      if (!version || version.text === existing?.text) continue;
-      if (existing) {
-        target.keepCopy(path, version, this.student ? `from the id "${this.student}"` : "from work without an id");
-        conflicts.push(path);
-      } else target.saveVersion(path, version);
-    }
-    return conflicts;
-  }
-
-  // Like `copyTo`, but this work is empty afterwards. If storage is full, its stored copies remain.
-  moveTo(target) {
-    const conflicts = this.copyTo(target);
-    for (const path of this.paths) this.saveVersion(path, null);
-    if (!hasUnsaved()) this.#keys("copy").forEach(remove);
-    return conflicts;
-  }
-
   #key(kind, name) { return [kind, this.course, this.student, name]; }
 
-  #keys(kind) { return keys(kind).filter(([, course, student]) => course === this.course && student === this.student); }
+  #copies(path) { return findVersions("copy", path, (course, student) => course === this.course && student === this.student); }
+}
 
-  // The newest comes first.
-  #copies(path) {
-    return this.#keys("copy").filter(key => key[3] === path).map(key => ({...load(key), timeMs: key[4]})).sort((a, b) => b.timeMs - a.timeMs);
+// The work of a visit without an id. It is stored too, but later visits find it only under Restore.
+export class UnnamedWork extends SavedWork {
+  #versions = new Map();
+
+  constructor(course) { super(course, ""); }
+
+  version(path) { return this.#versions.get(path) ?? null; }
+
+  saveVersion(path, version) {
+    const stored = super.version(path);
+    if (stored && stored.text !== this.version(path)?.text) this.keepCopy(path, stored, "from an earlier visit");
+    super.saveVersion(path, version);
+    this.#versions.set(path, version);
   }
 }

@@ -191,10 +191,14 @@ def _count_requests(side: SideFindings) -> None:
 
 
 def _add_totals(side: SideFindings, kind: Kind, whole: PhaseRequests) -> None:
-    """Add the late and the slow requests of the whole run, which other records have."""
+    """Add those figures of the whole run that other records have."""
     if whole.outcomes is None:
         return
     whole.outcomes.late = whole.blocked or sum(getattr(p, kind).blocked for p in side.phases)
+    # Equal medians show that the latencies of the updates include no think time.
+    completed, own = side.updates and side.updates.completed, whole.outcomes.successes
+    if kind == "writes" and completed and own and own.median_ms == completed.p50_ms:
+        own.p99_ms = completed.p99_ms
     # An impact counts a slow refusal as slow too.
     if (impact := getattr(side.impact, kind, None)) and not whole.conflicts:
         successes = whole.outcomes.successes or Successes(max_ms=impact.slowest_answer_ms)
@@ -220,35 +224,25 @@ def _outcomes(side: SideFindings, kind: Kind, operations: PhaseRequests) -> Requ
         operations.count, operations.errors, operations.conflicts, successes, operations.blocked
     )
     if kind == "writes" and _RETRIES in side.client_policy and side.requests.writes.conflicts:
-        return _without_retries(side, operations, outcomes)
+        # A retry may be in another phase than its update, and only the whole run has the updates.
+        return _retried_updates(side) if operations is side.requests.writes else None
     return outcomes
 
 
-def _without_retries(
-    side: SideFindings, writes: PhaseRequests, attempts: RequestOutcomes
-) -> RequestOutcomes | None:
-    """Return what became of the updates whose ``writes`` had the outcomes ``attempts``.
+def _retried_updates(side: SideFindings) -> RequestOutcomes | None:
+    """Return what became of a run's updates, if its clients retried after a conflict.
 
-    Each refused write was either retried or given up. Only the updates of the whole run tell which,
-    and the writes may also include retries of updates that began in the warm-up.
+    Their latencies are unknown, because the stored ones include the clients' think time.
     """
-    whole, updates = side.requests.writes, side.updates
+    updates = side.updates
     if updates is None or updates.completed_share is None or updates.refused_share is None:
         return None
     # These updates were given up, unless an error other than a timeout ended them.
     given_up = round(updates.refused_share * updates.requested)
-    if given_up and whole.errors != side.writes.timed_out:
+    if given_up and side.requests.writes.errors != side.writes.timed_out:
         return None
-    if writes is whole:
-        failed = round((1 - updates.completed_share) * updates.requested) - given_up
-        successes = _successes(updates.completed) if updates.completed else None
-        return RequestOutcomes(updates.requested, failed, given_up, successes, attempts.late, None)
-    if given_up or whole.count - whole.conflicts != updates.requested:
-        return None
-    if not writes.conflicts:
-        return attempts
-    count = writes.count - writes.conflicts
-    return replace(attempts, count=count, given_up=0, successes=None, retried=None)
+    failed = round((1 - updates.completed_share) * updates.requested) - given_up
+    return RequestOutcomes(updates.requested, failed, given_up, None, retried=None)
 
 
 def _may_read_in_updates(side: SideFindings) -> bool:

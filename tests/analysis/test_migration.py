@@ -73,6 +73,7 @@ def test_updates_that_were_given_up_are_told_from_those_that_failed() -> None:
     [side] = read_findings(BEFORE_REQUESTS / "given-up").sides.values()
     counts = counts_in_run(side, "writes")
     assert (counts.count, counts.failed, counts.given_up) == (202, 103, 11)
+    assert counts.latency is None
     assert not counts_in_part(side, "writes", Part(side.phases[-1])).is_known
 
 

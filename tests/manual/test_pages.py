@@ -23,7 +23,7 @@ from replication.cli import main
 from replication.plan.load import list_scenarios
 from replication.plan.metrics import METRICS
 from replication.plan.model import DiskEffect, FaultKind, PartitionShape
-from replication.report.storage import old_columns, results_db
+from replication.report.storage import results_db
 from replication.suite.definition import schema
 from tests.support import manual
 from tests.support.page_examples import check_python, check_toml
@@ -136,11 +136,9 @@ def test_the_listed_sql_columns_are_those_that_a_run_writes(run: Path) -> None:
     """
     with closing(sqlite3.connect(run.parent / "results.db")) as database:
         rows = database.execute(query).fetchall()
-    old = old_columns.COLUMNS | old_columns.VIEW_COLUMNS
     written: dict[tuple[str, str], list[str]] = {}
     for kind, name, column in rows:
-        if name not in old_columns.VIEWS and column not in old.get(name, ()):
-            written.setdefault((kind, name), []).append(column)
+        written.setdefault((kind, name), []).append(column)
     assert results_db.schema_columns() == written
 
 

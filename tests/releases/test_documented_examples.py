@@ -11,7 +11,6 @@ from shutil import copy
 import pytest
 
 from replication import api
-from replication.backends.registry import load_backend
 from replication.report.storage.results_db import import_run
 from replication.report.storage.run_directory import read_findings
 from tests.support.earlier import LATEST, exceptions, restore_database
@@ -94,10 +93,14 @@ def test_the_protocol_runs_with_its_invariants(
     assert "has forgotten keys" in problem, "the protocol stores nothing on disk"
 
 
-def test_the_template_of_an_adapter_loads(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.long
+@pytest.mark.processes
+def test_the_template_of_an_adapter_runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     copy(LATEST / "adapter_template.py.txt", tmp_path / "released_adapter.py")
     monkeypatch.syspath_prepend(tmp_path)
-    assert load_backend("released_adapter:backend").engine is not None
+    chosen = ["cluster.leader=released_adapter:backend", "nodes=3", "duration=2s", "warmup=500ms"]
+    side = api.run(api.load_scenario("steady", chosen), ["leader"], 1, tmp_path).sides["leader"]
+    assert (side.problems, side.operations["ok"] > 0) == ([], True)
 
 
 @pytest.mark.long

@@ -73,6 +73,7 @@ LIMITS = {
     "values of a YAML": constant("addons.engines.attach.discovery:YAML_VALUES_MAX"),
     "port in a Compose": constant("addons.engines.attach.discovery.compose_project:PORT_MAX"),
     "lab file": constant("lab.grading.unpacking:FILE_BYTES_MAX"),
+    "number of lab files": constant("lab.grading.unpacking:LAB_FILES_MAX"),
     "characters of": constant("lab.definition.student_toml:CHARACTERS_MAX"),
     "one archive": constant("lab.grading.archives:ARCHIVE_BYTES_MAX"),
     "all archives": constant("lab.grading.archives:UNPACKED_BYTES_MAX"),

@@ -164,8 +164,8 @@ def isolation_warning() -> str:
     if is_linux():
         return ""
     return (
-        f"warning: student code is not fully isolated on {system_name()}: it has no memory limit, "
-        "and a busy machine can make it time out. Grade on Linux."
+        f"warning: student code is not fully isolated on {system_name()}: it has no memory limit. "
+        "Grade on Linux."
     )
 
 

@@ -22,11 +22,14 @@ from replication.addons.engines.attach.run import AttachedCluster
 from replication.addons.engines.engine import StoredValue
 from replication.addons.engines.host import Host
 from replication.addons.engines.install.packages import find_installation
+from replication.analysis.analyse import RunHeader, analyse, combine_sides
 from replication.errors import Unreachable
 from replication.plan.model import LinkRule
 from replication.protocol import Family
+from replication.report.labels.commands import simulate_command
 from replication.system import NoAnswer, NodeFailed
 from replication.v1 import control_pb2, event_pb2, storage_pb2
+from tests.support.histories import Script
 
 
 @contextlib.asynccontextmanager
@@ -203,6 +206,19 @@ def test_port_is_looked_up_again_after_a_restart(tmp_path: Path, servers: FakePo
             assert (host.binds, host.port(5432)) == ("127.0.0.1", 4)
 
     asyncio.run(restart())
+
+
+def test_an_attached_cluster_is_reported_as_a_real_database(
+    tmp_path: Path, servers: FakePostgresql
+) -> None:
+    async def conditions() -> str:
+        async with attach(tmp_path, POSTGRESQL, 2) as cluster:
+            return cluster.observations().conditions
+
+    history = Script(backend="postgresql", conditions=asyncio.run(conditions())).history
+    again = "replication run real-crash --leader attach:shop.toml"
+    header = RunHeader("real-crash", "A crash", "Is it?", 1, 0, {}, again)
+    assert simulate_command([combine_sides(header, {"leader": analyse(history)})]) == ""
 
 
 def test_report_says_what_a_command_did_instead(tmp_path: Path, servers: FakePostgresql) -> None:

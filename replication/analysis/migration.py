@@ -209,7 +209,8 @@ def _groups(side: SideFindings) -> Iterator[PhaseGroup | RunPhase]:
     yield side.requests
     yield from (impact.during for impact in side.partition_impacts if impact.during)
     for phase in side.phases:
-        yield from (phase, *phase.groups, *phase.regions)
+        yield phase
+        yield from (*phase.groups, *phase.regions)
 
 
 def _outcomes(side: SideFindings, kind: Kind, operations: PhaseRequests) -> RequestOutcomes | None:

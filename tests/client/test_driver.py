@@ -183,4 +183,5 @@ def test_a_distant_node_gets_the_whole_timeout_from_the_start():
 def test_a_default_read_goes_to_the_contact_only_if_followers_serve_it(levels, address):
     model = Model(contacts=("vm:2",), follower_read_levels=levels)
     model.put()
-    assert next(model.client.get("k", {})).address == address
+    steps = model.client.get("k", {})
+    assert next(step for step in steps if isinstance(step, Rpc)).address == address

@@ -30,6 +30,7 @@ from replication.suite.planner.section_filter import (
 )
 from replication.suite.planner.setup_variants import fit_suite
 from replication.suite.planner.suite_plan import plan_cases, plan_experiments
+from replication.suite.planner.unused_overrides import refuse_ineffective_overrides
 from replication.suite.results import Results, start_results
 from replication.suite.schedule import Schedule
 from replication.suite.user_setup.request import NODES, Request
@@ -113,6 +114,7 @@ def start_suite(
     if cases and not any(case.simulate or case.measure for case in cases):
         raise ConfigError([f"no experiment can run: {cases[0].unavailable}"])
     check(suite, request, cases)
+    refuse_ineffective_overrides(request, cases)
     run_directory.require_disk_space(runs)
     first_seed = request.seeds[0] if request.seeds else 1
     folder = run_directory.create(

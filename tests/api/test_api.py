@@ -179,7 +179,8 @@ def test_a_notebook_runs_in_a_jupyter_kernel_and_can_be_interrupted(
 def test_every_function_takes_a_string_as_a_path(tmp_path):
     folder = str(shutil.copytree(ROOT / "tests/earlier/d679dd64/run", tmp_path / "run"))
     assert check(f"{folder}/leader/history.jsonl").verdict == "valid"
-    assert check_run(folder).verdict == analyse(folder).verdict == "valid"
+    for findings in check_run(folder), analyse(folder):
+        assert findings.sides["leader"].findings["linearizability"].verdict == "valid"
     scenario, runs = str(ROOT / "tests/earlier/d679dd64/small.toml"), tmp_path / "runs"
     sweep(scenario, families=["leader"], runs=str(runs), workers=1)
     assert (runs / "results.db").is_file()

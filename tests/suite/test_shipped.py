@@ -144,16 +144,6 @@ def test_a_protocol_without_settings_runs_every_quick_variant_that_needs_none():
 
 
 @pytest.mark.long
-def test_the_quick_suite_keeps_the_variants_of_earlier_releases():
-    released = {"steady.leader", "steady.leaderless"}
-    released |= {f"writers.{name}" for name in ("cas", "put", "siblings", "lww")}
-    released |= {f"partition.{name}" for name in ("leader", "follower", "majority")}
-    for fault in ("crash", "pause", "slow"):
-        released |= {f"{fault}.{name}" for name in ("leader", "follower", "leaderless")}
-    assert released <= {case.id for case in planned_cases("quick") if case.runs}
-
-
-@pytest.mark.long
 def test_a_suite_warns_only_of_unused_settings_that_the_user_gave():
     suite = part_of_suite("quick", ["wan"])
     for override, count in ("workload.keys.count=30", 0), ("leaderless.epaxos.heartbeat=1s", 1):

@@ -156,3 +156,14 @@ def test_both_sides_get_the_rate_that_a_library_can_serve():
 def test_a_system_without_compare_and_set_skips_that_variant():
     cases = plan_suite(part_of_suite("quick", ["writers.cas", "writers.put"]), leader="raftos")
     assert [case.scenario is not None for case in cases] == [False, True]
+
+
+@pytest.mark.parametrize("command", ["simulate", "validate"])
+def test_a_setting_that_every_variant_replaces_is_refused(suite_file, monkeypatch, command):
+    monkeypatch.chdir(suite_file.parent)
+    variant = '{ name = "w2", side = "leaderless", set = ["leaderless.dynamo.w=2"] }'
+    experiment = f'{{ name = "crash", scenario = "crash.toml", variant = [{variant}] }}'
+    suite_file.write_text(f"suite = 1\nexperiment = [{experiment}]")
+    result = invoke(command, suite_file, "--set", "w=3")
+    assert (result.exit_code, "w=3" in result.output) == (2, True)
+    assert not (suite_file.parent / "runs").exists()

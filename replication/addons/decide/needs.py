@@ -33,7 +33,6 @@ from replication.protocol import MILLISECOND_NS, VALUE_BYTES_MAX, setting
 ROUND_TRIP_MS_MAX = 2_000  # the duration of every trial grows with the longest round trip
 _RATE_BOUND = 1e30  # beyond it or its inverse, arithmetic on the rates could overflow
 _DEFAULT_KEYS = 500
-ASSUMED_DISK_BYTES, ASSUMED_MEMORY_BYTES = 2 * 2**40, 64 * 2**30  # of one machine
 _CAPACITY_KEYS = (
     "data_bytes",
     "machine_disk_bytes",
@@ -77,11 +76,11 @@ class Needs:
     data_bytes: int | None = setting(
         None, "size of one copy of all data; default: keys times value_bytes", "500 GB"
     )
-    machine_disk_bytes: int = setting(
-        ASSUMED_DISK_BYTES, 'data that one machine holds on disk: "2 TB"'
+    machine_disk_bytes: int | None = setting(
+        None, "data that one machine holds on disk; default: assume 2 TB", "2 TB"
     )
-    machine_memory_bytes: int = setting(
-        ASSUMED_MEMORY_BYTES, 'data that it holds in memory: "64 GB"'
+    machine_memory_bytes: int | None = setting(
+        None, "data that it holds in memory; default: assume 64 GB", "64 GB"
     )
     machine_reads_per_s: float | None = setting(
         None, "reads that one machine serves; default: an assumption that the advice states", 50_000

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from math import ceil, inf
 
 from replication.addons.decide.candidates import Candidate, node_names
-from replication.addons.decide.needs import ASSUMED_DISK_BYTES, ASSUMED_MEMORY_BYTES, Needs
+from replication.addons.decide.needs import Needs
 from replication.addons.decide.products import Product, configured_products
 from replication.wording.amounts import format_bytes
 from replication.wording.phrases import join_names
@@ -17,6 +17,8 @@ from replication.wording.phrases import join_names
 # The reads or writes per second of one machine, unless the user sets them. They are assumptions.
 DISK_RATES = (50_000, 10_000)
 MEMORY_RATES = (70_000, 70_000)
+# The data that one machine is assumed to hold, unless the user sets it.
+DISK_BYTES, MEMORY_BYTES = 2 * 2**40, 64 * 2**30
 OPERATION_BYTES = 16 * 1024  # an operation on a larger value counts in proportion to its size
 KEY_MEMORY_BYTES = 100  # a key in memory, with its overhead
 STANDBYS_MAX = 15  # of one primary
@@ -45,6 +47,11 @@ def machine_rates(needs: Needs, *, in_memory: bool) -> tuple[float, float]:
     return needs.machine_reads_per_s or reads, needs.machine_writes_per_s or writes
 
 
+def machine_sizes(needs: Needs) -> tuple[int, int]:
+    """Return the bytes of data that one machine holds on disk, and those in memory."""
+    return needs.machine_disk_bytes or DISK_BYTES, needs.machine_memory_bytes or MEMORY_BYTES
+
+
 def size_cluster(needs: Needs, candidate: Candidate, product: Product) -> Sizing:
     """Return the smallest cluster that has room for the workload while one machine is down."""
     smallest = _smallest_cluster(needs, candidate, product)
@@ -63,8 +70,7 @@ def size_cluster(needs: Needs, candidate: Candidate, product: Product) -> Sizing
 def _exceeded_stated_capacity(needs: Needs, candidate: Candidate, product: Product) -> str:
     """Return why no cluster of the user's own machines suffices, or "" if one may.
 
-    It applies no assumption, not even the overhead of a key or the cost of a large value. A size
-    that equals the default is not the user's, because the example file contains it.
+    It applies no assumption, not even the overhead of a key or the cost of a large value.
     """
     writes = needs.writes_per_s / (needs.machine_writes_per_s or inf)
     reads = _replica_reads_per_s(needs, candidate, product) / (needs.machine_reads_per_s or inf)
@@ -72,11 +78,9 @@ def _exceeded_stated_capacity(needs: Needs, candidate: Candidate, product: Produ
     if product.partitioning != "none":
         is_too_hot = busiest > needs.loaded_keys
         return "the rate of a single key exceeds your machine's" if is_too_hot else ""
-    disk_bytes, memory_bytes = needs.machine_disk_bytes, needs.machine_memory_bytes
-    if disk_bytes != ASSUMED_DISK_BYTES and needs.total_bytes > disk_bytes:
+    if needs.total_bytes > (needs.machine_disk_bytes or inf):
         return "not partitioned, and larger than your machine_disk_bytes"
-    is_in_memory = product.memory == "all data"
-    if is_in_memory and memory_bytes != ASSUMED_MEMORY_BYTES and needs.total_bytes > memory_bytes:
+    if product.memory == "all data" and needs.total_bytes > (needs.machine_memory_bytes or inf):
         return "not partitioned, and larger than your machine_memory_bytes"
     if writes > 1:
         return "not partitioned, and above your machine_writes_per_s"
@@ -93,10 +97,11 @@ def _size_unpartitioned(needs: Needs, candidate: Candidate, product: Product) ->
     if writes < 1 < writes + reads / readers and _adds_standbys(needs, candidate, product):
         readers = max(readers, min(STANDBYS_MAX, ceil(reads / (1 - writes))))
         machines = readers + 1
+    disk_bytes, memory_bytes = machine_sizes(needs)
     larger = []
-    if needs.total_bytes > needs.machine_disk_bytes:
+    if needs.total_bytes > disk_bytes:
         larger.append(f"{format_bytes(needs.total_bytes)} on disk")
-    if _memory_bytes(needs, product) > needs.machine_memory_bytes:
+    if _memory_bytes(needs, product) > memory_bytes:
         larger.append(f"{format_bytes(_memory_bytes(needs, product))} in memory")
     if writes + reads / readers > 1:
         larger.append(_describe_rate(writes + reads / readers))
@@ -108,11 +113,9 @@ def _size_partitioned(needs: Needs, candidate: Candidate, product: Product) -> S
     """Return a cluster with enough machines for all replicas of all partitions."""
     smallest = machines = _smallest_cluster(needs, candidate, product)
     replicas = _replicas(needs, candidate, product)
+    disk_bytes, memory_bytes = machine_sizes(needs)
     # These are in machines: 2.0 takes all of two. Every replica stores all data and all writes.
-    storage = max(
-        needs.total_bytes / needs.machine_disk_bytes,
-        _memory_bytes(needs, product) / needs.machine_memory_bytes,
-    )
+    storage = max(needs.total_bytes / disk_bytes, _memory_bytes(needs, product) / memory_bytes)
     reads, writes = _request_load(needs, candidate, product)
     busiest = writes + reads / _readers(needs, candidate, product)
 
@@ -151,11 +154,11 @@ def describe_assumptions(needs: Needs) -> str:
         rates += f" (in memory: {memory[0]:,.15g} or {memory[1]:,.15g})"
     if needs.value_bytes > OPERATION_BYTES:
         rates += f" of {format_bytes(OPERATION_BYTES)} each"
+    on_disk, in_memory = map(format_bytes, machine_sizes(needs))
     return (
         "Size and rate are estimates, not tested on a product. They assume even load, no growth, "
-        f"and per machine (set machine_*): {format_bytes(needs.machine_disk_bytes)} of data on "
-        f"disk, {format_bytes(needs.machine_memory_bytes)} in memory at {KEY_MEMORY_BYTES} extra "
-        f"bytes a key, {rates}."
+        f"and per machine (set machine_*): {on_disk} of data on disk, {in_memory} in memory at "
+        f"{KEY_MEMORY_BYTES} extra bytes a key, {rates}."
     )
 
 

@@ -26,6 +26,9 @@ GLOBAL = {"regions": list(THREE_CONTINENTS)}
         ("asynchronous", {"data_bytes": "2.1 TB"}, [LARGER, LARGER]),
         ("asynchronous", {"data_bytes": "9 TB", "machine_disk_bytes": "16 TB"}, [3, LARGER]),
         ("asynchronous", {"data_bytes": "9 TB", "machine_disk_bytes": "8 TB"}, [None, None]),
+        # A stated size is a limit, even if it equals the assumed one.
+        ("asynchronous", {"data_bytes": "3 TB", "machine_disk_bytes": "2 TB"}, [None, None]),
+        ("asynchronous", {"data_bytes": "90 GB", "machine_memory_bytes": "64 GB"}, [3, None]),
         ("asynchronous", {"data_bytes": "90 GB", "machine_memory_bytes": "80 GB"}, [3, None]),
         ("asynchronous", {"data_bytes": "70 GB", "machine_memory_bytes": "80 GB"}, [3, LARGER]),
         ("asynchronous", {"data_bytes": "90 GB", "machine_memory_bytes": "256 GB"}, [3, 3]),

@@ -246,14 +246,16 @@ def test_no_command_changes_what_the_user_has_put_into_a_site(seed, tmp_path, mo
         ("publish", site, "--no-manual", "--lab", 5),
         ("publish", site, "--course", course, "--lab", 11),
         ("publish", site, "--course", course, "--lab", 5, "--no-browser"),
-        ("live", "shopping-cart", "--export", site),
-        ("live", "leader-crash", "--seed", 2, "--export", site),
         ("record", site, "--systems", "redis"),
         ("record", site, "--systems", "etcd", "--runs", 1),
     ]
     foreign.rng.shuffle(commands)
+    exports = [
+        ("live", "shopping-cart", "--export", site),
+        ("live", "leader-crash", "--seed", 2, "--export", site),
+    ]
     last = "publish", site, "--no-manual", "--lab", 1
-    run_each_twice([*commands, last], foreign, site)
+    run_each_twice([*exports, *commands, last], foreign, site)
     outdated = "_static/record.css", "course.zip", "main.js"
     assert [name for name in outdated if (site / name).exists()] == []
     assert (site / "record.md").is_file(), "the pages of another command are not outdated"

@@ -25,6 +25,8 @@ Fact: TypeAlias = dict[str, Any]
 # Writes are shown as colours and the first keys as nouns, to be legible on a projector. The names
 # depend only on the write id or key, so both sides and every replay use the same.
 KEY_LABELS = ("cart", "seat", "price", "photo", "score")
+# In a real cluster the page's keys have this prefix, so that it overwrites no key of the user.
+REAL_KEY_PREFIX = "replication-live/"
 COLOURS = ("blue", "gold", "pink", "green", "red", "teal", "grey", "lime", "plum", "navy", "mint")
 # Clients of real clusters have a prefix, since their writes outlast a show: "1f3a-c2:7".
 _WRITE = re.compile(r"\b(?:[0-9a-f]{4}-)?c(\d+):(\d+)\b")
@@ -339,10 +341,12 @@ def strip_client_prefix(name: str) -> str:
 
 
 def key_label(key: str) -> str:
-    """Return the label that the page shows for a key: "cart" for "k0001"."""
+    """Return the label that the page shows: "cart" for "k0001" and "replication-live/cart"."""
     match = _KEY.fullmatch(key)
     rank = int(match[1]) if match else 0
-    return KEY_LABELS[rank - 1] if 0 < rank <= len(KEY_LABELS) else key
+    if 0 < rank <= len(KEY_LABELS):
+        return KEY_LABELS[rank - 1]
+    return key.removeprefix(REAL_KEY_PREFIX)
 
 
 def replace_ids_with_display_labels(
@@ -353,4 +357,5 @@ def replace_ids_with_display_labels(
     ``value`` maps a write id to its label.
     """
     text = _KEY.sub(lambda match: key_label(match[0]), _DOT.sub("", text))
+    text = text.replace(REAL_KEY_PREFIX, "")
     return _WRITE.sub(lambda match: value(match[0]), text)

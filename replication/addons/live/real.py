@@ -4,8 +4,8 @@ There is no slow motion or rewind, and messages between nodes are not visible. E
 observed on the nodes: their events, their contents, and whether their processes run. So faults
 appear whether this page or ``replication fault`` injected them.
 
-The show generates its own load. It reads and writes the keys on the page (``cart`` and so on) and
-leaves them in the clusters, where ``replication kv get cart`` finds them.
+The show generates its own load, on keys of its own. It leaves them in the clusters, where
+``replication kv get replication-live/cart`` finds the key that the page calls "cart".
 """
 
 import asyncio
@@ -22,7 +22,7 @@ from replication.addons.live.library import InstalledScenarios
 from replication.addons.live.losses import LossDetector, has_updates
 from replication.addons.live.observations import (
     INACTIVE_ROLES,
-    KEY_LABELS,
+    REAL_KEY_PREFIX,
     Fact,
     FactEmitter,
     colour_name_of_write,
@@ -268,14 +268,10 @@ class RealClusterObserver:
         await self._driver.run(work, LoadWindow(self.clock.earliest_start_ns(), None, Phase.LOAD))
 
     def _operations(self, client: str) -> Iterator[PlannedOperation]:
-        """Yield a client's planned operations, using the page's labels as keys and values.
-
-        A key shown as "cart" can then also be read with ``replication kv get cart``.
-        """
+        """Yield a client's planned operations, using the page's labels in keys and values."""
         for operation in self._plan.operations(client, self.state.family):
-            named = replace(
-                operation, client=f"{self._run_id}-{client}", key=key_label(operation.key)
-            )
+            key = REAL_KEY_PREFIX + key_label(operation.key)
+            named = replace(operation, client=f"{self._run_id}-{client}", key=key)
             if operation.value is not None:
                 named = replace(named, value=colour_name_of_write(f"{client}:{operation.sequence}"))
             yield named
@@ -287,7 +283,7 @@ class RealClusterObserver:
     def submit(self, client: str, attempt: Attempt, sink: AttemptSink) -> bool:
         """Send a client's request and show it on the live page; return whether it was sent."""
         kind = "read" if isinstance(attempt.request, storage_pb2.GetRequest) else "write"
-        key = request_keys(attempt.request)[0]
+        key = key_label(request_keys(attempt.request)[0])
         self._facts.emit(
             "asked", self.clock.now_ns(), source=client, to=attempt.node, what=kind, key=key
         )
@@ -356,7 +352,7 @@ class RealClusterObserver:
             # A long listing would hold up the page's other observations.
             async with asyncio.timeout(REQUEST_TIMEOUT_S):
                 contents = await self._control.contents(node)
-            shown = (entry for entry in contents if entry.key in KEY_LABELS)
+            shown = (entry for entry in contents if entry.key.startswith(REAL_KEY_PREFIX))
             self._facts.emit_contents(self.clock.now_ns(), node, shown)
 
     async def _process_faults(self) -> dict[NodeId, str | None]:

@@ -16,8 +16,10 @@ from replication.errors import ConfigError
 from replication.lab.definition.catalogue import Task
 from replication.lab.definition.courses import find_lab
 from replication.plan.load import find_scenario
+from replication.util.ownership import OutputFolder
 from tests.support.harness.small_suite import invoke
 from tests.support.labs import CODING_LABS, read_solution
+from tests.support.paths import ROOT
 
 ARCHIVE = b"the archive"
 
@@ -69,6 +71,22 @@ def test_a_failed_download_is_reported_and_not_cached(npm: Path, script: str, me
     with pytest.raises(ConfigError, match=message):
         packages.fetch_packages()
     assert not [path for path in npm.with_name("cache").rglob("*") if path.is_file()]
+
+
+def test_neither_a_failed_download_nor_an_export_takes_the_labs_from_a_site(
+    npm: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    site, files = tmp_path / "site", {"labs.html": b"labs", "browser/python.zip.bin": b"with labs"}
+    OutputFolder(site).write(files)
+    monkeypatch.chdir(ROOT)
+    monkeypatch.setattr("replication.addons.browser.catalogue.make_catalogue", lambda *_: {})
+    monkeypatch.setattr("replication.addons.record.site.require_sphinx", lambda: None)
+    monkeypatch.setattr("replication.addons.record.site.build_site", lambda *_, **__: [])
+    assert invoke("publish", tmp_path / "manual", "--no-reports").exit_code == 0
+    assert invoke("publish", site, "--no-reports").exit_code == 2
+    result = invoke("live", "--export", site)
+    assert (result.exit_code, str(site / "lesson") in result.stderr) == (2, True)
+    assert {name: (site / name).read_bytes() for name in files} == files
 
 
 def python_files(site: Path) -> dict[str, bytes]:

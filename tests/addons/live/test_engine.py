@@ -17,6 +17,7 @@ from weakref import ref
 import pytest
 from click.testing import CliRunner
 
+from replication import connect
 from replication.addons.cli.live import live_command
 from replication.addons.live.engine import Engine
 from replication.addons.live.library import InstalledScenarios
@@ -439,6 +440,23 @@ class RealPage(Page):
             time.sleep(0.05)
         self.facts[side] = self.facts[side][self.facts[side].index(found[0]) + 1 :]
         return found[0]
+
+
+@pytest.mark.processes
+def test_the_page_changes_no_key_of_the_user(clusters: list[ClusterState]) -> None:
+    for state in clusters:
+        with connect([*state.endpoints.values()], timeout_s=60) as store:
+            store.put("cart", b"milk")
+    page = RealPage(clusters)
+    try:
+        for side in SIDES:
+            page.wait_for(side, "asked", what="write", key="cart")
+            page.wait_for(side, "ended", what="write", key="cart", outcome="ok")
+    finally:
+        page.engine.close()
+    for state in clusters:
+        with connect([*state.endpoints.values()], timeout_s=60) as store:
+            assert store.get("cart").value == b"milk"
 
 
 @pytest.mark.processes

@@ -147,6 +147,7 @@ def test_a_new_visit_asks_who_is_there_and_shows_only_that_students_work(site: L
     assert (site.text(), copies(site)) == ("# of carol", [])
 
 
+@pytest.mark.core_cases("sign out", "reload", "other tab", "idle")
 @pytest.mark.parametrize("end", ["sign out", "reload", "back", "other tab", "idle", "sleep"])
 def test_the_end_of_a_visit_hides_the_work_and_keeps_it(site: LabSite, end: str) -> None:
     page = site.page
@@ -155,7 +156,7 @@ def test_the_end_of_a_visit_hides_the_work_and_keeps_it(site: LabSite, end: str)
     page.click(".reset")
     restore(site, "# of carol")
     if end == "sign out":
-        page.click("#sign-out")
+        site.new_tab("lab=2", "carol").click("#sign-out")
     elif end == "reload":
         page.reload()
     elif end == "back":

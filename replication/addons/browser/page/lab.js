@@ -223,7 +223,8 @@ export class LabView {
     say("");
     if (file.size > OPEN_MEGABYTES_MAX * 1e6) return fail(`is larger than the limit of ${OPEN_MEGABYTES_MAX} MB`);
     const content = await readBase64(file).catch(error => fail(`cannot be read: ${error.message}`));
-    if (content === undefined) return;
+    // The visit may have ended while the file was being chosen.
+    if (content === undefined || !this.saved.student) return;
     const response = await this.call("Opening…", "open_file", {lab: this.lab.name, name: file.name, content});
     if (!response) return;
     const {files, task} = response, names = Object.keys(files);

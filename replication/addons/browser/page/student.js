@@ -9,7 +9,7 @@ const dialog = $("#who"), field = $("#student");
 
 // It sends a "change" event when a visit begins or ends. `work` is then a new object.
 export class Student extends EventTarget {
-  // Tells the site's other tabs which id was entered.
+  // Tells the site's other tabs which id was entered, or "" after signing out.
   #tabs = new BroadcastChannel(SITE);
   #lastInputMs = Date.now();
 
@@ -17,10 +17,15 @@ export class Student extends EventTarget {
     super();
     this.work = new UnnamedWork(course);
     $("#sign-in").onclick = () => this.ask();
-    $("#sign-out").onclick = () => this.#leave("You have signed out.");
+    $("#sign-out").onclick = () => {
+      this.#tabs.postMessage("");
+      this.#leave("You have signed out.");
+    };
     $(".cancel", dialog).onclick = () => dialog.close();
     $("form", dialog).onsubmit = () => { this.#confirmSpelling(field.value.trim()); };
-    this.#tabs.onmessage = ({data: id}) => { if (id !== this.id) this.#leave("Another id was entered in another tab."); };
+    this.#tabs.onmessage = ({data: id}) => {
+      if (id !== this.id) this.#leave(id ? "Another id was entered in another tab." : "You have signed out in another tab.");
+    };
     // The Back button can show the page again without loading it.
     addEventListener("pagehide", () => this.#leave(""));
     setInterval(() => this.#leaveIfIdle(), IDLE_CHECK_INTERVAL_MS);

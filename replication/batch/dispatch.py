@@ -12,12 +12,11 @@ from replication.analysis.shared_sides import fold_shared_sides
 from replication.batch import sweeps
 from replication.batch.options import RunOptions
 from replication.batch.runs import PlannedRun, with_serial_option
+from replication.errors import ConfigError
 from replication.runner.execute import ProgressCallback
 
 
-def plan_scenario(
-    options: RunOptions, values: Mapping[str, Sequence[str]], notify: Callable[[str], None]
-) -> list[PlannedRun]:
+def plan_scenario(options: RunOptions, values: Mapping[str, Sequence[str]]) -> list[PlannedRun]:
     """Return a run for each variant, combination of ``values`` and seed, and their control runs.
 
     ``values`` has the values to try for each setting, including the systems. Raises ConfigError if
@@ -28,7 +27,8 @@ def plan_scenario(
     if options.control:
         controls = sweeps.plan_control_runs(planned)
         if not controls:
-            notify("--control has no effect: this scenario injects no fault")
+            problem = f"{options.scenarios[0]} injects none"
+            raise ConfigError([f"--control repeats a run without its faults, but {problem}"])
         planned += controls
     if options.serial:
         planned = [with_serial_option(run) for run in planned]

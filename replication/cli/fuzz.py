@@ -282,8 +282,7 @@ def fuzz_command(vary: int, keep_going: bool, shrink: bool, **parameters: Any) -
 
 def _load_scenario(options: CommandOptions) -> "Scenario":
     from replication import api
-    from replication.cli.overrides import warn_of_unused_settings
-    from replication.fuzz.profiles import without_overridden_keys
+    from replication.fuzz.profiles import require_undrawn_settings, without_overridden_keys
 
     overrides = [*options.overrides]
     if options.nodes:
@@ -293,7 +292,7 @@ def _load_scenario(options: CommandOptions) -> "Scenario":
         scenario = api.load_scenario(*arguments)  # the same campaign key for either side
     except ConfigError:
         scenario = api.load_scenario(*arguments, options.sides)  # the other side may be invalid
-    warn_of_unused_settings([scenario])
+    require_undrawn_settings(scenario)
     tables = without_overridden_keys(scenario.plan.scenario, overrides)
     return replace(scenario, plan=replace(scenario.plan, scenario=tables))
 

@@ -25,7 +25,6 @@ from replication.cli.options import CSV, JSON, MARKDOWN, TEXT
 from replication.cli.overrides import warn_of_unused_systems
 from replication.cli.suite_progress import SuiteDisplay
 from replication.errors import ConfigError
-from replication.plan.validation.unused_settings import UNUSED_SETTING
 from replication.report.documents.formats import sanitize_prose
 from replication.report.documents.model import plain_text
 from replication.report.notes.collect import printable_text
@@ -55,15 +54,13 @@ def run_suite(options: CommandOptions) -> NoReturn:
     open_if_requested(folder / run_directory.PAGE)
     output, full = options.output, options.full
     display = SuiteDisplay(results, prints_rows=output == TEXT and not full, quiet=options.quiet)
-    if not options.resume:
-        display.printer.announced.add(UNUSED_SETTING)
     notify = partial(click.echo, err=True)
     errors, interrupted = execute_suite(options, folder, results, cases, display, notify)
     print_results(results, folder, output, errors, interrupted, full=full, printer=display.printer)
 
 
 def _start(request: Request, options: CommandOptions) -> tuple[Path, Results, list[Case]]:
-    """Validate a suite, create its folder, and warn of options that have no effect."""
+    """Validate a suite, create its folder, and warn of what will not run."""
     if options.control and len(request.sources) < 2:
         raise ConfigError(["--control is for scenarios; a suite defines its own control runs"])
     if request.hosts:
@@ -89,9 +86,6 @@ def _start(request: Request, options: CommandOptions) -> tuple[Path, Results, li
         for reason, ids in skipped.items():
             verb = "is" if len(ids) == 1 else "are"
             click.echo(f"warning: {', '.join(ids)} {verb} skipped: {reason}", err=True)
-    for note in results.notes:
-        if note.kind == UNUSED_SETTING:
-            click.echo(f"warning: {note.text}", err=True)
     return folder, results, cases
 
 
@@ -227,9 +221,8 @@ def print_results(
     if output in (JSON, CSV):
         for paragraph in setup_paragraphs(results):
             click.echo(sanitize_prose(plain_text(paragraph.line)), err=True)
-        announced = printer.announced if printer else ()
         for note in suite_notes(results):
-            if note.is_warning and note.kind not in announced:
+            if note.is_warning:
                 click.echo(f"warning: {printable_text(note)}", err=True)
     for error in errors:
         click.echo(f"the run failed: {error}", err=True)

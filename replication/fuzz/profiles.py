@@ -9,8 +9,16 @@ from copy import deepcopy
 from random import Random
 from typing import Any
 
+from replication.errors import ConfigError
 from replication.fuzz.sampling import Tables, choose
+from replication.plan.load import overridden_settings
+from replication.plan.resolution.model_settings import subtable
+from replication.plan.scenario import Scenario
 from replication.plan.schema.simulation import SwarmLimits, SwarmTable
+from replication.plan.validation.unused_settings import (
+    is_of_running_system,
+    unused_setting_problems,
+)
 
 
 def choose_profile(swarm: SwarmTable, system: str, rng: Random) -> tuple[SwarmLimits, str]:
@@ -54,3 +62,20 @@ def without_overridden_keys(raw: Mapping[str, Any], overrides: Iterable[str]) ->
                 table = table.get(key, {})
             table.pop(path[-1], None)
     return tables
+
+
+def require_undrawn_settings(scenario: Scenario) -> None:
+    """Raise ConfigError for each override of a system's setting that no seed would use.
+
+    A seed draws the settings in ``[swarm]`` anew, and these may enable the others.
+    """
+    swarm = subtable(scenario.plan.scenario, "swarm")
+    problems = {}
+    for path in overridden_settings(scenario.plan, scenario.overrides):
+        if path[-1] in subtable(swarm, *path[:-1]):
+            problems[path] = f"each seed draws its own; set swarm.{'.'.join(path)}=[...] instead"
+    for path, reason in scenario.unused.items():
+        if not (is_of_running_system(scenario.plan, path) and subtable(swarm, *path[:-1])):
+            problems[path] = reason
+    if problems:
+        raise ConfigError(unused_setting_problems(problems))

@@ -1,6 +1,6 @@
 """The results of one or more runs in a terminal, and as Markdown."""
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from rich.console import Console
@@ -24,14 +24,13 @@ def print_runs(
     *,
     full: bool = False,
     quiet: bool = False,
-    announced: Collection[str] = (),
     brief: bool = False,
     abridged: bool = True,
 ) -> None:
     """Print the summary of ``runs``, whose report is ``page`` if there are several.
 
     With ``full``, print every metric, verdict and note of each run. With ``quiet``, print only the
-    warnings among the notes. ``announced`` has the kinds of notes that were printed before the run.
+    warnings among the notes.
     With ``brief``, the table has only the scenario's own metrics, and there is no timeline.
     Unless it is ``abridged``, the table has every row, as in the report.
     """
@@ -46,7 +45,6 @@ def print_runs(
             page,
             width,
             quiet=quiet,
-            announced=announced,
             brief=brief,
             abridged=abridged and not full,
         )
@@ -59,13 +57,12 @@ def summary_blocks(
     width: int = WIDTH_MAX,
     *,
     quiet: bool = False,
-    announced: Collection[str] = (),
     brief: bool = False,
     abridged: bool = True,
 ) -> list[Block]:
     """Return the short summary of ``runs``, which ends with the paths of their reports."""
     runs = _displayed(runs)
-    notes = [note for note in collect_notes(runs) if note.kind not in announced]
+    notes = collect_notes(runs)
     if quiet:
         notes = [note for note in notes if note.is_warning]
     summarize = brief_summary if brief else short_summary

@@ -23,7 +23,6 @@ from replication.suite.definition.setup_facts import describe_setup
 from replication.suite.planner.cases import NEEDLESS, Case
 from replication.suite.planner.repeated_isolations import isolates
 from replication.suite.planner.resume_inputs import VERSION_INPUT, digest_inputs
-from replication.suite.planner.unused_overrides import unused_override_notes
 from replication.suite.user_setup.request import Request
 from replication.suite.user_setup.setup_file import SetupFile
 from replication.suite.user_setup.setup_overrides import added_settings, replaced_settings
@@ -257,7 +256,7 @@ def start_results(suite: Suite, request: Request, cases: Sequence[Case]) -> Resu
         if request.setup:
             own.replaced = replaced_settings(request.setup, request.overrides, plan, case.family)
             own.added = added_settings(request.setup, request.overrides, plan, case.family)
-    notes = unused_override_notes(request, cases)
+    notes = []
     if notice := stretch_notice(case.scenario.plan.stretch for case in cases if case.scenario):
         notes.append(Note("stretched", notice))
     for name in dict.fromkeys(case.experiment for case in cases if case.unshared):

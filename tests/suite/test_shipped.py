@@ -7,6 +7,7 @@ import pytest
 from replication import api
 from replication.analysis.metrics.lookup import metric_value
 from replication.cli import suites
+from replication.errors import ConfigError
 from replication.plan.redundancy import redundancy
 from replication.suite.claims import Outcome, claims_about_the_systems, judge_claim
 from replication.suite.definition.references import parse_condition
@@ -14,7 +15,7 @@ from replication.suite.definition.schema import ChartTable
 from replication.suite.definition.setup_facts import describe_setup
 from replication.suite.planner.cases import NEEDS_SEEDS
 from replication.suite.planner.suite_plan import plan_cases
-from replication.suite.planner.unused_overrides import unused_override_notes
+from replication.suite.planner.unused_overrides import refuse_ineffective_overrides
 from replication.suite.report.charts import plan_grid
 from replication.suite.results import start_results
 from replication.suite.user_setup.request import Request
@@ -144,11 +145,13 @@ def test_a_protocol_without_settings_runs_every_quick_variant_that_needs_none():
 
 
 @pytest.mark.long
-def test_a_suite_warns_only_of_unused_settings_that_the_user_gave():
+def test_a_suite_refuses_only_the_unused_settings_that_the_user_gave():
     suite = part_of_suite("quick", ["wan"])
-    for override, count in ("workload.keys.count=30", 0), ("leaderless.epaxos.heartbeat=1s", 1):
-        request = Request("", False, {}, [override])
-        assert len(unused_override_notes(request, plan_cases(suite, request))) == count
+    request = Request("", False, {}, ["workload.keys.count=30"])
+    refuse_ineffective_overrides(request, plan_cases(suite, request))
+    request = Request("", False, {}, ["leaderless.epaxos.heartbeat=1s"])
+    with pytest.raises(ConfigError, match=r"leaderless\.epaxos\.heartbeat"):
+        refuse_ineffective_overrides(request, plan_cases(suite, request))
 
 
 @pytest.mark.long

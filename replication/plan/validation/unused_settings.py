@@ -1,7 +1,7 @@
-"""Finds settings of a scenario that have no effect, and formats the warnings."""
+"""Finds the settings of a scenario that have no effect, so that a command can refuse them."""
 
 from collections.abc import Iterable, Iterator, Mapping
-from typing import NamedTuple
+from typing import TypeAlias
 
 from replication.backends.registry import load_backend
 from replication.history import OperationKind
@@ -9,28 +9,22 @@ from replication.plan.plan import Plan
 from replication.plan.resolution.model_settings import Tables, subtable
 from replication.promises import Promises
 from replication.protocol import Family
-from replication.wording.notes import Note
 
-UNUSED_SETTING = "unused-setting"  # a kind of note
+# The keys that lead to a setting, such as ("leaderless", "dynamo", "w").
+SettingPath: TypeAlias = tuple[str, ...]
+RETRIES: SettingPath = ("workload", "retries")
 _READ_LEVEL_SETTINGS = ("default_read", "read")  # behind ``Promises.read_level``
 
 
-class SettingPath(NamedTuple):
-    """The location of a backend setting in a scenario, such as ``leaderless.dynamo.w``."""
-
-    family: str
-    system: str
-    name: str
-
-
 def configured_setting_paths(tables: Tables) -> list[SettingPath]:
-    """Return the path of every backend setting that the scenario ``tables`` set."""
-    return [
-        SettingPath(family.value, system, name)
+    """Return the paths of the settings in ``tables`` whose effect depends on the systems."""
+    paths: list[SettingPath] = [
+        (family.value, system, name)
         for family in Family
         for system in subtable(tables, family)
         for name in subtable(tables, family, system)
     ]
+    return [*paths, RETRIES] if subtable(tables, "workload").get("retries") else paths
 
 
 def unused_settings(plan: Plan) -> dict[SettingPath, str]:
@@ -52,39 +46,47 @@ def used_settings(plans: Iterable[Plan]) -> set[SettingPath]:
     }
 
 
-def unused_setting_warnings(unused: Mapping[SettingPath, str]) -> list[Note]:
-    """Format warnings about ``unused`` settings, grouping those with the same table and reason."""
-    grouped: dict[tuple[str, str], list[str]] = {}
-    for path, reason in unused.items():
-        grouped.setdefault((_format_table_header(path.family, path.system), reason), []).append(
-            path.name
-        )
-    notes = []
-    for (table, reason), names in grouped.items():
-        verb = "has" if len(names) == 1 else "have"
-        text = f"{', '.join(names)} in {table} {verb} no effect: {reason}."
-        notes.append(Note(UNUSED_SETTING, text))
-    return notes
+def is_of_running_system(plan: Plan, path: SettingPath) -> bool:
+    """Return whether a setting belongs to the workload, or to a system that the plan runs."""
+    return path == RETRIES or not _absence_reason(plan, Family(path[0]), path[1])
 
 
-def _format_table_header(family: str, system: str) -> str:
-    return f'[{family}."{system}"]' if ":" in system else f"[{family}.{system}]"
+def unused_setting_problems(unused: Mapping[SettingPath, str]) -> list[str]:
+    """Return an error message for each of the ``unused`` settings."""
+    return [f"{'.'.join(path)} has no effect: {reason}" for path, reason in unused.items()]
 
 
 def _unused_reason(plan: Plan, path: SettingPath) -> str | None:
-    family = Family(path.family)
-    if family not in plan.families:
-        return f"the {family.adjective} cluster does not run"
+    if path == RETRIES:
+        return _unused_retries_reason(plan)
+    family, system, name = Family(path[0]), path[1], path[2]
+    if reason := _absence_reason(plan, family, system):
+        return reason
     choice = plan.backends[family]
     backend = load_backend(choice.path)
-    if path.system != backend.name:
-        table = _format_table_header(family, backend.name)
-        return f"this run uses {choice.name}, which takes its settings from {table}"
-    if path.name == "priority" and backend.engine is not None and backend.engine.site is not None:
+    if name == "priority" and backend.engine is not None and backend.engine.site is not None:
         return "an attached cluster keeps its leader"
     promises = backend.promises(choice.settings, len(plan.nodes))
     overridden = dict(_overridden_by_workload(plan, family, promises))
-    return overridden.get(path.name) or backend.unused(choice.settings).get(path.name)
+    return overridden.get(name) or backend.unused(choice.settings).get(name)
+
+
+def _absence_reason(plan: Plan, family: Family, system: str) -> str | None:
+    """Return why the plan does not run ``system``, or None if it does."""
+    if family not in plan.families:
+        return f"the {family.adjective} cluster does not run"
+    choice = plan.backends[family]
+    if system != load_backend(choice.path).name:
+        return f"the {family.adjective} cluster runs {choice.name}, not {system}"
+    return None
+
+
+def _unused_retries_reason(plan: Plan) -> str | None:
+    choice = plan.backends[Family.LEADERLESS]
+    promises = load_backend(choice.path).promises(choice.settings, len(plan.nodes))
+    if Family.LEADER in plan.families or promises.one_order:
+        return None
+    return f"the clients of {choice.name} never resend a write with an unknown outcome"
 
 
 def _overridden_by_workload(

@@ -11,22 +11,20 @@ from replication.report.notes.collect import figure_notes, system_notes, variant
 from replication.report.sections.capacity import capacity_notes
 from replication.report.sections.throughput import slice_notes
 from replication.suite.planner.cases import Case
-from replication.suite.planner.unused_overrides import unused_override_notes
 from replication.suite.report.charts import metrics_shown
 from replication.suite.results import Results
-from replication.suite.user_setup.request import Request
 from replication.wording.notes import Note, distinct_notes, merge_notes
 
 INCONCLUSIVE = "inconclusive"  # the kind of a note
 
 
-def planned_notes(request: Request, cases: Sequence[Case]) -> list[Note]:
+def planned_notes(cases: Sequence[Case]) -> list[Note]:
     """Return the notes that are known before a suite runs."""
     by_case = {}
     for case in cases:
         if case.scenario and case.runs:
             by_case[case.id] = _applicable(plan_notes(case.scenario.plan), case.family)
-    return [*unused_override_notes(request, cases), *merge_notes(by_case)]
+    return merge_notes(by_case)
 
 
 def suite_notes(results: Results) -> list[Note]:

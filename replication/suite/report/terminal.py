@@ -68,7 +68,6 @@ class AnswerPrinter:
 
     def __init__(self, results: Results, console: Console) -> None:
         self.console = console
-        self.announced: set[str] = set()  # the kinds of notes that were printed before the runs
         self._results = results
         self._printed: list[Block] = []  # the warnings and the tables so far
         self._unprinted_setup = [] if has_first_page(results) else setup_paragraphs(results)
@@ -120,7 +119,7 @@ class AnswerPrinter:
         A printed summary changes if simulations replace measurements, and is then printed again.
         """
         # Until the last run has ended, every suite is incomplete.
-        omitted = {*self.announced, INCONCLUSIVE} if is_early else self.announced
+        omitted = [INCONCLUSIVE] if is_early else []
         notes = [note for note in suite_notes(self._results) if note.kind not in omitted]
         warnings = [] if has_first_page(self._results) else _warnings(self._results, notes)
         self._print_new([*warnings, *tables])

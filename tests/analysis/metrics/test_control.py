@@ -82,12 +82,6 @@ def test_a_control_run_has_the_windows_of_the_fault_and_can_be_reproduced(simula
 
 
 @pytest.mark.long
-def test_control_without_a_fault_is_reported(simulate):
-    result = simulate("steady", "--control", settings=("run.duration=2s", "rate=20/s"))
-    assert "--control has no effect" in result.stderr
-
-
-@pytest.mark.long
 def test_the_table_of_seeds_has_the_median_and_the_range(simulate):
     text = simulate("leader-crash", "--seeds", "1-4", "--side", "leader", "--format", "md").stdout
     labels = r"Longest write outage \S*median of seeds\S*", "lowest seed", "highest seed"

@@ -173,12 +173,6 @@ def test_a_fault_on_the_failover_service_is_refused_with_the_reason():
         load("leader", [BACKUP, 'fault=[{kind="kill",target="arbiter",at="100ms"}]'])
 
 
-@pytest.mark.parametrize(("side", "is_unused"), [("leaderless", True), ("leader", False)])
-def test_retries_that_no_client_uses_get_a_warning(side, is_unused):
-    notes = load(side, ["workload.retries=2"]).notes
-    assert bool(note_texts(notes, "unused-retries")) is is_unused
-
-
 KILL = 'fault=[{kind="kill",target="n1",at="100ms",for="400ms"}]'
 POWER_LOSS = 'fault=[{kind="disk",effect="lose-unsynced",target="n1",at="100ms",for="400ms"}]'
 SHARDED = "cluster.leader=sharded", "leader.sharded.replicas=2"

@@ -1,4 +1,4 @@
-"""A setting either takes effect or is named in a warning."""
+"""A setting either takes effect or is refused."""
 
 from pathlib import Path
 from typing import Any
@@ -6,11 +6,13 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
+from replication import api
+from replication.batch.sweeps import expand_variants, plan_runs
 from replication.cli import main
+from replication.errors import ConfigError
 from replication.plan.load import list_scenarios, load_scenario
-from replication.plan.scenario import Scenario
+from replication.plan.scenario import Scenario, require_used_settings
 from replication.protocol import Family
-from tests.support.notes import note_texts
 
 BASE = """
 title = "Every replica acknowledges"
@@ -27,6 +29,8 @@ nodes = 3
 """
 SCYLLA = 'leaderless = "like:scylladb"\n'
 W3 = "[leaderless.dynamo]\nw = 3\n"
+PHI = "[leaderless.dynamo]\nphi_threshold = 4.0\n"
+BOTH = tuple(Family)
 WHEN = '[[expect]]\nside = "leaderless"\ncheck = "freshness"\nwhen = { leaderless.dynamo.w = 3 }\n'
 VARIANTS = """
 [[variant]]
@@ -39,7 +43,7 @@ set = ["cluster.leaderless=like:scylladb"]
 
 
 def unused(scenario: Scenario) -> list[str]:
-    return note_texts(scenario.notes, "unused-setting")
+    return [".".join(path) for path in scenario.unused]
 
 
 def write_scenario(folder: Path, text: str) -> str:
@@ -83,69 +87,104 @@ def test_a_table_for_another_variant_leaves_the_model_alone(tmp_path: Path) -> N
     assert unused(load_scenario(path)) == unused(load_scenario(f"{path}:model")) == []
 
 
-def test_a_model_on_the_command_line_keeps_its_values_and_names_its_table(tmp_path: Path) -> None:
+def test_a_model_on_the_command_line_keeps_its_values(tmp_path: Path) -> None:
     scenario = load_scenario(write_scenario(tmp_path, W3), ["cluster.leaderless=like:scylladb"])
     assert scenario.plan.backends[Family.LEADERLESS].settings.w == 1
-    assert unused(scenario) == [
-        "w in [leaderless.dynamo] has no effect: this run uses like:scylladb, which takes its "
-        'settings from [leaderless."like:scylladb"].'
-    ]
+    assert unused(scenario) == []
 
 
 @pytest.mark.parametrize(
-    ("overrides", "reason"),
+    ("overrides", "path"),
     [
-        (["leader.primary_backup.mode=async"], "takes its settings from [leader.raft]"),
-        (["w=3", "run.side=leader"], "the leaderless cluster does not run"),
-        (["w=3", 'consistency.leaderless={put="one"}'], 'leaderless.put = "one" overrides it'),
-        (["r=3", "workload.replicas={get=1}"], "workload.replicas.get = 1 overrides it"),
-        (["default_read=local", 'consistency.leader={get="lease"}'], '"lease" overrides it'),
-        (["phi_threshold=4.0"], 'used only with detector = "phi"'),
-        (["cluster.leader=multi_leader", "check_reads=true"], 'only with mode = "certified"'),
+        (["leader.primary_backup.mode=async"], "leader.primary_backup.mode"),
+        (["w=3", "run.side=leader"], "leaderless.dynamo.w"),
+        (["w=3", 'consistency.leaderless={put="one"}'], "leaderless.dynamo.w"),
+        (["r=3", "workload.replicas={get=1}"], "leaderless.dynamo.r"),
+        (["default_read=local", 'consistency.leader={get="lease"}'], "leader.raft.default_read"),
+        (["phi_threshold=4.0"], "leaderless.dynamo.phi_threshold"),
+        (["cluster.leader=multi_leader", "check_reads=true"], "leader.multi_leader.check_reads"),
+        (["workload.retries=2", "run.side=leaderless"], "workload.retries"),
+        (["leader_reads=true"], "leader.raft.leader_reads"),
     ],
 )
-def test_a_setting_without_effect_causes_a_warning(
-    tmp_path: Path, overrides: list[str], reason: str
+def test_an_override_without_effect_is_refused(
+    tmp_path: Path, overrides: list[str], path: str
 ) -> None:
-    (warning,) = unused(load_scenario(write_scenario(tmp_path, ""), overrides))
-    assert warning.endswith(f"{reason}.")
+    scenario = load_scenario(write_scenario(tmp_path, ""), overrides)
+    with pytest.raises(ConfigError) as error:
+        require_used_settings([scenario])
+    (problem,) = error.value.problems
+    assert f" {path} " in problem
 
 
-def test_a_default_that_some_requests_use_causes_no_warning(tmp_path: Path) -> None:
-    overrides = ['consistency.leaderless={put="one"}', "workload.mix={put=0.5, delete=0.5}"]
-    assert unused(load_scenario(write_scenario(tmp_path, W3), overrides)) == []
+@pytest.mark.parametrize(
+    ("text", "overrides", "families"),
+    [
+        (W3, ['consistency.leaderless={put="one"}', "workload.mix={put=0.5, delete=0.5}"], BOTH),
+        (W3, ['consistency.leaderless={put="one"}'], BOTH),
+        (W3, ["r=1"], ["leader"]),
+        (PHI + 'detector = "phi"\n', ["detector=swim"], BOTH),
+        (PHI, ["detector=phi"], BOTH),
+        ('[leader.primary_backup]\nmode = "async"\n', [], BOTH),
+        ('leaderless = "epaxos"\n', ["workload.retries=2"], ["leaderless"]),
+    ],
+)
+def test_these_settings_are_accepted(
+    tmp_path: Path, text: str, overrides: list[str], families: list[str]
+) -> None:
+    assert unused(load_scenario(write_scenario(tmp_path, text), overrides, families)) == []
 
 
-def test_a_side_that_is_left_out_warns_only_of_overrides(tmp_path: Path) -> None:
-    path = write_scenario(tmp_path, W3)
-    assert unused(load_scenario(path, [], ["leader"])) == []
-    (warning,) = unused(load_scenario(path, ["r=1"], ["leader"]))
-    assert warning.startswith("r in [leaderless.dynamo] has no effect")
+def test_the_retries_of_a_file_are_for_the_side_that_was_left_out(tmp_path: Path) -> None:
+    path = tmp_path / "retries.toml"
+    path.write_text(BASE.replace("[workload]", "[workload]\nretries = 2"))
+    assert unused(load_scenario(path, [], ["leaderless"])) == []
+
+
+@pytest.mark.parametrize(
+    "command", ["validate", "show", "simulate", "fuzz", "simulate failover --section main"]
+)
+def test_commands_refuse_a_setting_of_the_file(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, command: str
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    result = CliRunner().invoke(main, [*command.split(), write_scenario(tmp_path, PHI)])
+    assert result.exit_code == 2, result.output
+    assert result.output.count("leaderless.dynamo.phi_threshold") == 1
+    assert not (tmp_path / "runs").exists()
+
+
+@pytest.mark.parametrize(
+    ("command", "cause"),
+    [
+        ("simulate steady --control", "--control"),
+        ("fuzz storm --set leaderless.dynamo.versions=lww", "swarm.leaderless.dynamo.versions"),
+    ],
+)
+def test_commands_refuse_an_option_without_effect(tmp_path: Path, command: str, cause: str) -> None:
+    result = CliRunner().invoke(main, [*command.split(), "--out", str(tmp_path)])
+    assert result.exit_code == 2, result.output
+    assert cause in result.output
+
+
+def test_python_refuses_a_setting_without_effect() -> None:
+    with pytest.raises(ConfigError, match="phi_threshold"):
+        api.simulate(api.load_scenario("steady", ["phi_threshold=4"]), runs=None)
+
+
+def test_one_run_of_a_sweep_is_enough_and_the_commands_of_the_others_omit_the_setting() -> None:
+    values = {"detector": ["silence", "phi"], "phi_threshold": [4]}
+    runs = plan_runs("simulate", BOTH, expand_variants("steady", (), values, BOTH))
+    assert ["phi_threshold" in str(run.reproduce_command) for run in runs] == [False, True]
+    values["detector"] = ["silence", "swim"]
+    with pytest.raises(ConfigError, match="phi_threshold"):
+        plan_runs("simulate", BOTH, expand_variants("steady", (), values, BOTH))
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("command", ["validate", "show", "simulate"])
-def test_commands_print_the_warning(tmp_path: Path, command: str) -> None:
-    path = write_scenario(tmp_path, '[leader.primary_backup]\nmode = "async"\n')
-    options = ["-q", "--side", "leader", "--out", str(tmp_path)] if command == "simulate" else []
-    result = CliRunner().invoke(main, [command, path, *options])
-    assert result.exit_code == 0, result.output
-    assert result.output.count("mode in [leader.primary_backup] has no effect") == 1
-
-
-@pytest.mark.long
-def test_a_setting_that_one_run_of_a_sweep_uses_causes_no_warning(tmp_path: Path) -> None:
-    path = write_scenario(tmp_path, '[leader.primary_backup]\nmode = "sync"\n')
-    options = ["--side", "leader", "--leader", "raft,primary_backup", "--workers", "1"]
-    result = CliRunner().invoke(main, ["simulate", path, *options, "--out", str(tmp_path)])
-    assert result.exit_code == 0, result.output
-    assert "no effect" not in result.output
-
-
-@pytest.mark.long
-def test_shipped_scenarios_and_their_variants_have_no_warning() -> None:
+def test_shipped_scenarios_use_all_their_settings(tmp_path: Path) -> None:
+    """A built-in file is exempt, because users cannot correct it. Its copy is not."""
     for listed in list_scenarios():
-        scenario = load_scenario(listed.name)
-        assert unused(scenario) == [], listed.name
-        for variant in (*scenario.variants, *scenario.apart):
-            assert unused(load_scenario(f"{listed.name}:{variant}")) == [], (listed.name, variant)
+        copy = tmp_path / listed.path.name
+        copy.write_bytes(listed.path.read_bytes())
+        assert unused(load_scenario(copy)) == [], listed.name

@@ -61,15 +61,14 @@ def test_validate_of_a_suite_names_the_variant_with_the_warning(warning: str) ->
 @pytest.mark.long
 @pytest.mark.parametrize("file", ["restart.toml", "suite.toml"])
 def test_a_warning_is_printed_once_and_survives_in_the_stored_run(file: str, warning: str) -> None:
-    unused = "has no effect"
-    options = "--side", "leaderless", "--workers", "1", "--set", "phi_threshold=9"
+    options = "--side", "leaderless", "--workers", "1"
     output = invoke("simulate", file, *options)
-    assert (output.count(warning), output.count(unused)) == (1, 1)
+    assert output.count(warning) == 1
     for options in ((), ("--fresh",), ("--full",), ("--format", "md"), ("--format", "csv")):
         output = invoke("report", "runs/latest", *options)
-        assert (output.count(warning), output.count(unused)) == (1, 1), options
+        assert output.count(warning) == 1, options
     report = Path("runs/latest/report.md").read_text(encoding="utf-8")
-    assert report.count(warning.partition(".")[0]) == report.count(unused) == 1
+    assert report.count(warning.partition(".")[0]) == 1
 
 
 CAPACITY_SCENARIO = """

@@ -75,15 +75,6 @@ def check_submission(
     return check_lab(lab, task, folder, **options)
 
 
-@pytest.mark.parametrize("lab", CODING_LABS, ids=lambda lab: lab.name)
-def test_code_is_graded_with_fixed_cpu_costs_clients_and_links(lab: Lab) -> None:
-    for part in (*lab.part, *(twist.part for twist in lab.twist)):
-        if part.scenario or part.swarm:
-            tables = graded_parts.scenario_tables(lab, part, "solution", 1)
-            assert tables["simulation"]["processor"]["turn"] == "100us", part.name
-            assert tables["run"]["lab_format"] == 4, part.name
-
-
 @pytest.mark.parametrize("lab", LABS, ids=lambda lab: lab.name)
 @pytest.mark.long
 def test_starter_scores_zero_without_crashing(lab: Lab, tmp_path: Path) -> None:

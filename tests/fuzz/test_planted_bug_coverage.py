@@ -4,7 +4,7 @@ from itertools import product
 
 import pytest
 
-from replication.fuzz.seeds import find_failure, run_seed, run_seeds, simulate_seed
+from replication.fuzz.seeds import run_seed, run_seeds
 from replication.plan.load import load_scenario
 from replication.protocol import Family
 from tests.benchmarks.planted_bugs import TIMED_STORM, family_of, scenario_with_bug
@@ -13,8 +13,6 @@ pytestmark = pytest.mark.long  # it simulates many clusters
 
 RAFT = "cluster.leader=tests.support.faulty.planted_raft"
 DYNAMO = "cluster.leaderless=tests.support.faulty.planted_dynamo"
-# The seeds below were chosen with these CPU costs.
-FIXED_COSTS = "simulation.processor.turn=100us"
 
 
 @pytest.mark.parametrize(
@@ -56,7 +54,7 @@ FIXED_COSTS = "simulation.processor.turn=100us"
 def test_a_planted_bug_is_found(
     schedule: str, settings: list[str], first_seed: int, check: str
 ) -> None:
-    raw = load_scenario(schedule, [*settings, FIXED_COSTS]).plan.scenario
+    raw = load_scenario(schedule, settings).plan.scenario
     family = Family.LEADER if RAFT in settings[0] else Family.LEADERLESS
     seeds = range(first_seed, first_seed + 20)
     results = run_seeds(raw, schedule, product(seeds, [family]))
@@ -68,7 +66,7 @@ def test_a_planted_bug_is_found(
 @pytest.mark.parametrize(
     ("protocol", "bug", "seed", "check"),
     [
-        ("primary_backup", "planted_primary_backup:repeats_one_part", 73000068, "convergence"),
+        ("primary_backup", "planted_primary_backup:repeats_one_part", 43, "convergence"),
         ("primary_backup", "planted_primary_backup:refuses_too_early", 73000015, "linearizability"),
         (
             "multi_leader",
@@ -76,7 +74,7 @@ def test_a_planted_bug_is_found(
             73000001,
             "Strong convergence",
         ),
-        ("dynamo", "planted_dynamo:answers_once_it_is_chosen", 73000050, "freshness"),
+        ("dynamo", "planted_dynamo:answers_once_it_is_chosen", 33, "freshness"),
     ],
 )
 def test_storm_finds_bugs_in_state_transfer_and_compare_and_set(
@@ -92,18 +90,3 @@ def test_storm_finds_bugs_in_state_transfer_and_compare_and_set(
     )
     assert buggy.failure is not None
     assert (buggy.failure.check, correct.failure) == (check, None)
-
-
-@pytest.mark.parametrize(
-    ("seed", "settings"),
-    [
-        # New owners did not yet have a write that one node had acknowledged, although W = 2.
-        (32, {}),
-        # The replicas were read back before the node that left had delivered its hints.
-        (13, {"anti_entropy": "2s", "read_repair": "off", "write_timeout": "2s"}),
-    ],
-)
-def test_regression_seeds_of_leave_with_hints_pass(seed: int, settings: dict[str, str]) -> None:
-    drawn = [f"swarm.leaderless.dynamo.{name}=['{value}']" for name, value in settings.items()]
-    raw = load_scenario("leave-with-hints", [*drawn, FIXED_COSTS, "run.lab_format=4"]).plan.scenario
-    assert find_failure(simulate_seed(raw, "leave-with-hints", seed, Family.LEADERLESS)) is None

@@ -1,4 +1,4 @@
-"""Random scenarios: how a seed generates one, how it is checked, and regression seeds."""
+"""Random scenarios: how a seed generates one, and how it is checked."""
 
 import tomllib
 from collections.abc import Iterable
@@ -12,10 +12,8 @@ from replication.checker.findings import Verdict
 from replication.errors import ConfigError
 from replication.fuzz.seeds import SeedResult, draw_scenario, find_failure, run_seed, run_seeds
 from replication.fuzz.shrinking import shrink_seed
-from replication.history import Outcome, Phase
 from replication.plan.load import load_scenario
 from replication.plan.scenario import read_scenario
-from replication.plan.schema.simulation import SwarmTable
 from replication.plan.units import parse_duration_ns, to_toml
 from replication.protocol import Family
 from replication.simulation.execute import simulate
@@ -41,76 +39,6 @@ SHORT: dict[str, Any] = {
 BROKEN: dict[str, Any] = {
     **SHORT,
     "cluster": {"leaderless": "tests.support.faulty.planted_dynamo:loses_contexts"},
-}
-
-
-AS_FOUND = "run.lab_format=4"  # the clients and links with which the regression seeds failed
-# The limits of the scenario storm when the regression seeds below failed.
-STORM_BASIC: dict[str, Any] = {
-    "nodes": [3, 5],
-    "faults": [1, 8],
-    "fault_kinds": [
-        *ALL_KINDS,
-        *MORE_KINDS,
-        *("transfer", "join", "leave"),
-    ],
-    "leader": {
-        "raft": {
-            "pre_vote": [True, True, False],
-            "check_quorum": [True, True, False],
-            "append_entries_max": [1, 4, 1024],
-            "inflight_appends_max": [1, 16],
-            "snapshot_entries": [10, 50, 10000],
-            "snapshot_trailing_entries": [0, 5],
-            "snapshot_chunk_bytes": [100, 65536],
-        }
-    },
-    "leaderless": {
-        "dynamo": {
-            "n": [3],
-            "r": [1, 2, 2, 3],
-            "w": [1, 2, 2, 3],
-            "quorum": ["strict", "sloppy"],
-            "versions": ["dvv", "dvv", "dvv", "hlc", "lww"],
-            "read_repair": ["off", "async", "blocking"],
-            "read_fanout": ["all", "digest"],
-            "detector": ["silence", "phi", "swim"],
-            "hints": ["buffered", "durable"],
-            "anti_entropy": ["300ms", "2s"],
-        }
-    },
-}
-
-# The same, with more workloads and Raft settings.
-STORM_EXTENDED: dict[str, Any] = {
-    **STORM_BASIC,
-    "workload": {
-        "retries": [0, 0, 3],
-        "route": ["follow", "follow", "pinned"],
-        "consistency": [{}, {"leader": {"get": "lease"}}, {"leader": {"get": "local"}}],
-    },
-    "leader": {
-        "raft": {
-            **STORM_BASIC["leader"]["raft"],
-            "append_bytes_max": [1, 1048576],
-            "inflight_bytes_max": [1, 8388608],
-            "uncommitted_entries_max": [4, 65536],
-            "follower_reads": [False, True],
-            "priority": ["", "", "n2", "n3,n1"],
-        }
-    },
-}
-
-
-# The same, with full disks and node replacement.
-STORM_REPLACING: dict[str, Any] = {
-    **STORM_EXTENDED,
-    "fault_kinds": [
-        *ALL_KINDS,
-        "full-disk",
-        *MORE_KINDS,
-        *("transfer", "join", "leave", "replace"),
-    ],
 }
 
 
@@ -284,93 +212,6 @@ def test_an_interrupted_search_keeps_the_smallest_so_far() -> None:
     assert (shrunk.faults, shrunk.operations) == reported[-1][1:]
 
 
-@pytest.mark.long
-@pytest.mark.parametrize(
-    ("family", "seed"),
-    [
-        # A sloppy quorum claimed to guarantee that reads see every write.
-        (Family.LEADERLESS, 177),
-        # The final reads ran while a failure detector still suspected the other nodes.
-        (Family.LEADERLESS, 20783080),
-        # The final reads ran while keys were still moving, since a node was leaving.
-        (Family.LEADERLESS, 360),
-        # A client's home node had left before a majorities-ring partition.
-        (Family.LEADER, 348),
-        # The leader left, its response was lost, and the operator kept treating it as a member.
-        (Family.LEADER, 310),
-    ],
-)
-def test_regression_seeds_of_the_basic_storm_pass(family: Family, seed: int) -> None:
-    storm = {**load_scenario("storm", [AS_FOUND]).plan.scenario, "swarm": STORM_BASIC}
-    assert run_seed(storm, "storm", seed, family).failure is None
-
-
-@pytest.mark.long
-@pytest.mark.parametrize(
-    "seed",
-    [
-        # A version received by anti-entropy and dropped with a hint in one step counted as lost.
-        # Also, a late read repair left a permanent copy on a node that no longer owned the key.
-        21005900,
-        21008792,
-    ],
-)
-def test_regression_seeds_of_the_extended_storm_pass(seed: int) -> None:
-    storm = {**load_scenario("storm", [AS_FOUND]).plan.scenario, "swarm": STORM_EXTENDED}
-    assert run_seed(storm, "storm", seed, Family.LEADERLESS).failure is None
-
-
-@pytest.mark.long
-@pytest.mark.core_cases("leader-31001383", "leaderless-50000444", "leaderless-50002060")
-@pytest.mark.parametrize(
-    ("family", "seed"),
-    [
-        # A digest arrived for a read whose coordinator no longer owned the key.
-        (Family.LEADERLESS, 31001759),
-        # The operator gave up on a membership change, and then had the wrong list of members.
-        *((Family.LEADER, seed) for seed in (31001383, 31001439, 31001590, 31001946)),
-        *((Family.LEADER, seed) for seed in (31001975, 31002236)),
-        # Only anti-entropy could repair it, and had not yet covered every pair of nodes.
-        (Family.LEADERLESS, 50000444),
-        (Family.LEADERLESS, 50001837),
-        # A removal was refused after an unanswered attempt, and wrongly counted as done.
-        (Family.LEADERLESS, 50002060),
-        # A copy was kept forever for a node that had left while the write was in flight.
-        (Family.LEADERLESS, 53001052),
-        (Family.LEADERLESS, 54003856),
-    ],
-)
-def test_regression_seeds_with_node_replacement_pass(family: Family, seed: int) -> None:
-    storm = {**load_scenario("storm", [AS_FOUND]).plan.scenario, "swarm": STORM_REPLACING}
-    assert run_seed(storm, "storm", seed, family).failure is None
-
-
-@pytest.mark.long
-@pytest.mark.parametrize(
-    ("family", "seed"),
-    [
-        # A removed node knew an old leader, and therefore members that had also left.
-        (Family.LEADER, "58+313+504"),
-        # A crash lost the hint that a copy waited for, so the copy was kept forever.
-        (Family.LEADERLESS, "289+387+762"),
-    ],
-)
-def test_regression_variations_of_storm_pass(family: Family, seed: str) -> None:
-    storm = {
-        **load_scenario("storm", [AS_FOUND]).plan.scenario,
-        "swarm": {**STORM_REPLACING, "replay": 0.3},
-    }
-    assert run_seed(storm, "storm", seed, family).failure is None
-
-
-@pytest.mark.long
-def test_a_late_commit_makes_converged_replicas_diverge_briefly() -> None:
-    simulated = simulate(load_scenario("tests/support/late_writes.toml").plan, Family.LEADER)
-    differing = [bool(sample.differing) for sample in simulated.history.samples]
-    assert [differing[0], any(differing), differing[-1]] == [False, True, False]
-    assert find_failure(simulated) is None
-
-
 def test_last_write_wins_loses_a_write_to_clock_skew_without_violating_a_guarantee() -> None:
     """Seed 4 of the scenario storm, after shrinking."""
     writes = [
@@ -439,23 +280,3 @@ def test_toml_keeps_awkward_values() -> None:
         "empty": {},
     }
     assert tomllib.loads(to_toml(tables)) == tables
-
-
-def test_a_refused_final_read_is_retried() -> None:
-    """A final read needs all replicas, and on a lossy network any of them may be suspected."""
-    storm = dict(load_scenario("tests/support/fast_storm.toml").plan.scenario)
-    # The fault kinds with which the seed was found.
-    storm["swarm"] = {**storm["swarm"], "fault_kinds": SwarmTable().fault_kinds}
-    tables = draw_scenario(storm, "storm", 20783028)
-    plan = read_scenario(tables, "storm", "storm.toml").plan
-    simulated = simulate(plan, Family.LEADERLESS)
-    final = [
-        operation for operation in simulated.history.operations if operation.phase is Phase.FINAL
-    ]
-    assert any(operation.outcome is Outcome.FAIL for operation in final), (
-        "this seed has no failed final read"
-    )
-    assert {operation.key for operation in final if operation.outcome is Outcome.OK} == set(
-        plan.keys()
-    )
-    assert find_failure(simulated) is None

@@ -350,6 +350,12 @@ def test_in_a_ring_every_node_reaches_a_different_majority(size: int) -> None:
     assert {node for node in nodes if (node, "c1") not in lost} == heard["n1"]
 
 
+def test_a_ring_spares_a_client_whose_home_node_has_left() -> None:
+    seen = replace(LEADER_VIEW, clients={"c1": "n9"})
+    found = resolved(partition_fault(PartitionShape.MAJORITIES_RING), seen)
+    assert not any("c1" in (rule.source, rule.destination) for rule in found.links)
+
+
 @st.composite
 def partitions(draw: st.DrawFn) -> tuple[PlannedFault, ClusterView]:
     nodes = tuple(f"n{number + 1}" for number in range(draw(st.integers(3, 9))))

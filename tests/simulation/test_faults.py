@@ -135,7 +135,8 @@ def test_a_replaced_node_stays_down_even_without_a_confirmation() -> None:
     assert (record(simulated).effective, record(simulated).healed_ns) == (True, None)
     started = [event.node for event in simulated.history.events if event.name == "role_changed"]
     assert sorted(started) == ["n1", "n2", "n3", "n4", "n5", "n6"], "n2 once"
-    assert "n2" not in {replica.node for replica in simulated.history.contents}
+    members = {replica.node for replica in simulated.history.contents}
+    assert members == {"n1", "n3", "n4", "n5", "n6"}
 
 
 @pytest.mark.long

@@ -1,5 +1,7 @@
 """Faults that wait for a protocol event, and faults of one kind of message."""
 
+from random import Random
+
 import pytest
 
 from replication.cluster.execute import check_prerequisites
@@ -8,8 +10,11 @@ from replication.fuzz.seeds import find_failure
 from replication.history import OperationKind, Outcome, Phase
 from replication.plan.describe import describe
 from replication.plan.scenario import read_scenario
-from replication.protocol import Family
+from replication.plan.triggers import ACKNOWLEDGED, Trigger
+from replication.protocol import Family, Persist, Put, Reply
 from replication.simulation.execute import simulate
+from replication.simulation.triggers import Step, TriggerSet
+from replication.v1.storage_pb2 import PutResponse
 
 PUT = {"client": "c1", "at": "300ms", "kind": "put", "key": "k", "value": "v"}
 LENGTHS = {"split": {}}  # of the kinds that have none
@@ -100,6 +105,16 @@ def test_some_effects_end_a_step_at_different_places():
     histories = (run(fault, run={**timing, "seed": seed}) for seed in range(8))
     outcomes = {put_and_final_values(history)[0].outcome for history in histories}
     assert outcomes == {Outcome.OK, Outcome.UNKNOWN}
+
+
+def test_no_fault_falls_between_an_answer_and_a_later_write_of_its_step():
+    """The writes of a step share one sync, so the answer leaves only after the last of them."""
+    first, second = (Persist([Put("kv", key, b"v")]) for key in (b"a", b"b"))
+    answer = Reply(1, PutResponse())
+    triggers = TriggerSet(dict)
+    triggers.arm(Trigger(ACKNOWLEDGED), lambda node: True, Random(1), lambda *_: None)
+    _, effects, performed = triggers.fire("n1", Step((), [first, answer, second], {}, {}))
+    assert effects[:performed] == [first, second, answer]
 
 
 def test_only_the_events_of_the_target_count():

@@ -194,6 +194,19 @@ def test_only_acknowledged_elements_that_no_replica_holds_count_as_lost(
     assert ("run.settle" in build_headline("", {"leaderless": side})) is not converged
 
 
+@pytest.mark.parametrize("outcome", [OK, UNKNOWN])
+def test_only_an_unacknowledged_element_may_vanish_with_a_replaced_node(outcome: Outcome) -> None:
+    """Without a total order, a read can return a write that only that node has."""
+    script = Script(register=False, workload="set")
+    first = script.write("c1", "k", 0, 1, value="c1-1")
+    second = script.write("c1", "k", 2, 3, value="c1-1,c1-2", outcome=outcome)
+    script.read("c1", "k", 4, 5, seen=versions((second, "c1-1,c1-2")))
+    script.fault("replace", ["n1"], 10, 20)
+    script.final("k", seen=versions((first, "c1-1")))
+    counts = analyse(script.history).findings["elements"].counts
+    assert (counts["lost"], counts["lost_unacknowledged"]) == (outcome is OK, 0)
+
+
 def test_workloads_of_registers_have_no_elements() -> None:
     findings = analyse(valid_register(Random(1))).findings
     assert "elements" not in findings

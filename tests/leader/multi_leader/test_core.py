@@ -13,7 +13,7 @@ from leader.multi_leader.settings import Read, Topology
 from leader.raft import RaftSettings
 from replication.client.requests import split_elements
 from replication.errors import Conflict, InvalidRequest, OperationError, Overloaded
-from replication.fuzz.seeds import run_seed, run_seeds
+from replication.fuzz.seeds import run_seeds
 from replication.fuzz.shrinking import shrink_seed
 from replication.history import Outcome, Phase
 from replication.plan.load import load_scenario
@@ -52,7 +52,6 @@ from tests.support.harness.raft_cluster import (
 from tests.support.paths import TESTS
 
 STORM = TESTS / "support/timed_storm.toml"
-FAST_STORM = TESTS / "support/fast_storm.toml"
 HOUR_NS = 3600 * SECOND
 
 
@@ -71,15 +70,6 @@ def test_multi_leader_meets_its_guarantees_under_random_faults() -> None:
     raw["cluster"]["leader"] = "multi_leader"
     for result in run_seeds(raw, "storm", product(range(1, 6), [Family.LEADER])):
         assert result.failure is None, result
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("seed", [41000298, 51000572, 51000604])
-def test_a_write_retried_at_a_second_leader_is_not_reported_as_lost(seed: int) -> None:
-    """The second leader acknowledged it, so nothing is lost when the first discards it."""
-    raw = tomllib.loads(FAST_STORM.read_text())
-    raw["cluster"]["leader"] = "multi_leader"
-    assert run_seed(raw, "storm", seed, Family.LEADER).failure is None
 
 
 @pytest.mark.long

@@ -210,6 +210,14 @@ def test_a_removed_leader_leads_until_that_is_committed_and_then_hands_over() ->
     assert [cluster.cores[node].status().serving for node in ("n1", "n2", "n3")] == [0, 1, 1]
 
 
+def test_a_removed_follower_does_not_serve_although_it_knows_a_leader() -> None:
+    """It never learns of later changes, so an operator must not take the members from it."""
+    cluster = cluster_with_leader(3)
+    run_command(cluster, remove("n3"))
+    status = cluster.cores["n3"].status()
+    assert (status.leader, status.serving) == ("n1", False)
+
+
 def test_a_removed_node_that_does_not_know_it_cannot_disturb() -> None:
     """§4.2.3: a node with a live leader grants no vote and ignores the candidate's term."""
     cluster = cluster_with_leader(4, settings=RaftSettings(pre_vote=False))

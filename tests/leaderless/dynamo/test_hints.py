@@ -8,8 +8,9 @@ from dataclasses import replace
 import pytest
 
 from leaderless.dynamo import DynamoSettings
-from leaderless.dynamo.ring import NO_FALLBACKS, choose_targets
+from leaderless.dynamo.ring import NO_FALLBACKS, choose_targets, reassign_partitions
 from leaderless.dynamo.settings import Hints, Quorum, ReadRepair
+from leaderless.v1.dynamo_pb2 import RingState
 from replication.errors import InvalidRequest, Overloaded, QuorumUnreachable
 from replication.v1 import storage_pb2
 from tests.support.harness.dynamo_cluster import MS, SECOND, Cluster, delete, get, put, write_name
@@ -225,6 +226,56 @@ def test_a_crash_loses_buffered_hints(hints: Hints, kept: int) -> None:
     cluster.start("n3")
     cluster.run(SECOND)
     assert len(cluster.stored_writes("n3", KEY)) == kept
+
+
+def test_a_fallback_drops_its_copy_if_a_crash_has_lost_the_last_hint() -> None:
+    """The hint for n1 is delivered, and the buffered one for n3 then keeps the copy."""
+    cluster = cluster_with_dead(replace(SLOPPY, hints=Hints.BUFFERED), "n1", "n3")
+    cluster.write("n2", put(KEY, "a1"))
+    cluster.cores["n4"]._handoff.store_hint(cluster.instant("n4"), "n3", KEY)
+    cluster.start("n1")
+    cluster.run(300 * MS)
+    assert cluster.disks["n4"].spaces["stand-in"]
+    assert not cluster.disks["n4"].spaces["hints"]
+    cluster.stop("n4")
+    cluster.start("n4")
+    cluster.run(SECOND)
+    assert not cluster.disks["n4"].spaces["stand-in"]
+
+
+def adopt_ring_without(cluster: Cluster, node: str, *leaving: str) -> tuple[str, ...]:
+    """Let ``node`` learn that the nodes ``leaving`` are gone; return the new owners of the key."""
+    core = cluster.cores[node]
+    owners = core.ring_manager.state.owners
+    for gone in leaving:
+        owners = reassign_partitions(owners, None, gone)
+    core.ring_manager.adopt_ring(cluster.instant(node), RingState(epoch=1, owners=owners))
+    cluster.apply_effects(node, core.flush(cluster.instant(node)))
+    return core.node_state.ring.preference_list(KEY)
+
+
+def hint_targets(cluster: Cluster, node: str) -> set[str]:
+    return {event.hint_stored.target for event in cluster.events_of_kind("hint_stored", node)}
+
+
+def test_a_write_in_flight_leaves_no_hint_for_a_primary_that_has_left() -> None:
+    """A write that counts on a fallback node keeps the targets of the old ring."""
+    cluster = cluster_with_dead(SLOPPY, "n2")
+    cluster.send("n1", put(KEY, "a1"))
+    owners = adopt_ring_without(cluster, "n1", "n1", "n2")
+    assert hint_targets(cluster, "n1") == set(owners)
+
+
+def test_a_fallback_for_a_node_that_has_left_keeps_the_write_for_the_new_owners() -> None:
+    cluster = Cluster(SLOPPY)
+    cluster.write("n2", put(KEY, "a1"))
+    replica = cluster.cores["n2"].node_state.replica
+    owners = adopt_ring_without(cluster, "n4", "n1")
+    core, now = cluster.cores["n4"], cluster.instant("n4")
+    copy = replica.siblings(KEY), replica.encoded_versions(KEY)
+    assert core._handoff.store_as_fallback(now, "n1", KEY, *copy)
+    cluster.apply_effects("n4", core.flush(now))
+    assert hint_targets(cluster, "n4") == set(owners) - {"n4"}
 
 
 def test_buffered_hints_are_flushed_after_the_interval() -> None:

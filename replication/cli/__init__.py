@@ -14,6 +14,7 @@ from click.shell_completion import CompletionItem
 
 from replication.cli.commands import ARGUMENTS, COMMANDS, GROUPS, LISTED_COMMANDS, MAIN_COMMANDS
 from replication.cli.exit_codes import ErrorHandlingCommand, ExitCode, enable_ascii_fallback
+from replication.cli.printing import echo
 from replication.errors import ConfigError
 from replication.util.garbage_collection import collect_rarely
 from replication.util.module_path import SINGLE_THREADED_LIBRARIES, child_environment
@@ -138,13 +139,13 @@ def _print_version(context: click.Context, option: click.Parameter, requested: b
     if requested and not context.resilient_parsing:
         from replication.version import describe_version
 
-        click.echo(f"replication, version {describe_version()}")
+        echo(f"replication, version {describe_version()}")
         context.exit()
 
 
 def _print_all_commands(context: click.Context, option: click.Parameter, requested: bool) -> None:
     if requested and not context.resilient_parsing:
-        click.echo(context.get_help())
+        echo(context.get_help())
         context.exit()
 
 

@@ -10,8 +10,6 @@ from dataclasses import dataclass, replace
 from importlib.util import find_spec
 from pathlib import Path
 
-import click
-
 from replication.backends.models import load_models
 from replication.backends.registry import (
     ATTACH,
@@ -24,6 +22,7 @@ from replication.backends.registry import (
 )
 from replication.batch.options import RunOptions
 from replication.cli.options import TEXT
+from replication.cli.printing import echo
 from replication.cli.suggestions import corrected_command
 from replication.errors import ConfigError, UnknownName
 from replication.plan.load import find_suite, shipped_files, split_variant
@@ -106,7 +105,7 @@ def _is_scenario(word: str) -> bool:
     if Path(word).is_file():
         if word in installed_backends():
             option = f"--{load_backend(word).family} {word}"
-            click.echo(f"reading the file {word}; for the system, use {option}", err=True)
+            echo(f"reading the file {word}; for the system, use {option}", err=True)
         return True
     name = split_variant(word)[0]
     return Path(name).is_file() or same_name(name, shipped_files()) is not None
@@ -175,7 +174,7 @@ def _one_scenario(scenarios: list[str], family: Family, systems: Sequence[str]) 
     problem = f"{join_names(systems)} are {family.adjective}"
     problem += ", and a suite has one system of each family"
     if not scenarios:
-        click.echo(f"{problem}; running the scenario {default} instead", err=True)
+        echo(f"{problem}; running the scenario {default} instead", err=True)
         return [default]
     kept = next((name for name in scenarios if not find_suite(name)), default)
     command = corrected_command({**dict.fromkeys(scenarios, ""), scenarios[0]: kept})

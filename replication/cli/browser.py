@@ -5,6 +5,8 @@ from pathlib import Path
 
 import click
 
+from replication.cli.printing import echo
+
 _IS_REQUESTED = "replication.open"  # key in the context's ``meta``
 
 
@@ -37,6 +39,6 @@ def _open(page: Path) -> None:
 
     address = page.resolve().as_uri()
     if not page.is_file():
-        click.echo(f"--open: {page} does not exist", err=True)
+        echo(f"--open: {page} does not exist", err=True)
     elif not webbrowser.open(address):
-        click.echo(f"--open: no browser could be started; the report is {address}", err=True)
+        echo(f"--open: no browser could be started; the report is {address}", err=True)

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 import click
 
+from replication.cli.printing import echo
 from replication.errors import (
     ConfigError,
     OperationError,
@@ -73,7 +74,7 @@ def enable_ascii_fallback() -> None:
 def exit_with_error(message: str, code: ExitCode) -> NoReturn:
     """Print ``message`` to standard error, and exit with ``code``."""
     for line in message.splitlines():
-        click.echo(line, err=True)
+        echo(line, err=True)
     raise SystemExit(int(code))
 
 

@@ -7,6 +7,8 @@ from rich.markdown import CodeBlock, Markdown, MarkdownElement
 from rich.segment import Segment
 from rich.text import Text
 
+from replication.cli.printing import escape_lines
+
 WIDTH_MAX = 100
 CODE_INDENT = "    "
 
@@ -32,8 +34,8 @@ def print_markdown(text: str) -> None:
     """Print ``text`` with wrapped paragraphs, and without padding or repeated empty lines."""
     console = Console()
     options = console.options.update_width(min(console.width, WIDTH_MAX))
-    was_empty = True
-    for segments in Segment.split_lines(console.render(_TerminalMarkdown(text), options)):
+    markdown, was_empty = _TerminalMarkdown(escape_lines(text)), True
+    for segments in Segment.split_lines(console.render(markdown, options)):
         line = Text.assemble(*((segment.text, segment.style or "") for segment in segments))
         line.rstrip()
         if line or not was_empty:

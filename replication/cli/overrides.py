@@ -2,8 +2,7 @@
 
 from collections.abc import Collection, Mapping
 
-import click
-
+from replication.cli.printing import echo
 from replication.promises import Family
 
 
@@ -12,4 +11,4 @@ def warn_of_unused_systems(systems: Mapping[str, str], sides: Collection[str]) -
     for side, name in systems.items():
         if side not in sides:
             reason = f"the {Family(side).adjective} cluster does not run"
-            click.echo(f"warning: {name} is not used: {reason}", err=True)
+            echo(f"warning: {name} is not used: {reason}", err=True)

@@ -20,6 +20,7 @@ from replication.cli.options import (
     full_option,
     runs_option,
 )
+from replication.cli.printing import echo, echo_data
 
 
 @click.command("runs")
@@ -53,16 +54,16 @@ def runs_command(runs: Path, output: str, age: str | None, dry_run: bool) -> Non
         raise click.UsageError("--dry-run needs --delete-older-than.")
     listed = list_runs(runs)
     if output == "json":
-        click.echo(json.dumps([asdict(run) for run in listed], indent=2, default=str))
+        echo(json.dumps([asdict(run) for run in listed], indent=2, default=str))
         return
     if not listed:
-        click.echo(f"no runs in {runs}", err=True)
+        echo(f"no runs in {runs}", err=True)
     elif age is not None:
-        click.echo(f"all runs in {runs}:", err=True)
+        echo(f"all runs in {runs}:", err=True)
     width = max((len(run.scenario) for run in listed), default=0)
     for run in listed:
         columns = (run.started, f"{run.scenario:{width}}", f"seed {run.seed}", run.verdict)
-        click.echo("  ".join([*columns, str(run.folder)]))
+        echo("  ".join([*columns, str(run.folder)]))
 
 
 def _delete_old_runs(runs: Path, age: str, dry_run: bool) -> None:
@@ -79,9 +80,9 @@ def _delete_old_runs(runs: Path, age: str, dry_run: bool) -> None:
     for deletion in deletions:
         if deletion.contents and deletion.path not in errors:
             part = "the run's own files in " if deletion.contents.foreign else ""
-            click.echo(f"{deleted} {part}{deletion.path}", err=True)
+            echo(f"{deleted} {part}{deletion.path}", err=True)
         for path, reason in deletion.kept():
-            click.echo(f"{kept} {path}: {reason}", err=True)
+            echo(f"{kept} {path}: {reason}", err=True)
     if errors:
         lines = (f"cannot delete {error.filename}: {error.strerror}" for error in errors.values())
         exit_with_error("\n".join(lines), ExitCode.BROKEN)
@@ -175,7 +176,7 @@ def _report_side_by_side(
     if output == TEXT:
         print_blocks(comparison.blocks())
     elif output == MARKDOWN:
-        click.echo(blocks_to_markdown(comparison.blocks()))
+        echo_data(blocks_to_markdown(comparison.blocks()))
     if output in (TEXT, MARKDOWN) and not full:
         findings = side_by_side.without_repeated_sides(findings)
     print_findings(findings, output, full)
@@ -199,7 +200,7 @@ def _report_suite(folder: Path, output: str, fresh: bool, svg: Path | None, full
         results = read_results(folder)
         if not needs_report:
             note = "report.html and report.md are unchanged too, because they may have figures"
-            click.echo(f"{note} that only the release of those runs can show", err=True)
+            echo(f"{note} that only the release of those runs can show", err=True)
     else:
         explain_unknown_counts(folder, [run.side for run in results.runs().values()])
     if needs_report:

@@ -5,11 +5,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-import click
-
 from replication import api
 from replication.analysis.findings import METRIC_DEFINITIONS, RunFindings, SideFindings
 from replication.analysis.migration import lacks_request_counts
+from replication.cli.printing import echo
 from replication.errors import ConfigError
 from replication.history.files import has_history
 from replication.report.storage.run_directory import (
@@ -72,7 +71,7 @@ def _analyse_again(folder: Path, run: RunFindings) -> RunFindings:
     if not all(has_history(folder / family) for family in run.sides):
         problem = f"{difference}, and has no history from which to compute those of this release"
         raise ConfigError([f"{problem}; run it again: {run.again}"])
-    click.echo(f"{difference}; its figures here are computed again from its history", err=True)
+    echo(f"{difference}; its figures here are computed again from its history", err=True)
     return replace(api.check_run(folder), folder=str(folder))
 
 
@@ -93,7 +92,7 @@ def analyse_suite(folder: Path, results: "Results") -> bool:
     if unchanged:
         note = f"{len(unchanged)} of {pluralize(len(runs), 'run')} kept no history"
         note += ", so their findings are unchanged"
-        click.echo(f"{note}; to repeat them: {results.command}", err=True)
+        echo(f"{note}; to repeat them: {results.command}", err=True)
     return all(read_findings(run).versions.get("replication") == VERSION for run in unchanged)
 
 
@@ -101,4 +100,4 @@ def explain_unknown_counts(folder: Path, sides: Sequence[SideFindings]) -> None:
     """Say why figures may be unknown, if the findings were stored before they counted requests."""
     if any(map(lacks_request_counts, sides)):
         note = f"an earlier release analysed {folder}, so some figures may be unknown"
-        click.echo(f"{note}; --fresh computes them for each run that kept its history", err=True)
+        echo(f"{note}; --fresh computes them for each run that kept its history", err=True)

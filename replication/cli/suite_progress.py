@@ -10,6 +10,7 @@ from pathlib import Path
 
 from rich.console import Console
 
+from replication.cli.printing import escape_lines
 from replication.cli.progress import StatusArea, cluster_lines
 from replication.report.charts.grid import PENDING_CELL
 from replication.report.documents.aligned_table import lay_out
@@ -76,7 +77,9 @@ class SuiteDisplay:
             self.printer.print_first_page()
         if not self._is_quiet:
             text = f"The first page is ready, and the other experiments are still running: {page}"
-            self._area.console.print(text, markup=False, highlight=False, soft_wrap=True)
+            self._area.console.print(
+                escape_lines(text), markup=False, highlight=False, soft_wrap=True
+            )
 
     def _update_tables(self, pending: Set[str]) -> None:
         """Print a summary that is complete, and keep the next table for redrawing."""
@@ -103,7 +106,9 @@ class SuiteDisplay:
         """Print the status at every third of the runs."""
         third = _LOG_LINES * progress.done // max(progress.total, 1)
         if self._logged <= third < _LOG_LINES:
-            self._area.console.print(status, markup=False, highlight=False, soft_wrap=True)
+            self._area.console.print(
+                escape_lines(status), markup=False, highlight=False, soft_wrap=True
+            )
             self._logged = third + 1
 
 

@@ -23,6 +23,7 @@ from replication.cli.browser import open_if_requested
 from replication.cli.exit_codes import exit_code
 from replication.cli.options import CSV, JSON, MARKDOWN, TEXT
 from replication.cli.overrides import warn_of_unused_systems
+from replication.cli.printing import echo
 from replication.cli.suite_progress import SuiteDisplay
 from replication.errors import ConfigError
 from replication.report.documents.formats import sanitize_prose
@@ -54,7 +55,7 @@ def run_suite(options: CommandOptions) -> NoReturn:
     open_if_requested(folder / run_directory.PAGE)
     output, full = options.output, options.full
     display = SuiteDisplay(results, prints_rows=output == TEXT and not full, quiet=options.quiet)
-    notify = partial(click.echo, err=True)
+    notify = partial(echo, err=True)
     errors, interrupted = execute_suite(options, folder, results, cases, display, notify)
     print_results(results, folder, output, errors, interrupted, full=full, printer=display.printer)
 
@@ -85,7 +86,7 @@ def _start(request: Request, options: CommandOptions) -> tuple[Path, Results, li
                 skipped.setdefault(case.unavailable, []).append(case.id)
         for reason, ids in skipped.items():
             verb = "is" if len(ids) == 1 else "are"
-            click.echo(f"warning: {', '.join(ids)} {verb} skipped: {reason}", err=True)
+            echo(f"warning: {', '.join(ids)} {verb} skipped: {reason}", err=True)
     return folder, results, cases
 
 
@@ -180,7 +181,7 @@ def _warn_of_changes(folder: Path, stored: Results) -> None:
     except ConfigError as error:
         changes = f"it could not run again: {error.problems[0]}"
     if changes:
-        click.echo(f"warning: {folder} had finished, and {changes}", err=True)
+        echo(f"warning: {folder} had finished, and {changes}", err=True)
 
 
 def _refuse_scenario_options(options: CommandOptions) -> None:
@@ -210,7 +211,7 @@ def print_results(
 ) -> NoReturn:
     """Print a suite's results in one of the output formats, and exit with their code."""
     if output == JSON:
-        click.echo(json.dumps([*metric_rows(results)], indent=1))
+        echo(json.dumps([*metric_rows(results)], indent=1))
     elif output == CSV:
         sys.stdout.write(rows_as_csv([*metric_rows(results)]))
     elif output == MARKDOWN:
@@ -220,10 +221,10 @@ def print_results(
         printer.print_answer(folder / run_directory.PAGE, full=full)
     if output in (JSON, CSV):
         for paragraph in setup_paragraphs(results):
-            click.echo(sanitize_prose(plain_text(paragraph.line)), err=True)
+            echo(sanitize_prose(plain_text(paragraph.line)), err=True)
         for note in suite_notes(results):
             if note.is_warning:
-                click.echo(f"warning: {printable_text(note)}", err=True)
+                echo(f"warning: {printable_text(note)}", err=True)
     for error in errors:
-        click.echo(f"the run failed: {error}", err=True)
+        echo(f"the run failed: {error}", err=True)
     raise SystemExit(int(exit_code(results.verdict, errors, interrupted)))

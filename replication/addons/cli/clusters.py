@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, TypedDict, Unpack
 import click
 
 from replication.cli.options import cluster_option, combine_options, format_option, runs_option
+from replication.cli.printing import echo
 from replication.errors import ConfigError
 from replication.wording.phrases import pluralize
 
@@ -215,7 +216,7 @@ def up_command(
     if promises.election and has_data and promises.election.failover_ns > SLOW_FAILOVER_NS:
         seconds = promises.election.failover_ns / 1e9
         note = f"{name} has existing data: electing a leader may take up to {seconds:g} s."
-        click.echo(note, err=output == "json")
+        echo(note, err=output == "json")
     spec = ClusterSpec(
         nodes=tuple(f"n{number}" for number in range(1, nodes + 1)),
         backend=BackendChoice(backend, path, settings),
@@ -231,7 +232,7 @@ def up_command(
 
 
 def _report_wait(name: str) -> None:
-    click.echo(f"waiting for another process that is starting or stopping {name}", err=True)
+    echo(f"waiting for another process that is starting or stopping {name}", err=True)
 
 
 def _resolve_access(spec: "ClusterSpec", options: _AccessOptions) -> "ClientAccess":
@@ -239,7 +240,7 @@ def _resolve_access(spec: "ClusterSpec", options: _AccessOptions) -> "ClientAcce
     from replication.addons.service.state import SPEC_FILE, read_spec
 
     def warn(text: str) -> None:
-        click.echo(f"warning: {text}", err=True)
+        echo(f"warning: {text}", err=True)
 
     folder = spec.folder.resolve()
     previous_port = read_spec(folder).access.first_port if (folder / SPEC_FILE).exists() else 0
@@ -267,10 +268,10 @@ def _print_protocol_cluster(
         lines.append("Any client that can reach these ports can read and write.")
     if access.host and not access.tls_file:
         lines.append("Connections are not encrypted; --tls encrypts them.")
-    click.echo(json.dumps(overview, indent=2) if output == "json" else "\n".join(lines))
+    echo(json.dumps(overview, indent=2) if output == "json" else "\n".join(lines))
     for node in state.endpoints:
         if node not in state.pids:
-            click.echo(describe_corrupt_node(state, node), err=True)
+            echo(describe_corrupt_node(state, node), err=True)
 
 
 def _up_database(
@@ -298,7 +299,7 @@ def _up_database(
         *address_lines(overview["cluster"]),
         *(f"{node:7} {address}" for node, address in state.endpoints.items()),
     ]
-    click.echo(json.dumps(overview, indent=2) if output == "json" else "\n".join(lines))
+    echo(json.dumps(overview, indent=2) if output == "json" else "\n".join(lines))
 
 
 def address_lines(cluster: Mapping[str, Any]) -> list[str]:
@@ -368,9 +369,9 @@ def down_command(name: str | None, cluster: str | None, everything: bool, runs: 
     states = list_states(runs / UP_FOLDER) if everything else [find_cluster(runs, name)]
     for state in states:
         outcome = "is down" if stop_cluster(state) else "was already down"
-        click.echo(f"{state.name} {outcome}")
+        echo(f"{state.name} {outcome}")
     if not states:
-        click.echo(describe_missing_cluster(runs, None))
+        echo(describe_missing_cluster(runs, None))
 
 
 @click.command("renew")
@@ -399,4 +400,4 @@ def renew_command(
         problem = f"{state.name} is a built-in protocol, which keeps its data"
         raise ConfigError([f"renew: {problem}; add --keep-data"])
     request(state, "reset", script=read_script(load), keep_data=keep_data)
-    click.echo(f"{state.name} is ready")
+    echo(f"{state.name} is ready")

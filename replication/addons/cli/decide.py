@@ -12,6 +12,7 @@ import click
 
 from replication.cli.browser import open_if_requested, open_option
 from replication.cli.options import SEED_MAX, runs_option, workers_option
+from replication.cli.printing import echo, echo_data
 from replication.util.ownership import OutputFolder, writable_path
 from replication.util.portability import is_terminal, require_linux
 
@@ -64,7 +65,7 @@ def decide_command(
     if real:
         require_linux(alternative="omit --real to measure in the simulator")
     if example:
-        click.echo(needs_toml(), nl=False)
+        echo_data(needs_toml(), nl=False)
         return
     if needs is None and is_terminal(sys.stdin):
         needs = _prompt_for_requirements(runs / ANSWERS_FILE)
@@ -72,7 +73,7 @@ def decide_command(
     tables = read_toml(needs) if needs else {}
     requirements = make_needs(tables, source)
     if needs and not tables:
-        click.echo(f"{needs} states no requirements, so the defaults are used.", err=True)
+        echo(f"{needs} states no requirements, so the defaults are used.", err=True)
     with _progress_display() as on_progress:
         advice, page = measure.decide(
             requirements, runs, on_progress, real=real, workers=workers, seed=seed, source=source
@@ -101,7 +102,7 @@ def _progress_display() -> Iterator[Callable[[str], None]]:
         stage, now = message.partition(":")[0], time.monotonic()
         if stage != last_stage or now - last_time >= PROGRESS_INTERVAL_S:
             last_stage, last_time = stage, now
-            click.echo(message, err=True)
+            echo(message, err=True)
 
     yield print_line
 
@@ -138,7 +139,7 @@ def _prompt_for_requirements(answers_path: Path) -> Path:
         )
         text = to_toml(answers, _ANSWERS_HEADING)
         output.write({answers_path.name: text.encode(errors="backslashreplace")})
-    click.echo(f"Answers saved. To reuse them: replication decide {answers_path}", err=True)
+    echo(f"Answers saved. To reuse them: replication decide {answers_path}", err=True)
     return answers_path
 
 

@@ -14,6 +14,7 @@ import click
 
 from replication.cli.exit_codes import ExitCode
 from replication.cli.options import cluster_option, combine_options, runs_option
+from replication.cli.printing import echo, echo_data
 from replication.errors import ConfigError, Conflict, InvalidRequest, NodeFailed, OperationError
 from replication.promises import Family
 from replication.wording.phrases import pluralize
@@ -147,15 +148,15 @@ def get_command(key: str, all_replicas: bool, **parameters: Any) -> None:
         read = store.get(key, consistency=options.consistency, r=options.replicas or 0)
     live = read.values
     if options.as_json:
-        click.echo(json.dumps(_json_record(key, read), indent=2))
+        echo(json.dumps(_json_record(key, read), indent=2))
     else:
         for value in live:
-            click.echo(value.decode(errors="replace"))
+            echo_data(value.decode(errors="replace"))
     if len(live) > 1:
         note = f"{len(live)} siblings: concurrent writes that have not been reconciled"
-        click.echo(note, err=True)
+        echo(note, err=True)
     if not live:
-        click.echo(f"{key} does not exist", err=True)
+        echo(f"{key} does not exist", err=True)
         raise SystemExit(1)
 
 
@@ -173,14 +174,14 @@ def _show_replicas(key: str, options: _Options) -> None:
         raise ConfigError([f"--all-replicas cannot be combined with {given[0]}"])
     copies = inspect_replicas(_find_cluster(options), key, options.timeout)
     if options.as_json:
-        click.echo(json.dumps(replica_table.json_record(key, copies), indent=2))
+        echo(json.dumps(replica_table.json_record(key, copies), indent=2))
     else:
-        click.echo("\n".join(replica_table.table_lines(copies)))
+        echo("\n".join(replica_table.table_lines(copies)))
     for copy in copies:
         if copy.error:
-            click.echo(copy.error, err=True)
+            echo(copy.error, err=True)
     if not any(copy.has_value for copy in copies):
-        click.echo(f"no node that answered has a value for {key}", err=True)
+        echo(f"no node that answered has a value for {key}", err=True)
         raise SystemExit(1)
 
 
@@ -296,12 +297,12 @@ def _print_snapshot(store: "Store", keys: list[str], options: _Options) -> None:
         reads = [*store.snapshot(*keys, consistency=level).values()]
     pairs = [(read.key, value.decode(errors="replace")) for read in reads for value in read.values]
     if len(pairs) > len(keys):
-        click.echo(f"{len(pairs)} siblings; `kv get --json` lists their versions", err=True)
+        echo(f"{len(pairs)} siblings; `kv get --json` lists their versions", err=True)
     if options.as_json:
-        click.echo(json.dumps(dict(pairs), indent=2))
+        echo(json.dumps(dict(pairs), indent=2))
     else:
         for key, value in pairs:
-            click.echo(f"{key}={value}")
+            echo_data(f"{key}={value}")
 
 
 def _write_atomically(
@@ -361,7 +362,7 @@ def _write_options(
             # The read waits for no more replicas than the write.
             read = store.get(key, consistency="one" if level == "any" else level, r=replicas)
         except OperationError as error:
-            click.echo("nothing was written: the preceding read failed; --blind skips it", err=True)
+            echo("nothing was written: the preceding read failed; --blind skips it", err=True)
             _exit_with_failure(state, error, definite=True)
         context = read.context
     return {"consistency": level, "w": replicas, "context": context}
@@ -369,12 +370,12 @@ def _write_options(
 
 def _exit_with_failure(state: "ClusterState", error: OperationError, *, definite: bool) -> NoReturn:
     outcome = "failed" if definite else "outcome unknown (it may have taken effect, or may still)"
-    click.echo(f"{outcome}: {error.reason}: {error.message}", err=True)
+    echo(f"{outcome}: {error.reason}: {error.message}", err=True)
     if isinstance(error, InvalidRequest):
         raise SystemExit(int(ExitCode.USAGE))
     if not isinstance(error, Conflict):
         for line in _describe_outage(state):
-            click.echo(line, err=True)
+            echo(line, err=True)
     raise SystemExit(int(ExitCode.VIOLATED if definite else ExitCode.UNKNOWN))
 
 
@@ -412,7 +413,7 @@ def _print_write(key: str, result: "WriteResult", options: _Options) -> None:
         text += f", replicas {', '.join(record['replicas'])}"
     if record["dot"]:
         text += f", dot {record['dot']}"
-    click.echo(json.dumps(record, indent=2) if options.as_json else text)
+    echo(json.dumps(record, indent=2) if options.as_json else text)
 
 
 def _json_record(key: str, result: "ReadResult | WriteResult") -> dict[str, Any]:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 import click
 
 from replication.cli.lab_teaching import course_option
+from replication.cli.printing import echo
 from replication.errors import ConfigError
 
 if TYPE_CHECKING:
@@ -51,7 +52,7 @@ def watch_command(
     lab = chosen.lab_of(task)
     result = _first_failed_part(lab, task, folder, part, seed)
     failure = load_failure(lab, result, folder)
-    click.echo(f"Part {result.number}, seed {result.seed}: {failure.message}")
+    echo(f"Part {result.number}, seed {result.seed}: {failure.message}")
     serve_page(Server(port, failure=failure), "", browser)
 
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 import click
 
 from replication.cli.options import parse_system_names
+from replication.cli.printing import echo
 from replication.errors import ConfigError
 from replication.plan.problems import did_you_mean
 
@@ -81,9 +82,9 @@ def record_command(
                 done += job.attempt == 1
                 progress = f"{done} of {len(jobs)}" if job.attempt == 1 else "repeated"
                 run = f"{job.row.name}, {job.experiment.name}, seed {job.seed}"
-                click.echo(f"{progress}: {run}: {_summarize(result)}")
+                echo(f"{progress}: {run}: {_summarize(result)}")
     finally:
-        click.echo(f"Report: {files.write_pages(folder, databases)}")
+        echo(f"Report: {files.write_pages(folder, databases)}")
 
 
 def _select(option: str, text: str | None, known: Sequence[str]) -> Sequence[str]:
@@ -110,14 +111,14 @@ def _plan_jobs(
     for database in databases:
         name, installed = database.system, installed_components(database.system)
         if not installed:
-            click.echo(f"{name} is not installed: replication systems --get {name}", err=True)
+            echo(f"{name} is not installed: replication systems --get {name}", err=True)
         elif newer := newer_result(database.rows, stored, installed):
             releases = (
                 ", ".join(f"{program} {version}" for program, version in components.items())
                 for components in (newer.components or {name: newer.version}, installed)
             )
             message = "{} is skipped: {} has results of {}, which is newer than the installed {}"
-            click.echo(message.format(name, folder, *releases), err=True)
+            echo(message.format(name, folder, *releases), err=True)
         else:
             jobs += missing_jobs(database.rows, experiments, stored, count, installed)
     return sorted(jobs, key=lambda job: job.seed)

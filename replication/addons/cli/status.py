@@ -24,6 +24,7 @@ from replication.addons.service.requests import query_overview, request
 from replication.addons.service.state import ClusterState
 from replication.cli.exit_codes import ExitCode, exit_with_error
 from replication.cli.options import format_option, runs_option
+from replication.cli.printing import echo
 from replication.errors import ConfigError, DaemonGone
 from replication.promises import Family
 
@@ -120,17 +121,17 @@ def _visible_clusters(runs: Path, name: str | None) -> list[ClusterState]:
 
 def _print_overview(state: ClusterState, overview: Json, output: str) -> None:
     if output == "json":
-        click.echo(json.dumps(overview, indent=2))
+        echo(json.dumps(overview, indent=2))
         return
-    click.echo(f"{state.name} ({state.folder})")
+    echo(f"{state.name} ({state.folder})")
     if "timeline" in overview["cluster"]:
-        click.echo("\n".join(overview["cluster"]["timeline"]))
+        echo("\n".join(overview["cluster"]["timeline"]))
         return
     from rich.console import Console
 
     Console().print(_status_table(state, overview))
     for line in _notes(overview["cluster"]):
-        click.echo(line)
+        echo(line)
 
 
 def _notes(cluster: Json) -> list[str]:

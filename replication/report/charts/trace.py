@@ -21,6 +21,7 @@ from replication.report.charts import svg
 from replication.report.documents import formats
 from replication.report.documents.html import template_environment, to_html
 from replication.report.documents.model import Chart, Document
+from replication.wording.printable import escape_unprintable
 
 TOP = 82
 ROW, LOW_ROW = 42, 34
@@ -66,7 +67,7 @@ def highlight_versions(trace: Trace, text: str) -> Markup:
     for name in trace.versions:  # checker messages have the unmarked write id and its value
         bare = rf"(?<![\w⟦]){re.escape(name)}(?![\w:⟧])( \(put '[^']*'\))?"
         text = re.sub(bare, f"⟦{name}⟧", text)
-    return Markup(_VERSION.sub(badge, escape(formats.escape_unprintable(text), quote=False)))
+    return Markup(_VERSION.sub(badge, escape(escape_unprintable(text), quote=False)))
 
 
 def trace_chart(trace: Trace, heading: str) -> Chart:
@@ -304,14 +305,14 @@ class _TraceDiagram:
 
     def _plain_text(self, text: str) -> str:
         plain = _VERSION.sub(lambda match: self.short.get(match[1], match[1]), text)
-        return formats.escape_unprintable(plain)
+        return escape_unprintable(plain)
 
     def _text(self, label: str, x: float, y: float, class_: str, step: int | None = None) -> str:
         """Return an SVG text element in which each marked write id becomes a coloured letter."""
         content = []
         for place, part in enumerate(_VERSION.split(label)):
             kind = self.trace.versions.get(part, "") if place % 2 else ""
-            text = escape(formats.escape_unprintable(self.short.get(part, part)))
+            text = escape(escape_unprintable(self.short.get(part, part)))
             content.append(svg.element("tspan", text, class_=f"letter {kind}") if kind else text)
         data = {} if step is None else {"data_step": step}
         return svg.element("text", "".join(content), x=x, y=y, class_=class_, **data)

@@ -12,7 +12,6 @@ from itertools import groupby, zip_longest
 from rich.cells import cell_len
 
 from replication.report.documents.cells import align_left, align_right, wrap_cells
-from replication.report.documents.formats import NO_BREAK_SPACE, escape_unprintable, join_units
 from replication.report.documents.model import (
     Cell,
     Line,
@@ -24,6 +23,7 @@ from replication.report.documents.model import (
     lines_of,
     plain_text,
 )
+from replication.wording.printable import NO_BREAK_SPACE, escape_unprintable, join_units
 
 GAP = 2
 INDENT = "  "

@@ -3,7 +3,6 @@
 Numbers are formatted by ``replication.wording.amounts``.
 """
 
-import re
 import sys
 from dataclasses import fields, is_dataclass, replace
 from datetime import UTC, datetime
@@ -11,6 +10,7 @@ from typing import Any, TypeVar, cast
 
 from replication.checker.findings import Verdict
 from replication.wording.amounts import DASH, SECOND_NS, format_count
+from replication.wording.printable import escape_unprintable
 
 TIMES_SIGN = "\N{MULTIPLICATION SIGN}"
 NOISE_FACTOR = 1.05  # two measurements within this factor count as the same
@@ -33,9 +33,6 @@ EXPECTATION_LABELS = {
     Verdict.VIOLATED: "✘ not met",
     Verdict.UNKNOWN: "? unknown",
 }
-
-NO_BREAK_SPACE = "\N{NO-BREAK SPACE}"
-_SPACE_BEFORE_UNIT = re.compile(r"(?<=\d) (?=%|(?:[nµum]?s|min|h|[KMG]i?B|B)\b)")
 
 T = TypeVar("T")
 # Length limits of non-prose fields. Users copy commands and paths, so those are never truncated.
@@ -122,34 +119,9 @@ def truncate_text(text: str, limit: int) -> str:
     return f"{text[:limit]}… ({format_count(len(text))} characters)"
 
 
-def escape_unprintable(text: str) -> str:
-    r"""Replace unprintable characters with backslash escapes, such as "\x1b" or "\u202e".
-
-    Such characters could move the cursor, hide or reorder text, or corrupt a file.
-
-    Keys and values come from the scenario's author. XML 1.0 cannot represent most control
-    characters, a terminal interprets them, and a lone surrogate cannot be encoded.
-    """
-    if text.isprintable():
-        return text
-    # The no-break spaces that ``join_units`` inserts are kept.
-    joined = join_units(text.replace(NO_BREAK_SPACE, " "))
-    return "".join(
-        char
-        if char.isprintable() or char == joined[index] == NO_BREAK_SPACE
-        else char.encode("unicode_escape", "backslashreplace").decode("ascii")
-        for index, char in enumerate(text)
-    )
-
-
 def sanitize_prose(text: str, characters_max: int = SENTENCE_CHARACTERS_MAX) -> str:
     """Collapse whitespace in prose that may quote keys and values, then truncate and escape it."""
     return escape_unprintable(truncate_text(" ".join(text.split()), characters_max))
-
-
-def join_units(text: str) -> str:
-    """Return ``text`` with a no-break space between each number and its unit."""
-    return _SPACE_BEFORE_UNIT.sub(NO_BREAK_SPACE, text)
 
 
 def verdict_mark(verdict: Verdict, promised: bool = True) -> str:

@@ -8,7 +8,6 @@ from functools import cache
 from jinja2 import Environment, PackageLoader, StrictUndefined
 
 from replication.report.documents.aligned_table import FIGURE_WIDTH_MAX
-from replication.report.documents.formats import escape_unprintable, join_units
 from replication.report.documents.model import (
     Block,
     Chart,
@@ -19,6 +18,7 @@ from replication.report.documents.model import (
     plain_text,
     spans_of,
 )
+from replication.wording.printable import escape_unprintable, join_units
 
 _RECORDS_EXPANDED_MAX = 16
 

@@ -8,7 +8,6 @@ from urllib.parse import quote
 from rich.cells import cell_len
 
 from replication.report.documents.cells import align_left, align_right
-from replication.report.documents.formats import NO_BREAK_SPACE, escape_unprintable
 from replication.report.documents.model import (
     Block,
     Bullets,
@@ -29,6 +28,7 @@ from replication.report.documents.model import (
     spans_of,
 )
 from replication.wording.phrases import pluralize
+from replication.wording.printable import NO_BREAK_SPACE, escape_unprintable
 
 RECORDS_MAX = 20  # per table, to keep pull requests short
 _ALIGNED_WIDTH_MAX = 160

@@ -14,12 +14,7 @@ from rich.console import Console
 
 from replication.report.documents.aligned_table import GAP, INDENT, lay_out
 from replication.report.documents.cells import align_left
-from replication.report.documents.formats import (
-    NO_BREAK_SPACE,
-    TIMES_SIGN,
-    escape_unprintable,
-    join_units,
-)
+from replication.report.documents.formats import TIMES_SIGN
 from replication.report.documents.model import (
     Block,
     Bullets,
@@ -41,6 +36,7 @@ from replication.report.documents.model import (
     spans_of,
 )
 from replication.wording.amounts import DASH
+from replication.wording.printable import NO_BREAK_SPACE, escape_unprintable, join_units
 
 WIDTH_MAX = 100  # longer lines are hard to follow across
 BARS = "▁▂▃▄▅▆▇█"

@@ -3,9 +3,9 @@
 from collections.abc import Iterator, Sequence
 
 from replication.analysis.findings import RunFindings
-from replication.report.documents.formats import join_units
 from replication.report.documents.model import Block, Paragraph, Span, join_lines
 from replication.report.labels.run_setup import setup_facts
+from replication.wording.printable import join_units
 
 
 def header_blocks(

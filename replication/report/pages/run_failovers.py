@@ -9,7 +9,6 @@ from replication.analysis.metrics.lookup import metric_value
 from replication.history import FaultRecord
 from replication.report.charts.run_requests import requests_chart
 from replication.report.charts.series_timelines import seconds
-from replication.report.documents.formats import join_units
 from replication.report.documents.model import Block, Bullets, Details, Heading, Paragraph, Span
 from replication.report.labels.failover_steps import (
     describe_failover,
@@ -27,6 +26,7 @@ from replication.report.sections.fault_windows import fault_window_tables
 from replication.wording.amounts import SECOND_NS
 from replication.wording.notes import Priority
 from replication.wording.phrases import join_names, pluralize
+from replication.wording.printable import join_units
 
 _CHARTED_MAX = 12  # blocks that have charts, which make a page large
 _MARGIN_S_MIN = 1  # of a chart, before and after its fault

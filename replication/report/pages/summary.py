@@ -13,7 +13,7 @@ from replication.checker.findings import Verdict
 from replication.plan.metrics import Metric
 from replication.plan.quantity import LowerBound
 from replication.plan.resolution.stretch import stretch_notice
-from replication.report.documents.formats import join_units, sanitize_prose
+from replication.report.documents.formats import sanitize_prose
 from replication.report.documents.model import (
     Block,
     Bullets,
@@ -50,6 +50,7 @@ from replication.report.sections.metric_rows import named_values, summary_metric
 from replication.report.sections.run_table import full_table
 from replication.report.sections.variant_table import variant_tables
 from replication.wording.notes import Note, Priority
+from replication.wording.printable import join_units
 
 COLUMNS_MAX = 4  # of the table with phases; more variants are rows
 

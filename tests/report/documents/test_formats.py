@@ -19,6 +19,7 @@ from replication.wording.amounts import (
     format_percentage,
     format_rate,
 )
+from replication.wording.printable import escape_unprintable
 
 
 @pytest.mark.parametrize(
@@ -97,7 +98,7 @@ def test_bytes_and_rates_keep_their_units() -> None:
 
 @given(st.text(st.integers(0, 0x2100).map(chr) | st.integers(0, sys.maxunicode).map(chr)))
 def test_untrusted_text_becomes_printable_and_encodable(text: str) -> None:
-    shown = formats.escape_unprintable(text)
+    shown = escape_unprintable(text)
     assert shown.isprintable()
     shown.encode("utf-8")
     if text.isprintable():

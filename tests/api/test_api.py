@@ -177,11 +177,11 @@ def test_a_notebook_runs_in_a_jupyter_kernel_and_can_be_interrupted(
 
 @pytest.mark.long
 def test_every_function_takes_a_string_as_a_path(tmp_path):
-    folder = str(shutil.copytree(ROOT / "tests/earlier/d679dd64/run", tmp_path / "run"))
+    folder = str(shutil.copytree(ROOT / "tests/earlier/187d8bcd/run", tmp_path / "run"))
     assert check(f"{folder}/leader/history.jsonl").verdict == "valid"
     for findings in check_run(folder), analyse(folder):
         assert findings.sides["leader"].findings["linearizability"].verdict == "valid"
-    scenario, runs = str(ROOT / "tests/earlier/d679dd64/small.toml"), tmp_path / "runs"
+    scenario, runs = str(ROOT / "tests/earlier/187d8bcd/small.toml"), tmp_path / "runs"
     sweep(scenario, families=["leader"], runs=str(runs), workers=1)
     assert (runs / "results.db").is_file()
     (tmp_path / "needs.toml").touch()

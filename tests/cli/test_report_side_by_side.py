@@ -156,7 +156,8 @@ def test_runs_of_all_releases_get_the_same_definitions_and_stay_unchanged(tmp_pa
     before = {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()}
     assert {run.metric_definitions for run in compare(*folders).runs()} == {METRIC_DEFINITIONS}
     result = report(*folders)
-    assert result.exit_code == 0, result.output
+    # The oldest histories cannot rule out a lost write.
+    assert result.exit_code == ExitCode.UNKNOWN, result.output
     assert {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()} == before
 
 

@@ -6,6 +6,7 @@ import json
 import re
 import sqlite3
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 from shutil import copy, copytree
 
@@ -18,6 +19,7 @@ from replication.analysis.findings import METRIC_DEFINITIONS
 from replication.cli import main
 from replication.errors import ConfigError, CorruptStore
 from replication.fuzz.campaign import _priority_seeds
+from replication.history.files import read_history
 from replication.host.store_format import MAGIC, recover_log
 from replication.lab.grading.class_grades import Grade, write_grades
 from replication.plan.load import read_plan
@@ -46,10 +48,10 @@ def each_release_with(name: str) -> pytest.MarkDecorator:
     return pytest.mark.parametrize("release", releases_with(name), ids=lambda path: path.name)
 
 
-def run_command(*arguments: str | Path) -> str:
-    """Run a command, assert that it succeeds, and return its output."""
+def run_command(*arguments: str | Path, exit_code: int = 0) -> str:
+    """Run a command, assert its exit code, and return its output."""
     result = CliRunner().invoke(main, [str(argument) for argument in arguments])
-    assert result.exit_code == 0, result.output
+    assert result.exit_code == exit_code, result.output
     return result.stdout
 
 
@@ -65,10 +67,12 @@ def test_stored_run_can_be_analysed_again(release: Path, tmp_path: Path) -> None
         assert [expectation.words for expectation in found.expectations] == [
             "durability is valid"
         ] * 2
-        assert {name: side.verdict for name, side in found.sides.items()} == {
-            "leader": "valid",
-            "leaderless": "valid",
-        }
+    for family in ("leader", "leaderless"):
+        stored, analysed = before.sides[family], again.sides[family]
+        assert (stored.verdict, stored.operations) == ("valid", analysed.operations)
+        # Unless the nodes reported their versions, a later write may hide a lost one.
+        has_versions = read_history(run / family).version_graph is not None
+        assert analysed.verdict == ("valid" if has_versions else "unknown")
 
 
 @pytest.mark.long
@@ -236,11 +240,11 @@ def test_fresh_keeps_the_form_of_the_markdown_that_a_release_wrote(
     release: Path, tmp_path: Path
 ) -> None:
     folder = copy_suite(release / "suite", tmp_path)
+    # A new analysis of this history cannot rule out a lost write.
+    report = partial(run_command, "report", folder, exit_code=3 if release == SECOND_SUITE else 0)
     for _ in range(2):  # the first also upgrades suite.json
-        run_command("report", folder, "--fresh")
-        short, complete = (
-            run_command("report", folder, "--format", "md", *full) for full in ((), ("--full",))
-        )
+        report("--fresh")
+        short, complete = (report("--format", "md", *full) for full in ((), ("--full",)))
         assert short != complete
         stored = (folder / "report.md").read_text(encoding="utf-8")
         assert stored == (complete if SUITE_FORMATS[release.name] == 1 else short)

@@ -105,11 +105,11 @@ def test_a_fault_with_an_earlier_end_keeps_its_duration(trigger):
     assert fault.healing_ns - fault.injected_ns == 499_000_000
 
 
-@pytest.mark.parametrize(("number", "heals_with_the_load"), [(3, True), (4, False), (5, False)])
-def test_a_stored_plan_is_replayed_by_the_rule_of_its_format(number, heals_with_the_load):
+@pytest.mark.parametrize("number", [3, 4, 5])
+def test_a_stored_plan_of_any_format_runs_by_todays_rule(number):
     plan = read_plan(TESTS / f"earlier/plan-{number}.json")
     history = run(replace(plan, faults=make_plan(MAJORITY_KILLED, 1).faults))
-    assert (history.faults[0].healing_ns == history.load_end_ns) is heals_with_the_load
+    assert history.faults[0].healing_ns > history.load_end_ns
 
 
 @pytest.mark.long

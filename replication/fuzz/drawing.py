@@ -268,7 +268,7 @@ def _draw_simulation_settings(
         ("loss", limits.loss, rng),
         ("duplicate", limits.duplicate, rng),
         ("reorder", limits.reorder, rng),
-        ("replay", limits.replay, replays),  # own stream, so that old seeds stay the same
+        ("replay", limits.replay, replays),
     ):
         wanted, amount = source.random() < 0.5, source.random()
         if wanted and most:

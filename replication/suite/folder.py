@@ -124,7 +124,7 @@ def write_first_page(folder: Path, results: Results) -> None:
 def write_reports(folder: Path, results: Results) -> None:
     """Write the suite's report as HTML and as Markdown."""
     for case_id, series in results.series.items():
-        if results.missing and not series.unavailable:
+        if results.missing and not (series.runs or series.unavailable):
             results.set_unavailable(case_id, "the suite ended early")
     results.find_pages(folder)
     document = compose(results)

@@ -88,6 +88,16 @@ def test_a_busy_machine_gives_simulated_counts_until_the_suite_is_resumed(suite_
 
 
 @pytest.mark.long
+def test_a_first_page_keeps_its_table_on_a_busy_machine(suite_file, monkeypatch):
+    row = '{ label = "Failed", metric = "unserved-writes", of = ["crash.leader"] }'
+    figure = f'figure = {{ kind = "grid", column = [{{ title = "Raft" }}], row = [{row}] }}'
+    suite_file.write_text(f"first_page = true\n{figure}\n{suite_file.read_text()}")
+    compare(suite_file, monkeypatch, overload)
+    report = (suite_file.parent / "runs/latest/report.md").read_text(encoding="utf-8")
+    assert re.search(r"\| Failed \|.*\d+ of \d+", report.partition("\n## ")[0])
+
+
+@pytest.mark.long
 def test_without_linux_everything_is_simulated(suite_file, monkeypatch):
     monkeypatch.setattr(pipeline, "HAS_REAL_PROCESSES", False)
     result, started = compare(suite_file, monkeypatch)

@@ -161,6 +161,8 @@ def _absence(name: str, sides: Sequence[SideFindings]) -> Absence:
     """Return the cell of a column that has no value for a metric."""
     if name in OUTAGE_LABELS or any(side.problems for side in sides):
         return Absence.UNKNOWN
+    if name == "capacity" and any(side.capacity for side in sides):
+        return Absence.UNKNOWN  # the search could not confirm a rate that it had met
     if name in WRONG_DATA:
         # A run has only the checks that apply to its workload.
         record, check, *_ = catalogued(name).path.split(".")

@@ -69,7 +69,7 @@ class ReportsProgress(Protocol):
 
         With ``everything``, the progress of all stored data is returned. The host asks for that
         after a start, because a crash may have come between a sync and its report. Keys are
-        limited to ``sample_keys`` with ``key_stride``, which an implementation may omit. A key that
+        limited to ``sample_keys`` with ``key_stride``. A key that
         was purged has an empty version vector. The call changes no state.
         """
 

@@ -54,17 +54,12 @@ def test_items_come_in_key_order():
     assert [*items_in_key_order(store)] == sorted(store.items())
 
 
-@pytest.mark.parametrize(
-    ("report", "index"),
-    [
-        (lambda *, everything: [LogProgress(["n1"], 1, 1)], 1),
-        (lambda *, everything, key_stride=1: [LogProgress(["n1"], 1, key_stride)], 4),
-        (lambda **options: [LogProgress(["n1"], 1, options["key_stride"])], 4),
-    ],
-)
-def test_the_key_stride_is_passed_only_to_a_core_that_takes_it(tmp_path, report, index):
+def test_the_key_stride_is_passed_to_the_core(tmp_path):
+    def report(*, everything, key_stride):
+        return [LogProgress(["n1"], 1, key_stride)]
+
     log = ProgressLog(tmp_path / "progress", report, key_stride=4)
     log.end_turn(SimpleNamespace(persists=0))
     log.close()
     [(_, _, [progress])] = decode_reports((tmp_path / "progress").read_bytes(), "n1", 0)
-    assert progress.last_index == index
+    assert progress.last_index == 4

@@ -300,7 +300,7 @@ def test_command_names_the_release_its_source_and_its_support(machine: Path) -> 
     write_script(machine / "apt-cache", "echo '  Candidate: 3.4.23-4'")
     write_program(machine / "unpacked/etcd", "3.4.23")
     write_script(machine / "dpkg-deb", f"mkdir bin; ln {machine}/unpacked/etcd bin")
-    output = CliRunner().invoke(main, ["systems", "--get", "etcd", "--newest"]).output
+    output = CliRunner().invoke(main, ["systems", "--get", "etcd"]).output
     assert "Installed etcd 3.4.23 from Debian in " in output
     assert "Not from its Go module: it needs go, which is not installed." in output
     assert "out of support since 2026-06-01; see https://etcd.io/" in output

@@ -5,7 +5,7 @@ from math import ceil
 
 from replication.host.config import NodeConfig
 from replication.promises import Family, Promises
-from replication.protocol import MILLISECOND_NS
+from replication.protocol import MILLISECOND_NS, level_name
 from replication.v1 import storage_pb2
 
 
@@ -27,7 +27,9 @@ def describe_cluster(
         keeps_siblings=promises.keeps_siblings,
         deduplicates=promises.deduplicates,
         follower_read_levels=[
-            f"CONSISTENCY_{name.upper()}" for name in promises.follower_read_levels
+            level
+            for level in storage_pb2.Consistency.values()
+            if level_name(level) in promises.follower_read_levels
         ],
         session_timeout_ms=ceil(session_timeout_ns / MILLISECOND_NS),
         cluster_id=blake2b(repr(identity).encode(), digest_size=8).hexdigest(),

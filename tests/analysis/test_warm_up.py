@@ -23,9 +23,9 @@ EARLY_PAUSE = {"kind": "pause", "target": "leader", "at": "100ms", "until": "120
 LATE_DELAY = {"kind": "delay", "target": "n1", "delay": "1ms", "at": "1500ms", "for": "300ms"}
 
 
-def make_plan(*faults, expect=()):
+def make_plan(*faults, expect=(), run=(("warmup", "1s"),)):
     tables = {
-        "run": {"side": "leader", "duration": "2s"},
+        "run": {"side": "leader", "duration": "2s", **dict(run)},
         "cluster": {"nodes": 3},
         "workload": {"arrival": {"kind": "open", "rate": "200/s"}},
         "fault": [*faults],
@@ -103,4 +103,18 @@ def test_the_plan_warns_before_the_run(fault, is_early):
 
 def test_a_load_in_slices_begins_its_faults_early_on_purpose():
     plan = sliced_plan(fault=[{"kind": "delay", "target": "n1", "delay": "1ms", "at": "0s"}])
+    assert not has_warning(plan.notes)
+
+
+@pytest.mark.parametrize(
+    ("faults", "warmup_ms"),
+    [
+        ([LATE_DELAY, EARLY_PAUSE], 100),
+        ([LATE_DELAY], 1000),
+        ([{"kind": "transfer", "target": "n1", "at": "200ms"}, LATE_DELAY], 1000),
+    ],
+)
+def test_the_default_warm_up_hides_no_fault(faults, warmup_ms):
+    plan = make_plan(*faults, run={})
+    assert plan.timing.warmup_ns == warmup_ms * 1_000_000
     assert not has_warning(plan.notes)

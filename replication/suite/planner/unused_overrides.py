@@ -36,7 +36,7 @@ def _unused_settings(request: Request, cases: Sequence[Case]) -> dict[SettingPat
     plans = [scenario.plan for scenario in scenarios]
     # The cases of a side decide about its settings, and a side that the user left out is exempt.
     exempt = {side for plan in plans for side in plan.families} | ({*Family} - {*request.sides})
-    unused = {}
+    unused: dict[SettingPath, str] = {}
     for scenario in scenarios:
         reasons = unused_settings(scenario.plan)
         other_sides = exempt - {*scenario.plan.families}

@@ -44,7 +44,6 @@ def test_a_clash_names_both_values(change: dict[str, Any], problem: str) -> None
         ({"heartbeat_ns": 150_000_000}, 1),
         ({"heartbeat_ns": 900_000_000}, 1),
         ({"election_timeout_max_ns": 300_000_000}, 1),
-        ({"election_timeout_max_ns": 300_000_000, "priority": "n1, n2"}, 2),
     ],
 )
 def test_unwise_timers_are_accepted_with_a_caution(change: dict[str, Any], cautions: int) -> None:

@@ -105,6 +105,7 @@ def test_a_model_on_the_command_line_keeps_its_values(tmp_path: Path) -> None:
         (["cluster.leader=multi_leader", "check_reads=true"], "leader.multi_leader.check_reads"),
         (["workload.retries=2", "run.side=leaderless"], "workload.retries"),
         (["leader_reads=true"], "leader.raft.leader_reads"),
+        (['leader.raft={priority="n1, n2", election_timeout_max="300ms"}'], "leader.raft.priority"),
     ],
 )
 def test_an_override_without_effect_is_refused(

@@ -156,6 +156,16 @@ def test_each_zone_is_killed_and_isolated(tmp_path, nodes):
         assert faults[f"{zone} killed"] == faults[f"{zone} isolated"] == 2
 
 
+def test_a_zone_fails_under_its_own_name_even_if_a_role_or_a_node_has_it(tmp_path):
+    text = 'cluster = { nodes = 3, zones = ["n2", "leader", "a"] }'
+    results, cases = plan_main_table(tmp_path, "failover", text)
+    plans = {results.cases[c.id].setup["fault"]: c.scenario.plan for c in cases if c.runs}
+    for zone, node in (("zone n2", "n1"), ("zone leader", "n2"), ("a", "n3")):
+        plan = plans[f"{zone} killed"]
+        assert {*plan.faults[0].targets.values()} == {zone} == {plan.placement[node]}
+    assert "Leader killed" in plans
+
+
 def test_an_experiment_on_regions_keeps_them_if_the_setup_has_zones(tmp_path):
     results, _ = plan_main_table(tmp_path, "quick", "cluster.zones = 3")
     case = results.cases["wan.leader"]

@@ -183,7 +183,7 @@ def test_heartbeat_without_the_consistency_check_is_not_blamed_on_truncation() -
 def test_failed_simulation_refers_to_the_part_that_names_the_bug(tmp_path: Path) -> None:
     bug = next(bug for bug in known_bugs() if bug.name == "answers_for_another_entry")
     lab = replace(LOG, part=(LOG.part[3], LOG.part[2], only_scripts(LOG).part[1]))
-    _, simulated, scripted = check(lab, edited(LOG, *bug.edits), tmp_path, seed=736009)
+    _, simulated, scripted = check(lab, edited(LOG, *bug.edits), tmp_path, seed=33)
     assert bug.reason in scripted.failure.message
     assert (simulated.failure.witness_hint, simulated.simpler_part) == (WRONG_KEY_HINT, 3)
 
@@ -240,8 +240,8 @@ def test_sheet_has_the_rules_after_the_task_and_the_system_model_last(lab: Lab) 
     assert all(f"`{module}`" in sheet for module in STANDARD_MODULES)
 
 
-def test_sheet_that_does_not_place_the_rules_has_them_before_the_system_model(tmp_path) -> None:
+def test_sheet_that_does_not_place_the_rules_gets_them_appended(tmp_path) -> None:
     (tmp_path / "README.md").write_text("{{ system_model }}\n\n{{ checks }}")
     sheet = render_sheet(replace(QUORUMS, folders=(tmp_path, *QUORUMS.folders)))
     headings = re.findall(r"^## (.*)", sheet, re.MULTILINE)
-    assert headings == ["Rules", "The system model", "Check it", "API reference"]
+    assert headings == ["The system model", "Check it", "Rules", "API reference"]

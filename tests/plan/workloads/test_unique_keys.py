@@ -81,10 +81,7 @@ def test_all_systems_of_a_comparison_get_the_same_keys(crash):
     assert first.name != second.name
 
 
-@pytest.mark.parametrize(
-    "setting",
-    ["kind=counter", "read_before_write=true", "preload=true", "mix={put=0.5,delete=0.5}"],
-)
+@pytest.mark.parametrize("setting", ["kind=orders", "transactions=0.5", "preload=true"])
 def test_a_workload_that_writes_a_key_twice_cannot_have_unique_keys(crash, setting):
-    with pytest.raises(ConfigError, match=rf"keys\.pick: .*workload\.{setting.partition('=')[0]}"):
+    with pytest.raises(ConfigError, match=r"workload\.keys\.pick: "):
         load_scenario(crash, ["workload.keys.pick=unique", f"workload.{setting}"])

@@ -8,6 +8,7 @@ from functools import cache
 MASK = "***"
 # The names from which tools read a secret, such as PGPASSWORD, MYSQL_PWD and REDISCLI_AUTH.
 _SECRET_VARIABLE = re.compile(r"(PASSWORD|PASSWD|PASS|_PWD|_AUTH|SECRET|TOKEN)$", re.IGNORECASE)
+_SWITCH_VALUES = ("0", "1", "true", "false", "yes", "no", "on", "off")  # as in USE_AUTH=1
 # What precedes a password in a URL, in a connection string and on a command line.
 _LABELLED_PASSWORD = re.compile(
     r"""(?P<url>://[^\s:/@]*:)[^\s/]+(?=@)"""
@@ -23,7 +24,10 @@ def mask_passwords(text: str, variables: Iterable[str]) -> str:
     names suggest a secret. They are also found where a URL, a shell, SQL, JSON or Python has
     escaped them. Any other password is found only where the text labels it, as in ``password=...``.
     """
-    names = {*variables, *filter(_SECRET_VARIABLE.search, os.environ)}
+    names = {*variables}
+    for name, value in os.environ.items():
+        if _SECRET_VARIABLE.search(name) and value.lower() not in _SWITCH_VALUES:
+            names.add(name)
     # Messages lose the white space and the full stop at their ends.
     passwords = {os.environ.get(name, "").strip().strip(".") for name in names} - {""}
     # The longest comes first, because it may contain another.

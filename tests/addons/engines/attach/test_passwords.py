@@ -85,3 +85,8 @@ def test_other_text_is_kept(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_long_output_is_not_cut_inside_a_password(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(shell, "OUTPUT_BYTES_MAX", 12)
     assert shell.run_shell("echo first; echo Sekret4711", 30) == (0, "first")
+
+
+def test_a_switch_with_the_name_of_a_secret_masks_nothing(monkeypatch):
+    monkeypatch.setenv("USE_AUTH", "1")
+    assert mask_passwords("n1 is down", []) == "n1 is down"

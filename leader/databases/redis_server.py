@@ -18,7 +18,6 @@ from replication.protocol import MILLISECOND_NS, format_exact_duration, setting
 from replication.v1 import storage_pb2
 
 PORT, SENTINEL_PORT = 6379, 26379
-BUS_PORT = 16379  # node-to-node bus of Redis Cluster
 WRONG_MODE_ADVICE = {  # by the mode that an attached server reports
     "sentinel": "is a Sentinel, not a data node; list it under sentinels in the cluster file",
     "cluster": 'runs in cluster mode; set engine = "redis_cluster" in the cluster file',

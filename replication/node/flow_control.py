@@ -80,7 +80,6 @@ class SendWindow:
         # Requests that swap places have responses that swap places in the link's whole queue.
         self._overtaking_ns_min = REORDER_NS_MIN if is_pulled else 0
         self._round_trip_max_ns = round_trip_max_ns
-        self._initial_message_bytes = initial_message_bytes
         self.window_bytes_min = initial_message_bytes // 2
         self._message_bytes_min = min(MESSAGE_BYTES_MIN, initial_message_bytes // 8)
         self._timeout_min_ns = timeout_min_ns

@@ -7,6 +7,7 @@ import pytest
 from replication import ConfigError, ReplicationError, api, load_scenario, simulate, sweep
 from replication.analysis.metrics.lookup import metric_value
 from replication.batch import sweeps
+from replication.batch.runs import PlannedRun
 from replication.plan.metrics import METRICS
 from replication.protocol import Family
 
@@ -77,9 +78,7 @@ def test_a_failed_run_ends_the_sweep_and_shows_how_to_reproduce_it(folder: Path)
 
 def test_sides_can_be_given_as_strings() -> None:
     scenario = load_scenario("steady", SHORT)
-    [found] = api.simulate_each(
-        [api.SimulationRequest(scenario, families=("leaderless",))], None, 1
-    )
+    [found] = api.simulate_each([PlannedRun(scenario, families=("leaderless",))], None, 1)
     assert [*found.sides] == ["leaderless"]
     with pytest.raises(
         ConfigError, match='"follower" is not a side, expected leader or leaderless'

@@ -7,6 +7,7 @@ import pytest
 from click.testing import CliRunner
 
 from replication import api
+from replication.batch.runs import PlannedRun
 from replication.cli import main
 from replication.protocol import Family
 from replication.report.notes.recovery import exclusion_notes
@@ -31,7 +32,7 @@ def scenario_with_wipe(nodes, targets):
 @pytest.mark.parametrize(("nodes", "wiped"), [(3, ["n2"]), (5, ["n1", "n4"])])
 def test_the_other_nodes_keep_every_guarantee(nodes, wiped):
     # A verdict needs an acknowledgement during the very short fault, as with this seed.
-    request = api.SimulationRequest(scenario_with_wipe(nodes, wiped), 11)
+    request = PlannedRun(scenario_with_wipe(nodes, wiped), 11)
     [run] = api.simulate_each([request], runs=None)
     side = run.sides["leaderless"]
     assert side.problems == []

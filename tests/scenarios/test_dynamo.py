@@ -8,6 +8,7 @@ import pytest
 
 from replication import api
 from replication.analysis.metrics.lookup import metric_value
+from replication.batch.runs import PlannedRun
 from replication.plan.scenario import make_plan
 from tests.support.harness import shipped_runs
 from tests.support.harness.scenario_seeds import (
@@ -75,7 +76,7 @@ def test_each_variant_has_its_own_expectations(name: str) -> None:
 @pytest.mark.extended
 def test_the_quorum_table_shows_what_w_and_r_cost() -> None:
     def latencies(variant: str) -> tuple[float | None, float | None]:
-        wanted = api.SimulationRequest(
+        wanted = PlannedRun(
             load_checked_scenario(f"quorum-table:{variant}"), 5, ["leaderless"], load_only=True
         )
         [run] = api.simulate_each([wanted], runs=None, workers=1)

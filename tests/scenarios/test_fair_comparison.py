@@ -7,6 +7,7 @@ import pytest
 
 from replication import api
 from replication.analysis.metrics.lookup import format_metric, metric_value
+from replication.batch.runs import PlannedRun
 from replication.history.files import read_history
 from tests.support.own_scenarios import summary_text
 
@@ -16,7 +17,7 @@ SHORT = ["run.duration=3s", "fault[1].at=700ms", "fault[1].for=2s", "expect=[]"]
 
 
 def simulate(source, side, *overrides):
-    request = api.SimulationRequest(api.load_scenario(source, overrides), 1, [side])
+    request = PlannedRun(api.load_scenario(source, overrides), 1, [side])
     [findings] = api.simulate_each([request], runs=None)
     return findings, findings.sides[side]
 

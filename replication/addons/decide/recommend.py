@@ -96,7 +96,6 @@ class Advice:
     needs: Sequence[Requirement]
     missed: Sequence[Requirement]  # requirements that no candidate meets along with the others
     options: Mapping[Candidate, Sequence[Option]]  # of each design, best first
-    runner_up: Candidate | None  # one of ``runners_up``
     others: Sequence[Alternative] = ()
     unchanged: Sequence[Change] = ()  # single changes that were tried and gave the same design
     traffic: MetricSummary | None = None  # cross-region traffic of ``advised``
@@ -214,7 +213,6 @@ def _choose(needs: Needs, trials: Trials) -> Advice:
     best, *tied = best_of(list(trials))
     rest = [entry for entry in trials if entry not in (best, *tied) and options[entry][0].product]
     seconds = best_of(rest) if rest else []
-    second = seconds[0] if seconds else None
     missed = [need for need in required if not need.met_by[best]]
     merging = []
     if needs.must_keep_updates and not (needs.one_order or needs.together):
@@ -226,7 +224,6 @@ def _choose(needs: Needs, trials: Trials) -> Advice:
         stated,
         missed,
         options,
-        second,
         tied=tied,
         runners_up=seconds,
         merging=best_of(merging) if merging else [],

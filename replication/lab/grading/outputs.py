@@ -7,7 +7,6 @@ from replication.lab.grading.unpacking import safe_file_name
 from replication.util.ownership import OutputFolder
 
 RESULTS = "results.json"
-AUTOGRADER = "autograder.zip"
 GRADES = "grades.csv"
 UPLOAD = "upload.csv"  # the grade sheet of Moodle or Canvas, filled in
 GRADE = "grade.json"  # of one submission

@@ -6,6 +6,7 @@ import pytest
 
 from replication import api
 from replication.analysis.records.service import Consensus
+from replication.batch.runs import PlannedRun
 from replication.report.notes.recovery import recovery_notes
 from replication.wording.amounts import format_duration_ns
 from tests.support import findings_sample
@@ -40,7 +41,7 @@ def test_the_note_has_the_sums_and_the_longest_wait_of_all_runs():
 @pytest.mark.long
 def test_the_wait_for_a_recovery_is_reported_and_so_is_its_absence():
     scenario = api.load_scenario("leader-crash", SHORT)
-    [run] = api.simulate_each([api.SimulationRequest(scenario, 1)], runs=None)
+    [run] = api.simulate_each([PlannedRun(scenario, 1)], runs=None)
     side = run.sides["leaderless"]
     assert side.consensus.recovery_wait_ns > 200_000_000
     [remark] = [*recovery_notes([run])]

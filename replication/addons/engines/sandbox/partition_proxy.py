@@ -15,18 +15,17 @@ input closes.
 """
 
 import asyncio
-import os
-import re
 import socket
 import sys
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import closing, suppress
 from functools import partial
 from pathlib import Path
 from typing import Final
 
 import msgspec
+import psutil
 import uvloop
 
 from replication.addons.engines.commands import start_subprocess
@@ -214,50 +213,14 @@ class _ProxyServer:
 
     def _identify_source(self, source: tuple[str, int], destination: tuple[str, int]) -> str:
         """Return the node that connected from ``source`` to ``destination``, or UNKNOWN_SOURCE."""
-        end = _find_socket_id(source, destination)
-        return UNKNOWN_SOURCE if end is None else self._node_owning_socket(end)
-
-    def _node_owning_socket(self, socket_id: str) -> str:
-        """Return the node that has ``socket_id`` open, or UNKNOWN_SOURCE if none does."""
-        for process in filter(str.isdigit, os.listdir("/proc")):
-            cwd = _read_symlink(f"/proc/{process}/cwd")
-            if cwd.startswith(self._folder) and socket_id in _open_files(process):
-                return cwd.removeprefix(self._folder).partition("/")[0]
+        for process in psutil.process_iter(["cwd"], ad_value=""):
+            folder: str = process.info["cwd"] or ""
+            if folder.startswith(self._folder):
+                with suppress(psutil.Error):
+                    sockets = process.net_connections("tcp4")
+                    if any((each.laddr, each.raddr) == (source, destination) for each in sockets):
+                        return folder.removeprefix(self._folder).partition("/")[0]
         return UNKNOWN_SOURCE
-
-
-def _find_socket_id(local_address: tuple[str, int], remote_address: tuple[str, int]) -> str | None:
-    """Return the id, "socket:[INODE]", of the socket from ``local_address`` to ``remote_address``.
-
-    Returns None if that socket has been closed.
-    """
-    ends = re.compile(
-        rf"{_proc_net_address(*local_address)} "
-        rf"\w*{_proc_net_address(*remote_address)}(?: +\S+){{6}} +(\d+)"
-    )
-    for table in Path("/proc/net").glob("tcp*"):
-        if match := ends.search(table.read_text()):
-            return f"socket:[{match[1]}]" if int(match[1]) else None
-    return None
-
-
-def _proc_net_address(address: str, port: int) -> str:
-    """Format an address and port as in /proc/net/tcp."""
-    return f"{int.from_bytes(socket.inet_aton(address), sys.byteorder):08X}:{port:04X}"
-
-
-def _open_files(process: str) -> Iterator[str]:
-    folder = f"/proc/{process}/fd"
-    with suppress(OSError):
-        for descriptor in os.listdir(folder):
-            yield _read_symlink(f"{folder}/{descriptor}")
-
-
-def _read_symlink(link: str) -> str:
-    try:
-        return os.readlink(link)
-    except OSError:
-        return ""
 
 
 async def _serve(arguments: _ProxyArguments) -> None:

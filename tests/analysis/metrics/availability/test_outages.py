@@ -9,6 +9,7 @@ from replication.analysis.analyse import analyse, judge
 from replication.analysis.headline.compose import build_headline
 from replication.analysis.metrics.availability.normal_latency import normal_latency_ns
 from replication.analysis.metrics.lookup import metric_value
+from replication.batch.runs import PlannedRun
 from replication.checker.findings import Verdict
 from replication.checker.view import View
 from replication.plan.model import Expectation
@@ -123,7 +124,7 @@ def assert_outage_matches_the_timeline(side):
 def test_the_outage_agrees_with_the_failover_timeline(name, factor):
     """Odd seeds read before they write, and even seeds do not. Dynamo runs one of each."""
     wanted = [
-        api.SimulationRequest(
+        PlannedRun(
             api.load_scenario(
                 name,
                 [

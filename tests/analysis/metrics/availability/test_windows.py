@@ -5,6 +5,7 @@ import pytest
 from replication import api
 from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import format_metric, metric_value
+from replication.batch.runs import PlannedRun
 from replication.plan.quantity import LowerBound
 from replication.report.documents.denominators import describe_denominator
 from replication.report.pages.summary import main_table
@@ -91,9 +92,7 @@ def test_before_and_after_contain_no_other_fault():
 def test_an_isolated_region_reaches_the_tables(tmp_path):
     path = tmp_path / "region.toml"
     path.write_text(REGION_OUTAGE)
-    [run] = api.simulate_each(
-        [api.SimulationRequest(api.load_scenario(path))], runs=None, workers=1
-    )
+    [run] = api.simulate_each([PlannedRun(api.load_scenario(path))], runs=None, workers=1)
     shown = reports.figures_of(main_table([run]))
     outcomes = "writes failed", "writes answered only after the fault"
     (failed, total), (late, _) = (
@@ -110,9 +109,7 @@ def test_an_isolated_region_reaches_the_tables(tmp_path):
 @pytest.mark.long
 def test_conflicts_come_from_the_partition_when_clients_read_before_they_write():
     scenario = api.load_scenario("split-writers", ["rate=60/s"], ["leaderless"])
-    [run] = api.simulate_each(
-        [api.SimulationRequest(scenario, 1, ["leaderless"])], runs=None, workers=1
-    )
+    [run] = api.simulate_each([PlannedRun(scenario, 1, ["leaderless"])], runs=None, workers=1)
     side = run.sides["leaderless"]
     assert (
         metric_value(side, "fault-conflicts") > 10 > 3 >= metric_value(side, "baseline-conflicts")

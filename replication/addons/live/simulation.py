@@ -49,7 +49,7 @@ STOPPING_FAULTS = [
 ]
 CLIENT_DELAY = ExponentialDelay(6 * MILLISECOND_NS, 2 * MILLISECOND_NS)
 NODE_DELAY = ExponentialDelay(12 * MILLISECOND_NS, 4 * MILLISECOND_NS)
-START_NS = 400 * MILLISECOND_NS  # of a restarted node
+START_NS = 350 * MILLISECOND_NS  # of a restarted node
 
 
 class InvalidCommand(ValueError):

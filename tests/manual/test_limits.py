@@ -23,6 +23,7 @@ def constant(name: str) -> int:
 LIMITS = {
     "key,": constant("protocol:KEY_BYTES_MAX"),
     "value,": constant("protocol:VALUE_BYTES_MAX"),
+    "write to raftos": resolve_name("leader.raftos.adapter:DATAGRAM_BYTES_MAX"),
     "each `expected`": constant("protocol:VALUE_BYTES_MAX"),
     "`context`": constant("protocol:CONTEXT_BYTES_MAX"),
     "`client_id`": constant("protocol:CLIENT_ID_BYTES_MAX"),

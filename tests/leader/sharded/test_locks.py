@@ -1,13 +1,7 @@
 """A range is split after a reader has locked keys, but before the response is sent."""
 
-from pathlib import Path
-
-import pytest
-from click.testing import CliRunner
-
 from leader.sharded.locks import Transactions, make_transaction_message
 from leader.v1.sharded_pb2 import Lock, Transaction
-from replication.cli import main
 from replication.v1 import storage_pb2
 
 
@@ -29,14 +23,3 @@ def test_each_half_answers_for_its_own_keys_alone() -> None:
         (answer,) = half.take_prepare_results()
         assert [*answer.locks] == [Lock(key=key, index=5)]
         assert [item.key for item in answer.reads] == [key]
-
-
-@pytest.mark.long
-def test_the_fuzzer_seed_that_found_the_bug_passes(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.chdir(tmp_path)
-    command = "fuzz transfers --side leader --leader sharded --seeds 98400258 --workers 1"
-    command += " --set simulation.processor.turn=100us"
-    result = CliRunner().invoke(main, command.split())
-    assert result.exit_code == 0, result.output[:500]

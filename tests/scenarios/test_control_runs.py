@@ -41,8 +41,6 @@ ANOMALIES_WITHOUT_FAULTS = {
     "split-writers-sloppy",
     "transfers",
 }
-# These have 1,000 keys, and each comparison of the replicas lists all of them.
-FEWER_KEYS = {"postgres-async-failover", "real-crash", "real-partition", "redis-loses-writes"}
 DAMAGING_VARIANT = {"split-brain": "fencing-off"}
 
 
@@ -55,8 +53,7 @@ def test_the_headline_survives_its_control_run(name):
     source = f"{name}:{variant}" if variant else name
     rate = getattr(getattr(scenario.plan.workload, "arrival", None), "rate_per_s", 0)
     slower = [f"rate={RATE_MAX}/s"] if rate > RATE_MAX and name not in NEED_THEIR_RATE else []
-    smaller = ["workload.keys.count=50"] if name in FEWER_KEYS else []
-    run, control = simulate(source, slower + smaller, control=True)
+    run, control = simulate(source, slower, control=True)
     [(_, headline), _] = variants.variant_headlines([run, control])
     assert run.answer
     for shown in ([run], [run, control]):

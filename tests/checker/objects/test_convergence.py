@@ -49,9 +49,8 @@ def test_final_reads_decide_convergence_and_eventual_consistency(
     path.write_text(HEADER + rows)
     results = {
         level: CliRunner().invoke(main, ["check", str(path), "--level", level])
-        for level in ("convergence", "equal-in-the-end", "eventual")
+        for level in ("convergence", "eventual")
     }
     assert results["convergence"].exit_code == convergence, results["convergence"].output
-    assert results["equal-in-the-end"].output == results["convergence"].output
     assert results["eventual"].exit_code == eventual, results["eventual"].output
     assert text in results["eventual"].output.splitlines()[0]

@@ -8,6 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 from replication.analysis.analyse import analyse_run
+from replication.analysis.records.phases import RequestOutcomes, Successes
 from replication.cli import main
 from replication.plan.scenario import make_plan, read_scenario
 from replication.protocol import Family
@@ -162,7 +163,8 @@ def test_the_rows_of_the_only_group_with_requests_do_not_belong_to_the_outage():
     phases = run.sides["leader"].phases
     idle = phases[1].groups[1]
     for requests in idle.writes, idle.reads:
-        requests.count, requests.outcomes, requests.stale = 0, None, 0
+        requests.count, requests.stale = 0, 0
+        requests.outcomes = RequestOutcomes(count=0, failed=0, given_up=0, successes=Successes())
     for figures in both_forms([run]):
         assert max(path.count(" / ") for path in figures) == 1
 

@@ -105,11 +105,8 @@ def test_requests_that_were_answered_only_after_the_fault_have_a_row():
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("for_ms", [600, None])
-def test_requests_that_waited_for_the_end_of_a_fault_count_as_slow(for_ms):
-    plan = make_plan(fault("pause", "all", 400, for_ms), duration="1500ms")
-    if for_ms is None:  # only the runs of earlier releases heal such a fault while requests wait
-        plan = replace(plan, lab_format=10)
+def test_requests_that_waited_for_the_end_of_a_fault_count_as_slow():
+    plan = make_plan(fault("pause", "all", 400, 600), duration="1500ms")
     shown = figures(run_plan(plan)[0])
     late = counts(shown["Fault 1 / writes answered only after the fault"])
     assert all(count for count, _ in late)

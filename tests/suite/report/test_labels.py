@@ -6,6 +6,7 @@ from replication.errors import ConfigError
 from replication.suite.definition.load import load_suite
 from replication.suite.planner.cases import REPEATS
 from replication.suite.planner.suite_plan import plan_cases
+from replication.suite.planner.unused_overrides import refuse_ineffective_overrides
 from replication.suite.report.charts import grid_rows, plain_label
 from replication.suite.results import start_results
 from replication.suite.user_setup.request import Request
@@ -94,20 +95,32 @@ def test_a_variant_that_needs_a_design_skips_other_systems(tmp_path, system, run
     assert bool(results.cases["e.leader"].setup) is runs
 
 
-def test_an_experiment_with_fixed_settings_keeps_them_and_says_so(tmp_path):
-    results = planned(tmp_path, ["cluster.nodes=5"], more="fixed_settings = true")
+def refused_overrides(folder, overrides, sides=("leader", "leaderless"), more=""):
+    (folder / "mine.toml").write_text(SUITE + more)
+    request = Request("", False, {}, overrides, sides=sides)
+    cases = plan_cases(load_suite(folder / "mine.toml"), request)
+    try:
+        refuse_ineffective_overrides(request, cases)
+    except ConfigError as error:
+        return [problem.split()[0] for problem in error.problems]
+    return []
+
+
+def test_an_experiment_with_fixed_settings_keeps_them_and_refuses_an_override(tmp_path):
+    overrides, more = ["cluster.nodes=5"], "fixed_settings = true"
+    results = planned(tmp_path, overrides, more=more)
     assert {case.setup["nodes"] for case in results.cases.values()} == {"3"}
-    assert [note.text.split()[0] for note in results.notes] == ["cluster.nodes=5"]
+    assert refused_overrides(tmp_path, overrides, more=more) == overrides
 
 
 @pytest.mark.parametrize(
-    ("override", "is_reported"),
+    ("override", "is_refused"),
     [("w=3", True), ("leaderless.dynamo.r=2", True), ("w=1", False), ("hints=off", False)],
 )
-def test_a_setting_that_every_variant_replaces_is_reported(tmp_path, override, is_reported):
+def test_a_setting_that_every_variant_replaces_is_refused(tmp_path, override, is_refused):
     variants = VARIANTS.replace('label = "{setup.quorums}, far"', "needs = { w = 1, r = 3 }")
-    results = planned(tmp_path, [override], ["leaderless"], variants)
-    assert [note.text.split()[0] for note in results.notes] == [override] * is_reported
+    refused = refused_overrides(tmp_path, [override], ["leaderless"], variants)
+    assert refused == [override] * is_refused
 
 
 def test_a_setting_of_the_chosen_model_is_not_reported_as_unused(tmp_path):

@@ -16,7 +16,6 @@ from replication.fuzz.shrinking import shrink_seed
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.simulation.execute import simulate
-from tests.support.scenarios import FIXED_COSTS
 
 SEEDS_MAX = 2_000
 FAULTS_MAX = 5
@@ -41,7 +40,6 @@ class PlantedBug:
             "title": f"Planted: {self.backend}",
             "question": "Is it found?",
             "run": {"settle": "10s"},
-            "simulation": FIXED_COSTS,
             "cluster": {self.family.value: self.backend},
             "workload": {"mix": {"get": 0.4, "put": 0.6}},
             **self.tables,
@@ -73,7 +71,7 @@ def transfers(
         tables={
             "workload": {"kind": "transfers", "mix": {"get": 0.3, "add": 0.7}},
             "leader": {f"sharded-{name.replace('_', '-')}": settings},
-            "simulation": {**FIXED_COSTS, "network": {"delay": {"low": "1ms", "high": "15ms"}}},
+            "simulation": {"network": {"delay": {"low": "1ms", "high": "15ms"}}},
         },
         limits={
             "nodes": [3],
@@ -111,7 +109,7 @@ PLANTED = [
             },
             "simulation": {
                 "network": {"delay": {"low": "1ms", "high": "15ms"}},
-                "processor": {**FIXED_COSTS["processor"], "start": "3ms"},
+                "processor": {"start": "3ms"},
             },
         },
         limits={

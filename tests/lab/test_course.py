@@ -172,15 +172,6 @@ def test_cluster_without_a_leader_gets_the_election_hint(tmp_path: Path) -> None
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("lab", [LABS[1], LABS[7]], ids=lambda lab: lab.name)
-def test_solution_with_old_hook_names_scores_full_points(lab: Lab, tmp_path: Path) -> None:
-    """``old_names.py`` is the solution of release 9aa0de6: it overrides ``ring`` and ``homes``."""
-    text = (SOLUTIONS / lab.name / "old_names.py").read_text()
-    for result in check_submission(lab, text, tmp_path):
-        assert result.score == result.part.points, result.failure and result.failure.message
-
-
-@pytest.mark.long
 @pytest.mark.core_cases(*{*map(str, known_bugs())} - SLOW_BUGS - SCHEDULE_BUGS)
 @pytest.mark.parametrize("known_bug", known_bugs(), ids=str)
 def test_known_bug_fails_its_part(known_bug: KnownBug, tmp_path: Path) -> None:

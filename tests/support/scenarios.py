@@ -5,10 +5,6 @@ import tomllib
 from replication.errors import ConfigError
 from replication.plan.scenario import read_scenario
 
-# A ``[simulation]`` table for seeds that were chosen for their interleaving. Its CPU costs do not
-# change with the fitted defaults.
-FIXED_COSTS = {"processor": {"turn": "100us"}}
-
 VALID_SCENARIO = """
 title = "Sound"
 question = "Is anything wrong with it?"

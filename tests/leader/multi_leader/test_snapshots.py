@@ -9,7 +9,6 @@ from replication.fuzz.seeds import run_seeds
 from replication.protocol import Family
 from tests.support.harness.multi_leader_cluster import MultiLeaderCluster
 from tests.support.harness.raft_cluster import MS, SECOND, Envelope, Rule, delete, get
-from tests.support.scenarios import FIXED_COSTS
 
 INVOLVES_N3: Rule = lambda envelope: "n3" in (envelope.sender, envelope.to)  # noqa: E731
 
@@ -212,7 +211,6 @@ def test_the_fuzzer_finds_a_partly_installed_snapshot(
     raw = {
         "title": "Copies",
         "question": "Are they whole?",
-        "simulation": FIXED_COSTS,
         "cluster": {"leader": leader},
         "leader": {name: {"log_entries_max": 1, "copy_bytes_max": 1, "relay_after": "100ms"}},
         "workload": {"mix": {"get": 0.3, "put": 0.5, "delete": 0.2}},

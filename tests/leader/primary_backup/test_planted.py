@@ -6,7 +6,6 @@ import pytest
 
 from replication.fuzz.seeds import run_seeds
 from replication.protocol import Family
-from tests.support.scenarios import FIXED_COSTS
 
 
 @pytest.mark.long
@@ -29,7 +28,6 @@ def test_a_planted_bug_violates_its_invariant(name: str, check: str, first_seed:
     raw = {
         "title": "Planted",
         "question": "Is it found?",
-        "simulation": FIXED_COSTS,
         "run": {"settle": "5s", "operation_timeout": "600ms"},
         "cluster": {"leader": f"tests.support.faulty.planted_primary_backup:{name}"},
         "workload": {"mix": {"get": 0.4, "put": 0.6}},

@@ -16,7 +16,6 @@ from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.simulation.execute import simulate
-from tests.support.scenarios import FIXED_COSTS
 
 pytestmark = pytest.mark.long  # it simulates many clusters
 
@@ -30,7 +29,6 @@ def fuzz_scenario(**settings: Any) -> Mapping[str, Any]:
     return {
         "title": "A swarm of primaries",
         "question": "Does anything break?",
-        "simulation": FIXED_COSTS,
         "run": {"settle": "3s", "operation_timeout": "600ms"},
         "cluster": {"leader": "primary_backup"},
         "leader": {"primary_backup": settings},
@@ -83,7 +81,7 @@ def test_two_nodes_and_an_arbiter_meet_their_guarantees(settings: dict[str, Any]
 
 
 def test_operators_promote_standbys_while_everything_fails() -> None:
-    """At seed 6 the primary is replaced by hand three times."""
+    """At seed 22 the primary is replaced by hand three times."""
     raw = dict(fuzz_scenario(failover="manual"))
     raw["swarm"] = {
         "fault_kinds": ["kill", "transfer", "partition", "pause", "transfer", "kill"],
@@ -91,7 +89,7 @@ def test_operators_promote_standbys_while_everything_fails() -> None:
         "duration": ["3s", "6s"],
         "fault_length": ["400ms", "2500ms"],
     }
-    result = simulate_seed(raw, "backups", 6, Family.LEADER)
+    result = simulate_seed(raw, "backups", 22, Family.LEADER)
     assert find_failure(result) is None
     evidence = [text for fault in result.history.faults for text in fault.evidence]
     assert sum("is requesting votes" in text for text in evidence) == 3

@@ -39,7 +39,6 @@ from tests.support.harness.dynamo_cluster import (
     put,
     write_name,
 )
-from tests.support.scenarios import FIXED_COSTS
 
 KEY = "acorn"
 SETTINGS = DynamoSettings(anti_entropy_ns=0)
@@ -425,7 +424,6 @@ def test_fuzzer_finds_acknowledgement_before_plain_reads_see_the_write() -> None
     raw = {
         "title": "Chosen, and not stored",
         "question": "Do plain reads see it?",
-        "simulation": FIXED_COSTS,
         "workload": {"mix": {"get": 0.5, "compare-and-set": 0.5}},
         "swarm": {
             "nodes": [3],

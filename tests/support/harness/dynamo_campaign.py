@@ -20,7 +20,6 @@ from replication.history import History
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.simulation.execute import SimulationResult, simulate
-from tests.support.scenarios import FIXED_COSTS
 
 Tables = dict[str, Any]
 
@@ -124,7 +123,6 @@ def scenario_for_seed(seed: int) -> Tables:
         }
     raw: Tables = {
         "run": {"settle": "4s", "operation_timeout": "1s"},
-        "simulation": FIXED_COSTS,
         "workload": workload,
         "swarm": {
             "nodes": [3, 4, 5],

@@ -4,21 +4,32 @@ The keys of ``[swarm]`` are drawn independently. A profile is for values that be
 as a light load with many triggered faults, or hints with no other repair.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from copy import deepcopy
 from random import Random
 from typing import Any
 
 from replication.errors import ConfigError
 from replication.fuzz.sampling import Tables, choose
-from replication.plan.load import overridden_settings
+from replication.plan.load import apply_abbreviated_overrides
 from replication.plan.resolution.model_settings import subtable
 from replication.plan.scenario import Scenario
 from replication.plan.schema.simulation import SwarmLimits, SwarmTable
 from replication.plan.validation.unused_settings import (
+    SettingPath,
     is_of_running_system,
     unused_setting_problems,
 )
+from replication.protocol import Family
+
+_ALWAYS_DRAWN: Mapping[SettingPath, str] = {
+    ("cluster", "nodes"): "nodes",
+    ("run", "duration"): "duration",
+    ("workload", "clients"): "clients",
+    ("workload", "initial_clients"): "clients",
+    ("workload", "keys"): "keys",
+    ("workload", "arrival"): "rate",
+}
 
 
 def choose_profile(swarm: SwarmTable, system: str, rng: Random) -> tuple[SwarmLimits, str]:
@@ -65,17 +76,33 @@ def without_overridden_keys(raw: Mapping[str, Any], overrides: Iterable[str]) ->
 
 
 def require_undrawn_settings(scenario: Scenario) -> None:
-    """Raise ConfigError for each override of a system's setting that no seed would use.
+    """Raise ConfigError for each override that no seed would use.
 
     A seed draws the settings in ``[swarm]`` anew, and these may enable the others.
     """
     swarm = subtable(scenario.plan.scenario, "swarm")
     problems = {}
-    for path in overridden_settings(scenario.plan, scenario.overrides):
-        if path[-1] in subtable(swarm, *path[:-1]):
-            problems[path] = f"each seed draws its own; set swarm.{'.'.join(path)}=[...] instead"
+    cluster = subtable(scenario.plan.scenario, "cluster")
+    systems = {family.value: cluster[family] for family in Family if family in cluster}
+    given, _ = apply_abbreviated_overrides({"cluster": systems}, scenario.overrides)
+    for path, key in _drawn_keys(swarm):
+        if path[-1] in subtable(given, *path[:-1]):
+            problems[path] = f"each seed draws its own; set swarm.{key} instead"
     for path, reason in scenario.unused.items():
         if not (is_of_running_system(scenario.plan, path) and subtable(swarm, *path[:-1])):
             problems[path] = reason
     if problems:
         raise ConfigError(unused_setting_problems(problems))
+
+
+def _drawn_keys(swarm: Mapping[str, Any]) -> Iterator[tuple[SettingPath, str]]:
+    """Yield each key of a scenario that the seeds replace, with its counterpart in ``swarm``."""
+    yield from _ALWAYS_DRAWN.items()
+    for name in swarm.keys() & {"settle", "operation_timeout"}:
+        yield ("run", name), name
+    tables: list[SettingPath] = [("workload",)]
+    for parent in ("simulation", *Family):
+        tables += [(str(parent), name) for name in subtable(swarm, parent)]
+    for table in tables:
+        for name in subtable(swarm, *table):
+            yield (*table, name), ".".join((*table, name))

@@ -159,6 +159,9 @@ def test_commands_refuse_a_setting_of_the_file(
     ("command", "cause"),
     [
         ("simulate steady --control", "--control"),
+        ("fuzz storm --set cluster.nodes=7", "swarm.nodes"),
+        ("fuzz steady --set rate=50/s", "swarm.rate"),
+        ("fuzz storm --set workload.value_bytes=100", "swarm.workload.value_bytes"),
         ("fuzz storm --set leaderless.dynamo.versions=lww", "swarm.leaderless.dynamo.versions"),
     ],
 )

@@ -1,4 +1,4 @@
-"""Migrates the findings of earlier releases to today's records, when they are read.
+"""Reads stored findings, and migrates those of earlier releases to today's records.
 
 Nothing else in the analysis or the reports knows an earlier format. A figure that follows from the
 stored ones is derived, and any other is None, which reports show as unknown. Analysing the history
@@ -8,11 +8,14 @@ Up to 0.10.0, findings counted the operations of the history. Today's count requ
 from operations if the workload has updates or transactions (``application_requests``).
 """
 
+import json
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
-from replication.analysis.findings import RunFindings, SideFindings, Verdict
+import msgspec
+
+from replication.analysis.findings import FORMAT, RunFindings, SideFindings, Verdict
 from replication.analysis.metrics.availability.latency import BUCKET_NS
 from replication.analysis.metrics.availability.request_charts import latency_quantiles
 from replication.analysis.records.phases import (
@@ -25,6 +28,7 @@ from replication.analysis.records.phases import (
 from replication.analysis.records.requests import RequestCharts, RequestInterval
 from replication.analysis.records.service import Availability, Percentiles
 from replication.analysis.request_counts import KINDS, Kind, Part, side_availability
+from replication.errors import ConfigError, check_format
 from replication.history.migration import migrate_fault
 from replication.history.outline import Outline
 from replication.history.schedule import ScheduledFault
@@ -35,6 +39,31 @@ Stored = Mapping[str, Any]  # a JSON object, which tells the stored fields from 
 # The keys of ``SideFindings.client_policy`` as the stored files have them.
 _READ_MODIFY_WRITE = "Read-modify-write"
 _RETRIES = "Retries of a read-modify-write after a conflict"
+
+
+def findings_from_json(text: str, place: str = "findings.json") -> RunFindings:
+    """Parse the JSON text that ``findings_to_json`` wrote.
+
+    Raises ConfigError if the text is invalid. ``place`` names the file in the error message.
+
+    The findings of an earlier release are migrated, and unknown fields are ignored.
+    """
+    try:
+        record = json.loads(text)
+        if not isinstance(record, dict):
+            raise ConfigError([f"{place}: expected findings, as a JSON object"])
+        check_format(place, record.get("format"), FORMAT)
+        # An earlier release wrote null here if it analysed a run of a still earlier one.
+        if record.get("outline") is None:
+            record.pop("outline", None)
+        run = msgspec.convert(record, RunFindings, str_keys=True)
+    except json.JSONDecodeError as error:
+        problem = f"line {error.lineno}, column {error.colno}: {error.msg}, expected JSON"
+        raise ConfigError([f"{place}: {problem}"]) from None
+    except msgspec.ValidationError as error:
+        raise ConfigError([f"{place}: {error}"]) from None
+    migrate_findings(run, record)
+    return run
 
 
 def migrate_findings(run: RunFindings, stored: Stored) -> None:

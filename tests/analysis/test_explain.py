@@ -8,7 +8,8 @@ import pytest
 from click.testing import CliRunner
 
 from replication.analysis.analyse import RunHeader, analyse, analyse_run
-from replication.analysis.findings import RunFindings, findings_from_json, findings_to_json
+from replication.analysis.findings import RunFindings, findings_to_json
+from replication.analysis.migration import findings_from_json
 from replication.checker.findings import Witness
 from replication.cli import main
 from replication.history import History

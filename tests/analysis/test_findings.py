@@ -12,8 +12,9 @@ import pytest
 
 from replication.analysis.analyse import RunHeader, analyse, analyse_run, known_checks
 from replication.analysis.checks import CHECKS
-from replication.analysis.findings import RunFindings, Verdict, findings_from_json, findings_to_json
+from replication.analysis.findings import RunFindings, Verdict, findings_to_json
 from replication.analysis.metrics.lookup import measure_problem, metric_value
+from replication.analysis.migration import findings_from_json
 from replication.api import check_run
 from replication.checker.view import View
 from replication.errors import ConfigError

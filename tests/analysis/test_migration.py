@@ -8,7 +8,8 @@ from shutil import copytree, rmtree
 import pytest
 
 from replication import api
-from replication.analysis.findings import RunFindings, findings_from_json, findings_to_json
+from replication.analysis.findings import RunFindings, findings_to_json
+from replication.analysis.migration import findings_from_json
 from replication.analysis.request_counts import (
     KINDS,
     WHOLE_RUN,

@@ -22,7 +22,8 @@ from replication import (
     sweep,
 )
 from replication.addons.decide.needs import read_needs
-from replication.analysis.findings import findings_from_json, findings_to_json
+from replication.analysis.findings import findings_to_json
+from replication.analysis.migration import findings_from_json
 from replication.results import DisplayedFindings
 from replication.runner.execute import Stage
 from tests.support import findings_sample as sample

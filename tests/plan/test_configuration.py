@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from replication.analysis.findings import findings_from_json
+from replication.analysis.migration import findings_from_json
 from replication.backends.registry import load_backend
 from replication.cli import main
 from replication.plan.configuration import configuration

@@ -19,7 +19,7 @@ from typing import Any
 
 import msgspec
 
-from replication.analysis.findings import RunFindings, findings_from_json, findings_to_json
+from replication.analysis.findings import RunFindings, findings_to_json
 from replication.checker.findings import Verdict, worst_verdict
 from replication.errors import ConfigError, UnknownName
 from replication.history.files import open_stored
@@ -402,6 +402,8 @@ def read_findings(folder: Path) -> RunFindings:
 
     Raises ConfigError when there are none, or they cannot be read.
     """
+    from replication.analysis.migration import findings_from_json  # slow to import
+
     path = folder / FINDINGS
     try:
         with open_stored(path) as stream:

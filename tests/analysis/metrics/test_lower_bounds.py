@@ -8,8 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from replication.analysis.findings import Verdict, findings_from_json, findings_to_json
+from replication.analysis.findings import Verdict, findings_to_json
 from replication.analysis.metrics.lookup import combine_seeds, is_lower_bound, metric_value
+from replication.analysis.migration import findings_from_json
 from replication.plan.metrics import Unit
 from replication.plan.quantity import LowerBound, Quantity, bounded_median
 from replication.report.documents.series import estimate_metric

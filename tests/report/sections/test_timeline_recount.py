@@ -6,8 +6,9 @@ from math import ceil
 import pytest
 
 from replication.analysis.analyse import RunHeader, analyse_run
-from replication.analysis.findings import findings_from_json, findings_to_json
+from replication.analysis.findings import findings_to_json
 from replication.analysis.metrics.availability import latency_points
+from replication.analysis.migration import findings_from_json
 from replication.simulation.execute import simulate
 from replication.wording.amounts import format_duration_ns
 from tests.support import reports

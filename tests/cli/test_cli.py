@@ -20,7 +20,7 @@ from replication.plan.scenario_topics import TEXTBOOK_TOPICS
 from replication.report.storage.run_directory import create, write_reports
 from tests.support.findings_sample import leader_crash
 
-BASICS = ("commands", "exit_codes")  # the modules that every command line loads
+BASICS = ("commands", "printing", "exit_codes")  # the modules that every command line loads
 FIVE_ERRORS = """
 title = "Wrong"
 question = "How many errors are here?"

@@ -10,7 +10,7 @@ import pytest
 
 from replication import api
 from replication.addons.engines.host import Host
-from replication.addons.engines.sandbox import namespaces, processes
+from replication.addons.engines.sandbox import processes
 from replication.addons.engines.sandbox.processes import DatabaseNode
 from replication.analysis.findings import RunFindings
 from replication.cluster.execute import create_system
@@ -106,20 +106,18 @@ def test_database_meets_its_guarantees(scenario: str, name: str, tmp_path: Path)
     assert_guarantees_met(api.run(chosen, LEADER, runs=tmp_path))
 
 
-@pytest.mark.needs("namespaces", "etcd")
+@pytest.mark.needs("namespaces", "postgresql")
 @pytest.mark.processes
 def test_leader_is_isolated_without_namespaces(tmp_path: Path) -> None:
     disable_namespaces = "ip link set lo up; echo 0 > /proc/sys/user/max_user_namespaces"
+    # PostgreSQL refuses to run as root, so the command gets another user without capabilities.
+    as_user = ("unshare", "--net", "--map-user=1", "--map-group=1", "--keep-caps")
+    script = f'{disable_namespaces}; exec setpriv --inh-caps=-all --ambient-caps=-all "$0" "$@"'
     subprocess.run(
         [
-            *(
-                *namespaces.UNSHARE_PREFIX,
-                "sh",
-                "-c",
-                f'{disable_namespaces}; exec "$0" "$@"',
-                sys.executable,
-            ),
-            *("-m", "replication", "run", "real-partition", "--side", "leader", "--leader", "etcd"),
+            *(*as_user, "sh", "-c", script, sys.executable),
+            *("-m", "replication", "run", "real-partition", "--side", "leader"),
+            *("--leader", "postgresql"),
             *(f"--set={override}" for override in SHORT),
         ],
         cwd=tmp_path,

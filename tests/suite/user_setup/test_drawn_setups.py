@@ -48,7 +48,11 @@ def draw_setup(seed):
         optional.append(
             'leader.raft = { election_timeout_min = "1s", election_timeout_max = "2s" }'
         )
-    return "\n".join([*lines, *(line for line in optional if rng.random() < 0.35)])
+    lines += (line for line in optional if rng.random() < 0.35)
+    if optional[0] in lines:
+        # The levels would override W and R, which is refused.
+        lines = [line for line in lines if not line.startswith("leaderless.dynamo")]
+    return "\n".join(lines)
 
 
 def single_run(folder, stored, case, side, *, is_control):

@@ -51,7 +51,7 @@ from replication.protocol import (
     begin_lifetime,
 )
 from replication.v1 import control_pb2, event_pb2, storage_pb2
-from replication.values.placement import format_regions, parse_regions
+from replication.values.placement import format_regions, parse_regions, parse_zones
 
 LEADER_MESSAGE_KINDS = ("append_entries", "install_snapshot")  # only a leader sends these
 FIRST_KEYS = b"first_keys"
@@ -88,7 +88,9 @@ class ShardedCore:
         self._boot_number = life.number
         first_keys, initial, records = _initial_ranges(saved, settings)
         self._effects.append(Persist([life.record, *records]))
-        placement = Placement(settings.replicas, initial.round_robin, settings.spread_regions)
+        placement = Placement(
+            settings.replicas, initial.round_robin, settings.spread_regions, settings.spread_zones
+        )
         others = [node for node in self._initial_members if node != self._node]
         self._peers = FailureDetector(others, settings.election_timeout_min_ns, now.monotonic_ns)
         self._handover = LeadershipHandover(
@@ -469,7 +471,7 @@ def _initial_ranges(
     keys, replicas = saved.get(META, FIRST_KEYS), saved.get(META, ROUND_ROBIN_REPLICAS)
     regions = saved.get(META, ROUND_ROBIN_REGIONS) or b""
     if keys is None:
-        regions = format_regions(settings.spread_regions).encode()
+        regions = format_regions(settings.spread_regions, settings.spread_zones).encode()
         keys = ",".join(settings.first_keys).encode()
         replicas = str(settings.replicas).encode() if settings.round_robin else None
     first_keys, records = keys.decode().split(","), [Put(META, FIRST_KEYS, keys)]
@@ -478,5 +480,6 @@ def _initial_ranges(
     records.append(Put(META, ROUND_ROBIN_REPLICAS, replicas))
     if regions:
         records.append(Put(META, ROUND_ROBIN_REGIONS, regions))
-    placement = Placement(int(replicas), first_keys, parse_regions(regions.decode()))
+    members = regions.decode()
+    placement = Placement(int(replicas), first_keys, parse_regions(members), parse_zones(members))
     return first_keys, placement, records

@@ -16,6 +16,7 @@ class Placement:
     replicas: int = 0  # of each range but the first; 0: one on every node
     round_robin: Sequence[str] = ()  # the names of the ranges that take the nodes in turn
     regions: Regions = ()  # over which the replicas of a range are spread
+    zones: Regions = ()  # likewise, within each region
 
     def of(self, name: str, members: Configuration) -> Configuration:
         """Return the nodes that should hold the range ``name``.
@@ -27,7 +28,7 @@ class Placement:
         if not name or not 0 < self.replicas < len(members.voters):
             return members
         candidates = self.preference_list(name, members.voters)
-        return Configuration(choose_replicas(candidates, self.replicas, self.regions))
+        return Configuration(choose_replicas(candidates, self.replicas, self.regions, self.zones))
 
     def preference_list(self, name: str, voters: Sequence[NodeId]) -> list[NodeId]:
         """Return all voters, in the order in which they are considered for the range."""

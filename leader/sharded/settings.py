@@ -8,7 +8,7 @@ from leader.raft.settings import promises as raft_promises
 from replication.node.settings import format_ms
 from replication.promises import Promises
 from replication.protocol import majority_redundancy, setting
-from replication.values.placement import Regions, parse_regions, spread_problems
+from replication.values.placement import Regions, parse_regions, parse_zones, spread_problems
 
 HEARTBEATS_BEFORE_SLEEP = 2  # followers learn the commit index from a heartbeat
 
@@ -39,7 +39,8 @@ class ShardedSettings(RaftSettings):
         False, "spread a range's replicas over the regions; cluster.regions implies it"
     )
     region_members: str = setting(
-        "", 'the nodes of each region, "n1 n3, n2 n4"; default: by cluster.regions'
+        "",
+        'the nodes of each region, with | between zones: "n1 | n3, n2 | n4"; default: by [cluster]',
     )
 
     def problems(self, members: int) -> Iterable[str]:
@@ -91,6 +92,11 @@ class ShardedSettings(RaftSettings):
     def spread_regions(self) -> Regions:
         """The nodes of each region; empty unless replicas are spread over the regions."""
         return parse_regions(self.region_members) if self.spread_replicas and self.replicas else ()
+
+    @property
+    def spread_zones(self) -> Regions:
+        """The nodes of each zone inside ``spread_regions``; empty if those have no zones."""
+        return parse_zones(self.region_members) if self.spread_regions else ()
 
     @property
     def first_keys(self) -> list[str]:

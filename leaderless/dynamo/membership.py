@@ -291,6 +291,7 @@ class RingManager:
             state.next_owners,
             node.settings.region_nodes,
             node.settings.spread_regions,
+            node.settings.spread_zones,
         )
         # Changed in place, since others refer to this list.
         node.peers[:] = [member for member in ring_members(state) if member != node.name]
@@ -311,8 +312,9 @@ class RingManager:
         if state.next_owners:
             before, after = node.ring.preferences, node.ring.next_preferences
         elif state.sources:
-            spread = node.settings.spread_regions
-            before = ring_from_owners(state.sources, node.settings.n, spread=spread).preferences
+            spread, zones = node.settings.spread_regions, node.settings.spread_zones
+            ring = ring_from_owners(state.sources, node.settings.n, spread=spread, zones=zones)
+            before = ring.preferences
             after = node.ring.preferences
         else:
             return {}

@@ -5,8 +5,8 @@ import re
 from replication.client.routing import SharedState
 from replication.history import planned_client
 from replication.plan.model import PlannedClient
+from replication.plan.placement import assign_places
 from replication.plan.plan import Plan
-from replication.plan.regions import assign_regions
 
 
 class Locations:
@@ -19,7 +19,8 @@ class Locations:
         self._named: set[str] = set()
         for fault in plan.omitted_faults or plan.faults:
             self._named.update(re.findall(r"\w+", " ".join(fault.targets.values())), *fault.sides)
-        self._regions = assign_regions(plan.regions, (*plan.nodes, *plan.spares), {})
+        nodes = (*plan.nodes, *plan.spares)
+        self._place_of = assign_places(plan.regions, plan.zones, nodes).innermost
         self._round_trips = plan.round_trips
         self._states: dict[str, SharedState] = {}
 
@@ -28,8 +29,8 @@ class Locations:
         location = name if name in self._named else client.home
         if location not in self._states:
             distances_ns = {
-                node: self._round_trips.get((self._regions[client.home], region), 0)
-                for node, region in self._regions.items()
+                node: self._round_trips.get((self._place_of[client.home], place), 0)
+                for node, place in self._place_of.items()
             }
             self._states[location] = SharedState(client, distances_ns)
         return self._states[location]

@@ -37,6 +37,7 @@ from replication.plan.schema.simulation import Choices, ScenarioDocument, SwarmL
 from replication.plan.schema.tables import normalize_level_name
 from replication.plan.triggers import message_kind_problem
 from replication.plan.units import duration_text, parse_duration_ns
+from replication.plan.validation.zones import nodes_min
 from replication.plan.workloads.operations import named_rng
 from replication.protocol import Backend, Family, level_name
 
@@ -178,13 +179,16 @@ def _draw_base_scenario(
     cluster = rng("cluster")
     whole_ns = floor_to_ms(random_int_between(cluster, limits.duration))
     nodes = choose(cluster, limits.nodes)
+    regions = _draw_regions(limits, nodes, rng("regions"))
+    if not regions:
+        nodes = max(nodes, nodes_min(document.cluster))
     drawn: Tables = {
         "question": raw.get("question", "Does anything break?"),
         "run": {**raw.get("run", {}), "warmup": "0s", "seed": seed},
         "cluster": {
             **raw.get("cluster", {}),
             "nodes": nodes,
-            **_draw_regions(limits, nodes, rng("regions")),
+            **regions,
         },
         "workload": {
             **_draw_workload(raw, limits, rng("workload")),
@@ -195,7 +199,7 @@ def _draw_base_scenario(
         ),
         "fault": [] if limits.faults[1] else [*raw.get("fault", [])],
     }
-    if drawn["cluster"].get("regions"):
+    if regions:
         drawn["cluster"].pop("zones", None)  # drawn regions replace the scenario's own places
     drawn["run"]["duration"] = duration_text(whole_ns)
     if limits.settle is not None:

@@ -3,7 +3,7 @@
 from dataclasses import dataclass, field
 from typing import Literal, TypeAlias
 
-# What the places of the nodes are. Zones work like regions, but belong to a single region.
+# The two levels of places. Each zone belongs to one region.
 PlaceNoun: TypeAlias = Literal["region", "zone"]
 
 
@@ -16,4 +16,4 @@ class Outline:
     routing: str = ""  # how the clients treat a faulty node; it continues "the clients"
     systems: dict[str, list[str]] = field(default_factory=dict)  # the settings of each side
     bases: dict[str, str] = field(default_factory=dict)  # what the model of a side rests on
-    place_noun: PlaceNoun = "region"  # "zone" if the scenario has ``cluster.zones``
+    place_noun: PlaceNoun = "region"  # "zone" if the nodes are in the zones of a single region

@@ -1,11 +1,11 @@
 """Finds the clock drifts of a plan that add up, because they overlap on one node."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from replication.plan.faults import TargetRole, parse_target
 from replication.plan.model import PlannedFault
-from replication.plan.regions import expand_regions
+from replication.plan.placement import Placement
 from replication.protocol import Family, NodeId
 
 
@@ -28,7 +28,7 @@ def drift_overlaps(
     faults: Sequence[PlannedFault],
     family: Family,
     nodes: Sequence[NodeId],
-    placement: Mapping[NodeId, str],
+    placement: Placement,
 ) -> Iterator[DriftOverlap]:
     """Yield the drifts of each node at each time at which one begins or ends, in order of time."""
     drifts = []
@@ -53,10 +53,10 @@ def drift_overlaps(
 
 
 def _known_targets(
-    expression: str, nodes: Sequence[NodeId], placement: Mapping[NodeId, str]
+    expression: str, nodes: Sequence[NodeId], placement: Placement
 ) -> Sequence[NodeId] | None:
     """Return the nodes of a target expression, or None if they depend on the run."""
     target = parse_target(expression)
     if target.role is TargetRole.NAMED:
-        return expand_regions(target.arguments, placement, nodes)
+        return placement.expand(target.arguments, nodes)
     return nodes if target.role is TargetRole.ALL else None

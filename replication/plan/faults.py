@@ -6,12 +6,13 @@ as the first, unless the scenario gives each cluster its own target.
 """
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from itertools import product
 from random import Random
 
+from replication.history.outline import PlaceNoun
 from replication.node.link_faults import FIELDS
 from replication.plan.model import (
     ClockFault,
@@ -33,19 +34,19 @@ from replication.plan.partitions import (
     majorities_ring_partition,
 )
 from replication.plan.plan import Plan
-from replication.plan.regions import expand_regions, is_region
 from replication.plan.units import bandwidth_text, duration_text
 from replication.protocol import Family, NodeId
 
 
 class TargetRole(StrEnum):
-    """How a fault selects its target: by node or region names, or by a role such as "leader"."""
+    """How a fault selects its target: by node or place names, or by a role such as "leader"."""
 
     NAMED = ""
     LEADER = "leader"
     FOLLOWER = "follower"
     NEAREST_FOLLOWER = "nearest-follower"  # every majority of fast responses includes it
     LEADER_REGION = "leader-region"
+    LEADER_ZONE = "leader-zone"
     RANDOM = "random"
     ALL = "all"
     MINORITY = "minority-with-leader"
@@ -56,6 +57,11 @@ class TargetRole(StrEnum):
 
 
 ALL_TARGETS = TargetRole.ALL.value
+# The roles that select all nodes in the leader's place, each with the level of that place.
+PLACE_ROLES: Mapping[TargetRole, PlaceNoun] = {
+    TargetRole.LEADER_REGION: "region",
+    TargetRole.LEADER_ZONE: "zone",
+}
 _ROLES_WITH_KEY = (TargetRole.FIRST_REPLICA, TargetRole.COORDINATOR)
 _ROLES_WITHOUT_KEY = tuple(
     role.value for role in TargetRole if role and role not in _ROLES_WITH_KEY
@@ -70,7 +76,7 @@ class FaultTarget:
     """The parsed target of a fault."""
 
     role: TargetRole
-    arguments: tuple[str, ...] = ()  # names of nodes, clients or regions; or the key of the role
+    arguments: tuple[str, ...] = ()  # names of nodes, clients or places; or the key of the role
 
     @property
     def key(self) -> str | None:
@@ -79,7 +85,7 @@ class FaultTarget:
 
     @property
     def has_several_nodes(self) -> bool:
-        groups = TargetRole.ALL, TargetRole.MINORITY, TargetRole.MAJORITY, TargetRole.LEADER_REGION
+        groups = TargetRole.ALL, TargetRole.MINORITY, TargetRole.MAJORITY, *PLACE_ROLES
         return len(self.arguments) > 1 or self.role in groups
 
 
@@ -149,14 +155,14 @@ def _with_arbiter_links(resolved: ResolvedFault, view: ClusterView) -> ResolvedF
 def _with_partitioned_spares(partition: ResolvedFault, view: ClusterView) -> ResolvedFault:
     """Put each spare on one side, or it would connect the sides when it joins.
 
-    It gets the links of a member: of its own region if the fault names that, and otherwise of one
-    that the fault does not isolate.
+    It gets the links of a member: of its own zone or region if the fault names that, and otherwise
+    of one that the fault does not isolate.
     """
     fault, links = partition.planned, partition.links
     named = {*parse_target(fault.targets[view.family]).arguments}.union(*fault.sides)
     for spare in view.future_members:
-        region = view.regions.get(spare)
-        local = [node for node in view.nodes if region in named and view.regions[node] == region]
+        own = [place for place in view.placement.places_of(spare) if place in named]
+        local = view.placement.expand(own[:1], view.nodes)
         unaffected = [node for node in view.nodes if node not in partition.nodes]
         peer = (local or unaffected or view.nodes)[-1]
         outbound = [replace(rule, source=spare) for rule in links if rule.source == peer]
@@ -240,8 +246,8 @@ def _resolve_targets(
     """
     target = parse_target(fault.targets[view.family])
     match target.role:
-        case TargetRole.NAMED if _target_regions(target, view):
-            return _resolve_region_targets(fault, target, view)
+        case TargetRole.NAMED if _target_places(target, view):
+            return _resolve_place_targets(fault, target, view)
         case TargetRole.NAMED:
             return target.arguments, format_name_list(target.arguments)
         case TargetRole.ALL:
@@ -253,18 +259,19 @@ def _resolve_targets(
             nodes = view.previous_targets[:1] if fault.kind.is_command else view.previous_targets
             return nodes, f"{format_name_list(nodes)} (the target of the previous fault)"
         case _ if other_side is not None:
-            note = _shared_target_note(target.role, view.has_leader, fault.place_noun)
+            note = _shared_target_note(target.role, view.has_leader)
             return other_side.nodes, format_name_list(other_side.nodes) + note
         case TargetRole.MINORITY:
             leader, _ = _resolve_leader(view, rng)
             nodes = minority_containing(leader, view.nodes)
             description = f"a minority with {'the leader ' if view.leader else ''}{leader}"
             return nodes, f"{format_name_list(nodes)} ({description})"
-        case TargetRole.LEADER_REGION:
-            region = view.regions[_resolve_leader(view, rng)[0]]
-            nodes = expand_regions([region], view.regions, view.nodes)
-            whose = f", the leader's {fault.place_noun}" if view.has_leader else ""
-            return nodes, f"{format_name_list(nodes)} (in {region}{whose})"
+        case TargetRole.LEADER_REGION | TargetRole.LEADER_ZONE:
+            noun = PLACE_ROLES[target.role]
+            place = view.placement.at_level(noun)[_resolve_leader(view, rng)[0]]
+            nodes = view.placement.members_in(place, view.nodes)
+            whose = f", the leader's {noun}" if view.has_leader else ""
+            return nodes, f"{format_name_list(nodes)} (in {place}{whose})"
         case TargetRole.MAJORITY:
             nodes = _choose_majority(view.nodes, rng)
             return nodes, f"{format_name_list(nodes)} (a majority, chosen at random)"
@@ -281,25 +288,25 @@ def _resolve_targets(
     return (node,), description
 
 
-def _target_regions(target: FaultTarget, view: ClusterView) -> list[str]:
+def _target_places(target: FaultTarget, view: ClusterView) -> list[str]:
     names = target.arguments if target.role is TargetRole.NAMED else ()
-    return [name for name in names if is_region(name, view.regions)]
+    return [name for name in names if name in view.placement.places]
 
 
-def _resolve_region_targets(
+def _resolve_place_targets(
     fault: PlannedFault, target: FaultTarget, view: ClusterView
 ) -> tuple[tuple[NodeId, ...], str]:
-    """Return the targets with each region replaced by its current members, and a description."""
-    regions = _target_regions(target, view)
-    names = expand_regions(target.arguments, view.regions, view.nodes)
+    """Return the targets with each place replaced by its current members, and a description."""
+    places = _target_places(target, view)
+    names = view.placement.expand(target.arguments, view.nodes)
     if not names:
-        raise UnresolvableTarget(f"no member of the cluster is in {format_name_list(regions)}")
+        raise UnresolvableTarget(f"no member of the cluster is in {format_name_list(places)}")
     if fault.kind is FaultKind.TRANSFER:
         followers = [node for node in names if node in view.alive and node != view.leader]
         names = ((followers or names)[0],)
     names = tuple(name for name in (*view.nodes, *view.clients) if name in names)
-    relation = "in" if len(regions) == len(target.arguments) else "including"
-    return names, f"{format_name_list(names)} ({relation} {format_name_list(regions)})"
+    relation = "in" if len(places) == len(target.arguments) else "including"
+    return names, f"{format_name_list(names)} ({relation} {format_name_list(places)})"
 
 
 def minority_containing(node: NodeId, nodes: Sequence[NodeId]) -> tuple[NodeId, ...]:
@@ -320,7 +327,7 @@ def _choose_majority(nodes: Sequence[NodeId], rng: Random) -> tuple[NodeId, ...]
     return tuple(node for node in nodes if node in chosen)
 
 
-def _shared_target_note(role: TargetRole, has_leader: bool, place_noun: str) -> str:
+def _shared_target_note(role: TargetRole, has_leader: bool) -> str:
     """Return a note that explains a target reused from the cluster that ran first."""
     match role:
         case TargetRole.NAMED | TargetRole.ALL:
@@ -331,7 +338,7 @@ def _shared_target_note(role: TargetRole, has_leader: bool, place_noun: str) -> 
     if has_leader:
         return " (the same as in the other cluster)"
     labels = {TargetRole.LEADER: "the leader", TargetRole.MINORITY: "a minority with the leader"}
-    labels[TargetRole.LEADER_REGION] = f"the leader's {place_noun}"
+    labels |= {role: f"the leader's {noun}" for role, noun in PLACE_ROLES.items()}
     return f" ({labels.get(role, 'a follower')} in the other cluster)"
 
 
@@ -384,10 +391,10 @@ def _resolve_follower(view: ClusterView, rng: Random, *, is_nearest: bool) -> tu
 
 
 def _nearest_live_nodes(origin: NodeId, nodes: Sequence[NodeId], view: ClusterView) -> list[NodeId]:
-    trips_ns = {}
+    place_of, trips_ns = view.placement.innermost, {}
     for node in nodes:
         if node in view.alive:
-            trips_ns[node] = view.round_trips.get((view.regions[origin], view.regions[node]), 0)
+            trips_ns[node] = view.round_trips.get((place_of[origin], place_of[node]), 0)
     return [node for node, trip_ns in trips_ns.items() if trip_ns == min(trips_ns.values())]
 
 
@@ -416,7 +423,7 @@ def _resolve_partition(
 ) -> ResolvedFault:
     nodes, sides, links, description = _build_partition(fault, view, rng, other_side)
     role = parse_target(fault.targets[view.family]).role
-    note = _shared_target_note(role, view.has_leader, fault.place_noun)
+    note = _shared_target_note(role, view.has_leader)
     if other_side and other_side.nodes and note:
         description += f"; {other_side.nodes[0]}{note}"
     return ResolvedFault(fault, nodes, sides, links, description)
@@ -436,9 +443,9 @@ def _build_partition(
         case PartitionShape.BRIDGE if target.role is TargetRole.ALL:
             middle = view.nodes[len(view.nodes) // 2]
             return bridge_partition(middle, middle, view)
-    regions = _target_regions(target, view)
-    if regions:
-        other_side = None  # each side has its own members in a region
+    places = _target_places(target, view)
+    if places:
+        other_side = None  # each side has its own members in a place
     # ``label`` describes the target; it is empty if the nodes come from the other side.
     nodes, label = (
         (other_side.nodes, "")
@@ -452,7 +459,7 @@ def _build_partition(
             nodes = minority_containing(nodes[0], view.nodes)
     roles = {nodes[0]: label} if label else {}
     direction = fault.direction if fault.shape is PartitionShape.ONE_WAY else None
-    clients = expand_regions(regions, view.regions, tuple(view.clients))
+    clients = view.placement.expand(places, tuple(view.clients))
     return isolation_partition(nodes, roles, view, direction, clients)
 
 
@@ -462,13 +469,13 @@ def _resolve_link_fault(
     """Resolve a link fault, such as delay or loss, to one rule for each affected link.
 
     A targeted node is affected on its links to the other nodes, and a targeted client on its links
-    to all nodes. A targeted region is affected on its links to other regions. The nodes include
-    those that may join later.
+    to all nodes. A targeted region or zone is affected on its links to the outside. The nodes
+    include those that may join later.
     """
     target = parse_target(fault.targets[view.family])
-    regions = _target_regions(target, view)
-    endpoints = [name for name in target.arguments if name not in regions] if regions else names
-    pairs = dict.fromkeys(_links_between_regions(regions, fault.kind, view))
+    places = _target_places(target, view)
+    endpoints = [name for name in target.arguments if name not in places] if places else names
+    pairs = dict.fromkeys(_links_between_places(places, fault.kind, view))
     if fault.message:  # clients send no protocol messages
         pairs = {pair: None for pair in pairs if view.clients.keys().isdisjoint(pair)}
     if target.role is TargetRole.ALL:
@@ -479,8 +486,8 @@ def _resolve_link_fault(
                 pairs[name, other] = pairs[other, name] = None
     if target.role is TargetRole.ALL:
         place = "every link between nodes"
-    elif regions:
-        place = describe_region_links(regions, endpoints)
+    elif places:
+        place = describe_place_links(places, endpoints)
     else:
         place = f"every link of {description} to {describe_link_peers(names)}"
     effects = {name: getattr(fault, name) for name in (*FIELDS, "message")}
@@ -489,21 +496,22 @@ def _resolve_link_fault(
     return ResolvedFault(fault, nodes, (), links, f"{describe_fault_action(fault)} on {place}")
 
 
-def _links_between_regions(
-    regions: Sequence[str], kind: FaultKind, view: ClusterView
+def _links_between_places(
+    places: Sequence[str], kind: FaultKind, view: ClusterView
 ) -> Iterator[tuple[str, str]]:
-    """Yield the links into and out of each of ``regions``, as source and destination."""
+    """Yield the links into and out of each of ``places``, as source and destination."""
     clients = view.clients if kind.spec.affects_clients else ()
     nodes = (*view.nodes, *view.future_members)
-    for one, other in product((*nodes, *clients), nodes) if regions else ():
-        ends = view.regions[one], view.regions[other]
-        if ends[0] != ends[1] and any(end in regions for end in ends):
+    for one, other in product((*nodes, *clients), nodes) if places else ():
+        # A link crosses the border of each place that contains only one of its ends.
+        crossed = {*view.placement.places_of(one)} ^ {*view.placement.places_of(other)}
+        if not crossed.isdisjoint(places):
             yield from ((one, other), (other, one))
 
 
-def describe_region_links(regions: Sequence[str], endpoints: Sequence[str]) -> str:
-    """Describe the links of a target that consists of ``regions`` and further ``endpoints``."""
-    text = f"every link from or to {format_name_list(regions)}"
+def describe_place_links(places: Sequence[str], endpoints: Sequence[str]) -> str:
+    """Describe the links of a target that consists of ``places`` and further ``endpoints``."""
+    text = f"every link from or to {format_name_list(places)}"
     if endpoints:
         peers = describe_link_peers(endpoints)
         text += f" and every link of {format_name_list(endpoints)} to {peers}"

@@ -6,7 +6,6 @@ from itertools import combinations, permutations, product
 from typing import TypeAlias
 
 from replication.plan.model import ClusterView, Direction, LinkRule
-from replication.plan.regions import expand_regions
 from replication.protocol import NodeId
 
 NAMES_SHOWN_MAX = 8
@@ -55,7 +54,7 @@ def explicit_partition(listed: Sequence[PartitionSide], view: ClusterView) -> Pa
     # A client that is listed by name stays on that side, whatever its region.
     members = (*view.nodes, *(client for client in view.clients if client not in named))
     groups = _complete_partition_sides(
-        [expand_regions(side, view.regions, members) for side in listed], view
+        [view.placement.expand(side, members) for side in listed], view
     )
     memberships = Counter(name for group in groups for name in group)
     if memberships.total() == len(memberships):

@@ -4,17 +4,14 @@ Medians between regions of Microsoft Azure over the 30 days to 2 July 2026, the 
 averaged. Source: "Azure network round-trip latency statistics" (learn.microsoft.com/azure/
 networking/azure-network-latency; CC BY 4.0). Other providers are in or near the same cities and
 use similar routes. A scenario can give its own values in ``cluster.round_trips``.
-
-A plan treats availability zones as regions, so the functions here apply to both.
 """
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import combinations, permutations
 from typing import TypeAlias
 
 from replication.plan.model import LinkRule
-from replication.protocol import NodeId
 
 REGIONS_MAX = 50  # of one cluster; every pair of them needs a round-trip time
 ROUND_TRIP_SOURCE = "medians that Microsoft measured between Azure regions in June 2026"
@@ -141,20 +138,7 @@ ZONE_ROUND_TRIP_NS = 2_000_000
 ZONE_ROUND_TRIP_SOURCE = "Microsoft's target for the zones of an Azure region"
 ZONE_ROUND_TRIP_NS_MAX = 5_000_000  # places that are no further apart count as zones of one region
 
-RoundTrips: TypeAlias = Mapping[tuple[str, str], int]  # nanoseconds, by pair of regions
-
-
-def zone_names(zones: int | Sequence[str]) -> list[str]:
-    """Return the names of ``zones``. A number stands for "zone-1", "zone-2" and so on."""
-    if isinstance(zones, int):
-        return [f"zone-{number + 1}" for number in range(zones)]
-    return list(zones)
-
-
-def look_like_zones(names: Sequence[str]) -> bool:
-    """Return whether ``names`` differ only in their last character, as a provider's zones do."""
-    stems = {name[:-1] for name in names}
-    return len(stems) == 1 < len(set(names)) and not any(map(find_region, names))
+RoundTrips: TypeAlias = Mapping[tuple[str, str], int]  # nanoseconds, by pair of regions or zones
 
 
 def merge_round_trips(configured: Mapping[str, Mapping[str, int]]) -> RoundTrips:
@@ -184,41 +168,12 @@ def longest_round_trip_ns(named: Sequence[str], known: RoundTrips) -> int:
     return max((known.get(pair, 0) for pair in combinations(dict.fromkeys(named), 2)), default=0)
 
 
-def assign_regions(
-    named: Sequence[str], nodes: Sequence[NodeId], clients: Mapping[str, NodeId]
-) -> dict[str, str]:
-    """Assign the ``named`` regions to nodes round-robin, and a client to that of its home node."""
-    if not named:
-        return {}
-    node_regions = {node: named[number % len(named)] for number, node in enumerate(nodes)}
-    return node_regions | {client: node_regions[home] for client, home in clients.items()}
-
-
-def is_region(name: str, placement: Mapping[str, str]) -> bool:
-    """Return whether ``name`` is a region in ``placement``, the result of ``assign_regions``."""
-    return name in placement.values()
-
-
-def expand_regions(
-    names: Iterable[str], placement: Mapping[str, str], members: Sequence[str]
-) -> tuple[str, ...]:
-    """Return ``names`` without duplicates, each region replaced by the ``members`` in it."""
-    expanded: list[str] = []
-    for name in names:
-        if is_region(name, placement):
-            expanded += (member for member in members if placement[member] == name)
-        else:
-            expanded.append(name)
-    return tuple(dict.fromkeys(expanded))
-
-
-def region_delay_rules(
-    named: Sequence[str], nodes: Sequence[NodeId], clients: Mapping[str, NodeId], known: RoundTrips
+def delay_rules(
+    place_of: Mapping[str, str], clients: Collection[str], known: RoundTrips
 ) -> tuple[LinkRule, ...]:
-    """Return a delay rule for every link between regions. The delay is half the round trip."""
-    region = assign_regions(named, nodes, clients)
+    """Return a delay rule for every link between two places. The delay is half the round trip."""
     return tuple(
-        LinkRule(one, other, delay_ns=known[region[one], region[other]] // 2)
-        for one, other in permutations(region, 2)
-        if region[one] != region[other] and not (one in clients and other in clients)
+        LinkRule(one, other, delay_ns=known[place_of[one], place_of[other]] // 2)
+        for one, other in permutations(place_of, 2)
+        if place_of[one] != place_of[other] and not (one in clients and other in clients)
     )

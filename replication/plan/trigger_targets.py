@@ -5,24 +5,24 @@ the target is "all", or the fault is an operator's command, the events of any no
 target is resolved as usual.
 """
 
-from collections.abc import Mapping
 from dataclasses import replace
 
 from replication.plan.faults import TargetRole, parse_target
 from replication.plan.model import PlannedFault
+from replication.plan.placement import Placement
 from replication.protocol import Family, NodeId
 
 
 def is_triggered_by(
-    fault: PlannedFault, family: Family, node: NodeId, is_leader: bool, regions: Mapping[str, str]
+    fault: PlannedFault, family: Family, node: NodeId, is_leader: bool, placement: Placement
 ) -> bool:
-    """Return whether an event of ``node`` triggers ``fault``. ``regions`` is by node."""
+    """Return whether an event of ``node`` triggers ``fault``."""
     if fault.is_triggered_by_any_node:
         return True
     target = parse_target(fault.targets[family])
     match target.role:
         case TargetRole.NAMED:
-            return node in target.arguments or regions.get(node) in target.arguments
+            return node in placement.expand(target.arguments, [node])
         case TargetRole.LEADER:
             return is_leader or family is Family.LEADERLESS
         case TargetRole.FOLLOWER:

@@ -12,7 +12,6 @@ from msgspec import to_builtins
 from replication.analysis.findings import RunFindings, SideFindings, Verdict, indented_json
 from replication.errors import ConfigError, check_format
 from replication.history.outline import PlaceNoun
-from replication.plan.regions import assign_regions
 from replication.plan.resolution.stretch import stretch_notice
 from replication.report.documents.series import Figure, Run, Series, needs_simulated_runs
 from replication.report.notes.hosts import is_driver_saturated
@@ -56,7 +55,7 @@ class StoredCase:
     setup: dict[str, str] = field(default_factory=dict)  # see ``describe_setup``
     replaced: dict[str, str] = field(default_factory=dict)  # see ``replaced_settings``
     added: dict[str, str] = field(default_factory=dict)  # see ``added_settings``
-    placement: dict[str, str] = field(default_factory=dict)  # the region of each node
+    placement: dict[str, str] = field(default_factory=dict)  # the outermost place of each node
     place_noun: PlaceNoun = "region"  # "zone" if the places in ``placement`` are zones
     isolates: bool = False  # its only fault isolates some nodes with their clients
 
@@ -250,7 +249,7 @@ def start_results(suite: Suite, request: Request, cases: Sequence[Case]) -> Resu
         if case.scenario is None:
             continue
         plan, own = case.scenario.plan, stored[case.id]
-        own.placement = assign_regions(plan.regions, plan.nodes, {})
+        own.placement = dict(plan.member_placement.outermost)
         own.place_noun = plan.place_noun
         own.isolates = isolates(plan)
         if request.setup:

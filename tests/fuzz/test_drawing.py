@@ -144,6 +144,14 @@ def test_regions_have_random_round_trips_and_change_nothing_else():
     assert {**drawn, "cluster": {"nodes": 3, "spares": 2}} == draw_scenario(plain, "t", 1)
 
 
+@pytest.mark.parametrize(("regions", "nodes", "zones"), [([0, 0], 6, 6), ([2, 2], 3, 0)])
+def test_each_zone_keeps_a_node_unless_drawn_regions_replace_the_zones(regions, nodes, zones):
+    cluster = {"nodes": 6, "regions": ["Paris", "London"], "zones": 3}
+    raw = {**BASE, "cluster": cluster, "swarm": {"nodes": [3], "regions": regions}}
+    plan = read_scenario(draw_scenario(raw, "t", 1), "t", "t").plan
+    assert (len(plan.nodes), len(plan.zones)) == (nodes, zones)
+
+
 def test_a_write_may_be_lost_only_with_as_many_disks_as_it_was_on():
     put = {"client": "c1", "at": "10ms", "kind": "put", "key": "k", "value": "v"}
     raw = {

@@ -1,4 +1,4 @@
-"""``cluster.zones`` works like regions that are close together, and is refused next to them."""
+"""``cluster.zones`` alone works like regions that are close together."""
 
 from dataclasses import replace
 
@@ -45,7 +45,7 @@ def error_of(cluster, **others):
 )
 def test_zones_are_assigned_round_robin_and_have_the_default_round_trip(zones, names):
     plan = make_plan({"zones": zones})
-    assert [plan.placement[node] for node in plan.nodes] == (3 * names)[:6]
+    assert [plan.placement.zones[node] for node in plan.nodes] == (3 * names)[:6]
     assert {rule.delay_ns for rule in plan.region_delay_rules()} == {ZONE_ROUND_TRIP_NS // 2}
 
 
@@ -119,13 +119,12 @@ def test_such_a_zone_leaves_the_name_to_the_role_or_the_node(name):
 def test_a_stored_plan_keeps_its_zones(tmp_path):
     plan = make_plan({"zones": 3}, "zone-1")
     write_json(tmp_path / "plan.json", plan.to_json())
-    assert read_plan(tmp_path / "plan.json") == plan != replace(plan, place_noun="region")
+    assert read_plan(tmp_path / "plan.json") == plan != replace(plan, zones=())
 
 
 @pytest.mark.parametrize(
     ("cluster", "others", "start"),
     [
-        ({"zones": 3, "regions": ["Tokyo"]}, {"target": "zone-1"}, "cluster.zones: a cluster has"),
         ({"zones": 0}, {"target": "zone-1"}, "cluster.zones: 0 is too small"),
         ({"zones": 10**9}, {}, "cluster.zones: 1000000000 is too large"),
         ({"zones": [*map(str, range(51))]}, {}, "cluster.zones: 51 zones are too many"),
@@ -135,6 +134,7 @@ def test_a_stored_plan_keeps_its_zones(tmp_path):
         ({"zones": 2, "round_trips": {"a": {"zone-1": "1ms"}}}, {}, 'cluster.round_trips: "a" is'),
         ({"zones": 3}, {"target": "zone-4"}, 'fault[1].target: "zone-4" is not a node or zone'),
         ({}, {"target": "zone-1"}, 'fault[1].target: "zone-1" is a zone, but'),
+        ({}, {"target": "leader-zone"}, 'fault[1].target: "leader-zone" is a zone, but'),
         ({"zones": 3}, {"dynamo": {"per_region": True}}, "leaderless.dynamo.per_region: zones"),
     ],
 )
@@ -143,15 +143,19 @@ def test_each_error_is_reported_once_at_its_key(cluster, others, start):
 
 
 def test_zones_replace_the_regions_of_a_scenario_only_if_those_are_removed():
-    with pytest.raises(ConfigError, match="either zones or regions"):
-        load_scenario("wan-three-regions", ["zones=3"])
+    assert len({*load_scenario("wan-three-regions", ["zones=3", "nodes=9"]).plan.zones}) == 9
     plan = load_scenario("wan-three-regions", ["zones=3", "cluster.regions=[]"]).plan
-    assert plan.regions == tuple(NAMES)
+    assert (plan.regions, plan.zones) == ((), tuple(NAMES))
 
 
 @pytest.mark.parametrize(
     ("regions", "is_suggested"),
-    [(["us-east-1a", "us-east-1b"], True), (["az1", "az2"], True), (["Lima", "Oslo"], False)],
+    [
+        (["us-east-1a", "us-east-1b"], True),
+        (["az1", "az2"], True),
+        (["us-east-1a", "eu-west-1a"], True),
+        (["Lima", "Oslo"], False),
+    ],
 )
 def test_regions_that_look_like_zones_get_the_suggestion_of_zones(regions, is_suggested):
     with pytest.raises(ConfigError) as error:

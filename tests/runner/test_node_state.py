@@ -74,7 +74,7 @@ def test_a_disk_without_syncs_counts_as_slow_only_if_its_node_was_mostly_down(cr
 def test_a_spare_is_on_one_side_of_a_partition(target, blocked):
     cluster = {"nodes": 3, "spares": 1, "regions": ["Dublin", "London", "Paris"]}
     plan = short_plan(fault("partition", 200, 900, target=target), cluster=cluster)
-    places = {"regions": plan.placement, "spares": plan.spares}
+    places = {"placement": plan.placement, "spares": plan.spares}
     view = ClusterView(Family.LEADER, True, plan.nodes, frozenset(plan.nodes), "n1", {}, **places)
     links = resolve(plan.faults[0], view, plan.fault_rng(plan.faults[0])).links
     assert {rule.destination for rule in links if rule.source == "n4"} == blocked

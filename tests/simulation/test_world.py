@@ -17,7 +17,8 @@ from replication.plan.hardware import (
     SimulationSettings,
 )
 from replication.plan.model import LinkRule
-from replication.plan.regions import merge_round_trips, region_delay_rules
+from replication.plan.placement import assign_places
+from replication.plan.regions import delay_rules, merge_round_trips
 from replication.protocol import Persist, Put, RequestBody
 from replication.simulation.effects import VirtualEffectQueue
 from replication.simulation.invariants import Result
@@ -471,7 +472,8 @@ def test_a_clean_stop_answers_what_is_in_flight_and_keeps_everything() -> None:
 def test_regions_are_as_far_apart_as_the_table_says() -> None:
     world = make_world()
     known = merge_round_trips({})
-    world.network.set_rules(region_delay_rules(("eu-west", "us-east"), world.spec.nodes, {}, known))
+    placement = assign_places(("eu-west", "us-east"), (), world.spec.nodes)
+    world.network.set_rules(delay_rules(placement.regions, (), known))
     Client(world).send(put("a"))
     begun_ns = world.now_ns
     run(world, 1_000 * MS)

@@ -20,7 +20,6 @@ from replication.plan.regions import (
     find_region,
     merge_round_trips,
     region_pairs_without_round_trip,
-    zone_names,
 )
 from replication.plan.resolution.backend_settings import parse_settings
 from replication.plan.resolution.region_names import complete_round_trips
@@ -28,6 +27,7 @@ from replication.plan.schema.reference import ReferenceKey, ReferenceTable, sett
 from replication.plan.schema.tables import NODES_MAX
 from replication.plan.units import NUMBER, format_for_message, parse_duration_ns, parse_number
 from replication.plan.validation.zones import zone_problems
+from replication.plan.zones import implied_regions, zone_names
 from replication.protocol import MILLISECOND_NS, VALUE_BYTES_MAX, setting
 
 ROUND_TRIP_MS_MAX = 2_000  # the duration of every trial grows with the longest round trip
@@ -114,6 +114,8 @@ class Needs:
                 yield f"{name} has {len(places):,} entries, expected at most {REGIONS_MAX}"
         if self.zones and self.regions:
             yield "zones and regions are both set, expected only one of them"
+        if len(regions := implied_regions(self.zones)) > 1:
+            yield f"zones are in {' and '.join(regions)}; list these in regions instead"
         if self.n > NODES_MAX:
             yield f"n is {self.n:,}, expected at most {NODES_MAX:,}"
         for name in ("w", "r"):
@@ -205,7 +207,8 @@ def _distances_ns(
     are_zones: bool,
 ) -> Mapping[tuple[str, str], int]:
     parsed = {one: {other: parse_duration_ns(text) for other, text in row} for one, row in own}
-    return merge_round_trips(complete_round_trips(places, parsed, are_zones=are_zones))
+    regions, zones = ((), places) if are_zones else (places, ())
+    return merge_round_trips(complete_round_trips(regions, zones, parsed))
 
 
 def read_needs(path: str | Path) -> Needs:
@@ -250,7 +253,7 @@ def make_needs(tables: Mapping[str, Any], source: str) -> Needs:
             except ValueError as error:
                 problems.add(("round_trips", one, other), str(error))
     if needs.zones:
-        for name, message in zone_problems(needs.zones, needs.round_trips or {}):
+        for name, message in zone_problems(needs.zones, needs.round_trips or {}, needs.zones):
             problems.add(name, message)
     problems.raise_if_any()
     for one, other in region_pairs_without_round_trip(needs.regions, needs.distances_ns):

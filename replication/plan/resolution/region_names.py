@@ -1,8 +1,8 @@
-"""Resolves the region names of a scenario: cities, cloud provider names and any letter case.
+"""Resolves the regions and zones of a scenario: cities, cloud provider names and any letter case.
 
 A region keeps the spelling that ``cluster.regions`` gives it, so reports use the author's names.
 All other mentions are rewritten to that spelling before the scenario is validated.
-Zones become the regions of the scenario here, so that all later code serves both.
+Afterwards, ``cluster.regions`` and ``cluster.zones`` are the lists that ``plan.placement`` takes.
 
 A place with the name of a role or a node gets its noun as a prefix, as in "zone leader" or "region
 n2". From then on, no target and no label can mean two things.
@@ -11,7 +11,7 @@ n2". From then on, no target and no label can mean two things.
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import combinations
-from typing import Any
+from typing import TypeAlias
 
 from replication.history.outline import PlaceNoun
 from replication.plan.faults import TargetRole, join_target_names, parse_target
@@ -21,54 +21,66 @@ from replication.plan.regions import (
     find_provider_region,
     find_region,
     merge_round_trips,
-    zone_names,
 )
-from replication.plan.resolution.model_settings import subtable
 from replication.plan.resolution.plan_parts import client_names, member_names, spare_names
 from replication.plan.schema.simulation import ScenarioDocument
-from replication.plan.schema.tables import ClusterSection, FaultTable, TargetTable
+from replication.plan.schema.tables import (
+    NODES_MAX,
+    SPARES_MAX,
+    ClusterSection,
+    FaultTable,
+    TargetTable,
+)
+from replication.plan.zones import divide_into_zones, implied_region, implied_regions
 from replication.wording.suggestions import closest_name
 
 _TYPO_SIMILARITY_MIN = 0.8  # "Dubln" is a typing error for Dublin, and "Berlin" is not
-_LEADER_ZONE = "leader-zone"  # with zones, another name for ``TargetRole.LEADER_REGION``
 _NODE_OR_CLIENT = re.compile(r"[nc][1-9][0-9]*")
+
+_RoundTripTable: TypeAlias = Mapping[str, Mapping[str, int]]  # as in ``cluster.round_trips``
 
 
 def with_resolved_regions(document: ScenarioDocument) -> ScenarioDocument:
-    """Return the scenario with one spelling per region. Unknown names stay as they are.
+    """Return the scenario with one spelling per place. Unknown names stay as they are.
 
-    A role that depends on the regions becomes a simpler one if they make no difference.
+    A role that depends on the places becomes a simpler one if they make no difference.
     """
-    cluster = document.cluster
-    if cluster.zones:
-        cluster = cluster.model_copy(update={"regions": zone_names(cluster.zones)})
-    if not cluster.regions:
-        roles = _simpler_roles([], 0)
-        faults = [_map_targets(each, lambda text: roles.get(text, text)) for each in document.fault]
-        return document.model_copy(update={"fault": faults})
-    regions = [_unambiguous_name(name, cluster.place_noun) for name in _unify_aliases(cluster)]
-    trips = complete_round_trips(regions, cluster.round_trips, are_zones=bool(cluster.zones))
-    cluster = cluster.model_copy(update={"regions": regions, "round_trips": trips})
+    regions, zones = resolve_places(document.cluster)
+    trips = complete_round_trips(regions, zones, document.cluster.round_trips)
+    resolved = {"regions": regions, "zones": zones, "round_trips": trips}
+    cluster = document.cluster.model_copy(update=resolved)
     endpoints = {*member_names(document), *spare_names(document), *client_names(document)}
-    roles = _simpler_roles(regions, document.cluster.nodes)
-    if cluster.zones:
-        roles[_LEADER_ZONE] = roles.get(TargetRole.LEADER_REGION, TargetRole.LEADER_REGION.value)
-    faults = [_resolve_fault_regions(fault, regions, endpoints, roles) for fault in document.fault]
+    places, roles = cluster.places, _simpler_roles(cluster)
+    faults = [_resolve_fault_places(fault, places, endpoints, roles) for fault in document.fault]
     return document.model_copy(update={"cluster": cluster, "fault": faults})
 
 
-def places_as_written(tables: Mapping[str, Any]) -> list[str]:
-    """Return the regions or zones in the tables of a valid scenario, in the author's spelling."""
-    cluster = subtable(tables, "cluster")
-    if zones := zone_names(cluster.get("zones", [])):
-        return [_unambiguous_name(name, "zone") for name in zones]
-    return [_unambiguous_name(name, "region") for name in cluster.get("regions", [])]
+def resolve_places(cluster: ClusterSection) -> tuple[list[str], list[str]]:
+    """Return the regions and the zones that the nodes get round-robin.
+
+    Each region gets all of ``cluster.zones``, unless their names imply their regions.
+    """
+    regions = _unify_aliases(cluster.regions, cluster.round_trips)
+    zones = _unify_aliases(cluster.zone_names, cluster.round_trips)
+    implied = implied_regions(zones)
+    if regions and zones and not implied:
+        each = cluster.zones if isinstance(cluster.zones, int) else zones
+        regions, zones = divide_into_zones(regions, each, NODES_MAX + SPARES_MAX)
+    elif zones and len({*regions}) == 1:
+        regions = regions[:1] * len(zones)
+    elif implied:
+        listed = regions or _unify_aliases(implied, cluster.round_trips)
+        regions = [spell_region(implied_region(zone) or implied[0], listed) for zone in zones]
+    return (
+        [_unambiguous_name(name, "region") for name in regions],
+        [_unambiguous_name(name, "zone") for name in zones],
+    )
 
 
 def _is_reserved(name: str) -> bool:
     """Return whether a target or a label with this name would mean a role, a node or a client."""
     name = name.casefold()
-    if name in (_LEADER_ZONE, "node") or _NODE_OR_CLIENT.fullmatch(name):
+    if name == "node" or _NODE_OR_CLIENT.fullmatch(name):
         return True
     return parse_target(name).role is not TargetRole.NAMED
 
@@ -77,13 +89,22 @@ def _unambiguous_name(name: str, noun: PlaceNoun) -> str:
     return f"{noun} {name}" if _is_reserved(name) else name
 
 
-def _simpler_roles(regions: Sequence[str], nodes: int) -> dict[str, str]:
+def _simpler_roles(cluster: ClusterSection) -> dict[str, str]:
+    """Return the roles to replace. Without several regions, the leader's region is its zone."""
+
+    def count(places: Sequence[str]) -> int:
+        return len({*places[: cluster.nodes]})
+
+    def simplest(role: TargetRole, places: Sequence[str]) -> str:
+        return (role if 1 < count(places) < cluster.nodes else TargetRole.LEADER).value
+
     roles: dict[str, str] = {}
-    count = len({*regions[:nodes]})
-    if count <= 1:
+    if count(cluster.innermost_places) <= 1:
         roles[TargetRole.NEAREST_FOLLOWER] = TargetRole.FOLLOWER.value
-    if count <= 1 or count == nodes:
-        roles[TargetRole.LEADER_REGION] = TargetRole.LEADER.value
+    roles[TargetRole.LEADER_REGION] = simplest(TargetRole.LEADER_REGION, cluster.regions)
+    if cluster.zones and count(cluster.regions) <= 1:
+        own_zone = simplest(TargetRole.LEADER_ZONE, cluster.zone_names)
+        roles[TargetRole.LEADER_REGION] = roles[TargetRole.LEADER_ZONE] = own_zone
     return roles
 
 
@@ -131,13 +152,13 @@ def _canonical_name(name: str) -> str:
     return find_region(name) or name.casefold()
 
 
-def _unify_aliases(cluster: ClusterSection) -> list[str]:
-    """Return ``cluster.regions`` with each alias replaced by the region's first spelling.
+def _unify_aliases(places: Sequence[str], configured: _RoundTripTable) -> list[str]:
+    """Return ``places`` with each alias replaced by the first spelling of its place.
 
     Two names are different regions if they have an explicit round trip between them, or if they
     belong to different providers.
     """
-    explicit = merge_round_trips(cluster.round_trips)
+    explicit = merge_round_trips(configured)
 
     def is_same_region(one: str, other: str) -> bool:
         providers = {find_provider_region(one), find_provider_region(other)} - {None}
@@ -146,53 +167,62 @@ def _unify_aliases(cluster: ClusterSection) -> list[str]:
 
     spellings: dict[str, str] = {}
     aliases: dict[str, list[str]] = {}  # of each region, by its first spelling
-    for name in dict.fromkeys(cluster.regions):
+    for name in dict.fromkeys(places):
         spellings[name] = name
         for first, names in aliases.items():
             if all(is_same_region(other, name) for other in names):
                 spellings[name] = first
                 break
         aliases.setdefault(spellings[name], []).append(name)
-    return [spellings[name] for name in cluster.regions]
+    return [spellings[name] for name in places]
 
 
 def complete_round_trips(
-    regions: Sequence[str], configured: Mapping[str, Mapping[str, int]], *, are_zones: bool = False
+    regions: Sequence[str], zones: Sequence[str], configured: _RoundTripTable
 ) -> dict[str, dict[str, int]]:
-    """Return the ``configured`` round-trip times, plus those known for other pairs of ``regions``.
+    """Return the ``configured`` round-trip times, plus those known for other pairs of places.
 
-    Added entries use the spelling in ``regions``. A time that is configured under an alias of a
-    region takes precedence over the built-in table. Two providers' regions at one place have no
-    delay between them by default. Zones are ``ZONE_ROUND_TRIP_NS`` apart by default.
+    ``regions`` and ``zones`` are as ``resolve_places`` returns them, and added entries have their
+    spelling. A time that is configured under an alias of a region takes precedence over the
+    built-in table. By default, two providers' regions at one place have no delay between them,
+    and two zones are as far apart as their regions, or else ``ZONE_ROUND_TRIP_NS``.
     """
     entries = [(one, other, ns) for one, row in configured.items() for other, ns in row.items()]
-    explicit = {frozenset((one, other)) for one, other, _ in entries}
-    if are_zones:
-        pairs = combinations(map(_canonical_name, regions), 2)
-        aliased = dict.fromkeys(map(frozenset, pairs), ZONE_ROUND_TRIP_NS)
-    else:
-        aliased = {frozenset(pair): ns for pair, ns in merge_round_trips({}).items()}
-        aliased |= {frozenset([region]): 0 for region in REGION_ALIASES}
+    explicit = {frozenset((one, other)): ns for one, other, ns in entries}
+    aliased = {frozenset(pair): ns for pair, ns in merge_round_trips({}).items()}
+    aliased |= {frozenset([region]): 0 for region in REGION_ALIASES}
     aliased |= {frozenset(map(_canonical_name, (one, other))): ns for one, other, ns in entries}
+    region_of = dict(zip(zones, regions, strict=False))
+
+    def between_regions_ns(*pair: str) -> int | None:
+        return explicit.get(frozenset(pair), aliased.get(frozenset(map(_canonical_name, pair))))
+
+    def between_zones_ns(*pair: str) -> int | None:
+        if (own_ns := between_regions_ns(*pair)) is not None:
+            return own_ns
+        homes = {region_of.get(zone, "") for zone in pair}
+        trip_ns = between_regions_ns(*homes) if len(homes) > 1 else 0
+        return ZONE_ROUND_TRIP_NS if trip_ns == 0 else trip_ns
+
     trips = {one: dict(row) for one, row in configured.items()}
-    for pair in combinations(dict.fromkeys(regions), 2):
-        trip_ns = aliased.get(frozenset(map(_canonical_name, pair)))
-        if trip_ns is not None and frozenset(pair) not in explicit:
-            trips.setdefault(pair[0], {})[pair[1]] = trip_ns
+    for places, between_ns in ((regions, between_regions_ns), (zones, between_zones_ns)):
+        for pair in combinations(dict.fromkeys(places), 2):
+            if frozenset(pair) not in explicit and (trip_ns := between_ns(*pair)) is not None:
+                trips.setdefault(pair[0], {})[pair[1]] = trip_ns
     return trips
 
 
-def _resolve_fault_regions(
-    fault: FaultTable, regions: Sequence[str], endpoints: set[str], roles: Mapping[str, str]
+def _resolve_fault_places(
+    fault: FaultTable, places: Sequence[str], endpoints: set[str], roles: Mapping[str, str]
 ) -> FaultTable:
     def spelled(name: str) -> str:
-        return name if name in endpoints else spell_region(name, regions)
+        return name if name in endpoints else spell_region(name, places)
 
     def expression(text: str) -> str:
         target = parse_target(text)
         if target.role is not TargetRole.NAMED or text in roles:
             return roles.get(text, text)
-        names = [text] if spelled(text) in regions else target.arguments
+        names = [text] if spelled(text) in places else target.arguments
         return join_target_names(map(spelled, names))
 
     fault = _map_targets(fault, expression)

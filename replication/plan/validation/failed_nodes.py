@@ -4,16 +4,16 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from math import inf
 
-from replication.plan.faults import TargetRole, parse_target
+from replication.plan.faults import PLACE_ROLES, TargetRole, parse_target
 from replication.plan.model import FaultKind, PlannedFault
 from replication.plan.plan import Plan
-from replication.plan.regions import expand_regions
 from replication.protocol import Family
 
 _ROLES = {
     TargetRole.LEADER: ("leader",),
     TargetRole.MINORITY: ("leader",),
     TargetRole.LEADER_REGION: ("leader",),
+    TargetRole.LEADER_ZONE: ("leader",),
     TargetRole.FOLLOWER: ("follower",),
     TargetRole.NEAREST_FOLLOWER: ("follower",),
 }
@@ -59,7 +59,7 @@ def _target_nodes(plan: Plan, family: Family, fault: PlannedFault) -> tuple[Sequ
     target, size = parse_target(fault.targets[family]), len(plan.nodes)
     match target.role:
         case TargetRole.NAMED:
-            names = expand_regions(target.arguments, plan.placement, plan.nodes)
+            names = plan.placement.expand(target.arguments, plan.nodes)
             return names, len(names)
         case TargetRole.ALL:
             return plan.nodes, size
@@ -67,8 +67,9 @@ def _target_nodes(plan: Plan, family: Family, fault: PlannedFault) -> tuple[Sequ
             return (), size // 2 + 1
         case TargetRole.MINORITY:
             return (), max((size - 1) // 2, 1)
-        case TargetRole.LEADER_REGION:
-            return (), max(Counter(map(plan.placement.get, plan.nodes)).values())
+        case TargetRole.LEADER_REGION | TargetRole.LEADER_ZONE:
+            place_of = plan.member_placement.at_level(PLACE_ROLES[target.role])
+            return (), max(Counter(place_of.values()).values())
         case TargetRole.PREVIOUS:
             earlier = [other for other in faults_of(plan, family) if other.number < fault.number]
             return _target_nodes(plan, family, earlier[-1]) if earlier else ((), 0)

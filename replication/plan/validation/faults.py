@@ -9,7 +9,7 @@ from replication.plan.faults import TARGET_EXPRESSIONS, FaultTarget, TargetRole,
 from replication.plan.model import DiskEffect, FaultKind, PartitionShape
 from replication.plan.partitions import separated_pairs
 from replication.plan.problems import Problems, did_you_mean, format_alternatives
-from replication.plan.regions import assign_regions, expand_regions, find_region, is_region
+from replication.plan.regions import find_region
 from replication.plan.resolution.plan_parts import (
     affected_families,
     assign_spares,
@@ -17,6 +17,7 @@ from replication.plan.resolution.plan_parts import (
     client_names,
     member_names,
     partition_shape,
+    place_nodes,
     spare_names,
     target_expression,
     workload_keys,
@@ -24,6 +25,7 @@ from replication.plan.resolution.plan_parts import (
 from replication.plan.resolution.region_names import closest_region
 from replication.plan.schema.tables import Document, FaultTable, TargetTable
 from replication.plan.units import duration_text, format_for_message
+from replication.plan.zones import implied_region
 from replication.protocol import Family
 from replication.wording.phrases import pluralize
 
@@ -42,6 +44,7 @@ _SHAPES_NEEDING_THREE_NODES = (*_SINGLE_TARGET_SHAPES, PartitionShape.MAJORITIES
 def _check_targets(document: Document, problems: Problems) -> None:
     """Check ``target`` and ``side`` of every fault in time order, tracking membership changes."""
     spares, joining = spare_names(document), assign_spares(document)
+    placement = place_nodes(document, with_spares=True)
     members, away = set(member_names(document)), set[str]()
     for index, fault in sorted(enumerate(document.fault), key=lambda indexed: indexed[1].at or 0):
         here, kind, spare = problems.at("fault", index), fault.kind, joining.get(id(fault))
@@ -74,9 +77,9 @@ def _check_targets(document: Document, problems: Problems) -> None:
                 continue
             if place.is_valid() and problems.is_valid(("cluster", "nodes")):
                 _check_target_membership(target, members, away, document, place)
-                _check_region_targets(target, fault, sorted(members - away), document, place)
+                _check_place_targets(target, fault, sorted(members - away), document, place)
             if kind.spec.removes_member:
-                away.update(expand_regions(target.arguments, _node_regions(document), [*members]))
+                away.update(placement.expand(target.arguments, [*members]))
         if spare is not None:
             members.add(spare)
 
@@ -127,6 +130,8 @@ def _check_target(
         here.add((), "a cluster of one node has no follower")
     elif target.role is TargetRole.MINORITY and size < 3 and known_nodes:
         here.add((), f'"{text}" needs 3 nodes or more, but cluster.nodes is {size}')
+    elif target.role is TargetRole.LEADER_ZONE and not document.cluster.zones:
+        here.add((), f'"{text}" is a zone, but cluster.zones is not set')
     elif target.role is TargetRole.PREVIOUS and not any(
         (other.at or 0) < (fault.at or 0) for other in document.fault
     ):
@@ -155,15 +160,15 @@ def _check_target_membership(
             here.add((), f"{name} has already left the cluster at that time")
         elif name in spares and name not in members:
             here.add((), f"{name} is a spare node that has not yet joined at that time")
-        elif name in members or name in clients or name in document.cluster.regions:
+        elif name in members or name in clients or name in document.cluster.places:
             continue
-        elif document.cluster.regions:
+        elif document.cluster.places:
             here.add((), _unknown_name_error(name, (*nodes, *TARGET_EXPRESSIONS), document))
         elif name in ("arbiter", "sentinel", "dcs"):
             here.add((), f'"{name}" is not a node: faults cannot target the failover service')
         elif find_region(name):
             here.add((), f'"{name}" is a region, but cluster.regions is not set')
-        elif "zone" in name.split("-"):
+        elif "zone" in name.split("-") or implied_region(name):
             here.add((), f'"{name}" is a zone, but cluster.zones is not set')
         else:
             expected = f", expected {_format_targets(document)}"
@@ -173,61 +178,61 @@ def _check_target_membership(
         here.add((), "the target lists the same name twice")
 
 
-def _node_regions(document: Document) -> dict[str, str]:
-    return assign_regions(
-        document.cluster.regions, (*member_names(document), *spare_names(document)), {}
-    )
-
-
 def _unknown_name_error(name: str, others: Sequence[str], document: Document) -> str:
-    """Return the error for an unknown ``name``, which may suggest a region or one of ``others``."""
-    regions = list(dict.fromkeys(document.cluster.regions))
-    noun = document.cluster.place_noun
+    """Return the error for an unknown ``name``, which may suggest a place or one of ``others``."""
+    cluster = document.cluster
+    places = format_alternatives(cluster.places)
     if find_region(name):
-        return f'"{name}" is not in cluster.{noun}s, expected {format_alternatives(regions)}'
-    meant = closest_region(name, regions)
+        return f'"{name}" is not in cluster.{cluster.place_noun}s, expected {places}'
+    meant = closest_region(name, cluster.places)
     hint = f'; did you mean "{meant}"?' if meant else did_you_mean(name, others)
-    expected = (
-        f", expected {_format_node_range(member_names(document))}, {format_alternatives(regions)}"
+    # Zones differ in their last letter, so another letter there is no typing error.
+    if any(name.casefold()[:-1] == zone.casefold()[:-1] for zone in cluster.zone_names):
+        hint = ""
+    expected = f", expected {_format_node_range(member_names(document))}, {places}"
+    nouns = (
+        "node, zone or region"
+        if cluster.zones and cluster.has_regions
+        else f"node or {cluster.place_noun}"
     )
-    return f'"{name}" is not a node or {noun}{hint or expected}'
+    return f'"{name}" is not a {nouns}{hint or expected}'
 
 
-def _check_region_targets(
+def _check_place_targets(
     target: FaultTarget,
     fault: FaultTable,
     members: Sequence[str],
     document: Document,
     here: Problems,
 ) -> None:
-    """Report each targeted region that has too few or too many nodes for this kind of fault.
+    """Report each targeted place that has too few or too many nodes for this kind of fault.
 
     ``members`` are the nodes that belong to the cluster when the fault starts.
     """
-    kind, placement, shape = fault.kind, _node_regions(document), partition_shape(fault)
+    kind, placement, shape = (
+        fault.kind,
+        place_nodes(document, with_spares=True),
+        partition_shape(fault),
+    )
     assert kind is not None, "a fault without a kind is skipped"
-    members = [node for node in placement if node in members]
-    regions = [
-        name
-        for name in target.arguments
-        if name in document.cluster.regions and name not in placement
-    ]
-    for region in regions:
-        nodes = [node for node in members if placement[node] == region]
+    members = [node for node in placement.innermost if node in members]
+    places = [name for name in target.arguments if name in document.cluster.places]
+    for place in places:
+        nodes = placement.members_in(place, members)
         if not nodes:
-            here.add((), f'no node is in "{region}" at that time')
+            here.add((), f'no node is in "{place}" at that time')
         elif len(nodes) > 1 and (kind.spec.removes_member or shape in _SINGLE_TARGET_SHAPES):
             what = f'shape = "{shape}"' if shape in _SINGLE_TARGET_SHAPES else f"kind = {kind}"
             expected = f"expected {format_alternatives(nodes)} for {what}"
-            here.add((), f'"{region}" has {pluralize(len(nodes), "node")}, {expected}')
-    if not regions or not here.is_valid() or not kind.affects_links:
+            here.add((), f'"{place}" has {pluralize(len(nodes), "node")}, {expected}')
+    if not places or not here.is_valid() or not kind.affects_links:
         return
     if kind is FaultKind.PARTITION:
-        if set(members) <= set(expand_regions(target.arguments, placement, members)):
+        if set(members) <= set(placement.expand(target.arguments, members)):
             here.add((), "the target includes every node, expected at least one on the other side")
-    elif len({placement[node] for node in members}) == 1:
-        others = f"other {document.cluster.place_noun}s"
-        here.add((), f'all nodes are in "{regions[0]}", so it has no links to {others}')
+    elif all(len(placement.members_in(place, members)) == len(members) for place in places):
+        others = f"other {'zone' if places[0] in document.cluster.zone_names else 'region'}s"
+        here.add((), f'all nodes are in "{places[0]}", so it has no links to {others}')
 
 
 def _format_node_range(nodes: tuple[str, ...]) -> str:
@@ -266,7 +271,7 @@ def _check_drift_sums(document: Document, problems: Problems) -> None:
     """Report the first overlap of drifts that is certain to stop the clocks of a node."""
     if sum(min(0, fault.drift_ppm or 0) for fault in document.fault) > -MILLION:
         return
-    faults, placement = build_faults(document), _node_regions(document)
+    faults, placement = build_faults(document), place_nodes(document, with_spares=True)
     nodes = (*member_names(document), *spare_names(document))
     # Faults are numbered by time, but a message names them by their position in the file.
     indexes = sorted(range(len(document.fault)), key=lambda index: document.fault[index].at or 0)
@@ -383,25 +388,25 @@ def _check_partition_sides(
         here.add((), 'missing, expected two lists such as [["n1", "n2"], ["n3"]]')
         return
     nodes, clients = member_names(document), client_names(document)
-    regions, placement = document.cluster.regions, _node_regions(document)
+    places, placement = document.cluster.places, place_nodes(document, with_spares=True)
     groups: list[set[str]] = [set() for _ in sides]
     for index, side in enumerate(sides):
         if not side:
             here.add(index, "this side is empty, expected at least one node or client")
         for name in side:
-            if name in regions and not is_region(name, placement):
+            if name in places and name not in placement.places:
                 here.add(index, f'no node is in "{name}"')
-        for name in (node for entry in side for node in expand_regions([entry], placement, nodes)):
+        for name in (node for entry in side for node in placement.expand([entry], nodes)):
             if name in groups[index]:
-                also = f' (it is in "{placement[name]}")' if name in placement else ""
+                also = "".join(f' (it is in "{place}")' for place in placement.places_of(name)[:1])
                 here.add((), f'"{name}" is twice on one side{also}')
             groups[index].add(name)
-            unknown = name not in nodes and name not in clients and name not in regions
+            unknown = name not in nodes and name not in clients and name not in places
             if not unknown or not here.at_root.is_valid(
                 ("cluster", "nodes"), ("workload", "clients")
             ):
                 continue
-            if regions and name not in placement:
+            if places and name not in placement.innermost:
                 here.add(index, _unknown_name_error(name, nodes, document))
             else:
                 known = f"a node (n1 to {nodes[-1]}) nor a client (c1 to {clients[-1]})"

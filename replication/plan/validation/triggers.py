@@ -14,6 +14,7 @@ from replication.protocol import Family
 _ROLES_WITHOUT_EVENTS = (
     TargetRole.NEAREST_FOLLOWER,
     TargetRole.LEADER_REGION,
+    TargetRole.LEADER_ZONE,
     TargetRole.MINORITY,
     TargetRole.MAJORITY,
     TargetRole.PREVIOUS,

@@ -7,13 +7,12 @@ and the isolated follower stand for the regions. Zones keep their own rows in th
 from collections.abc import Sequence, Set
 from dataclasses import replace
 
-from replication.plan.faults import TargetRole
+from replication.plan.faults import TargetRole, parse_target
 from replication.plan.model import PartitionShape
 from replication.plan.plan import Plan
 from replication.suite.definition.schema import MOST_KEYS, Suite
 from replication.suite.planner.cases import REPEATS, Case
 from replication.suite.planner.section_filter import cases_named_by, cases_of_statement
-from replication.suite.planner.topology import regions_with_nodes
 
 
 def without_repeated_isolations(cases: Sequence[Case], suite: Suite) -> list[Case]:
@@ -65,9 +64,18 @@ def _covers(other: Plan, of_region: Plan) -> bool:
     is_alike = (other.backends, other.placement) == (of_region.backends, of_region.placement)
     if not is_alike or replace(fault, targets=own.targets) != own:
         return False
-    regions, targets = regions_with_nodes(other), {*fault.targets.values()}
+    regions, targets = {*other.member_placement.outermost.values()}, {*fault.targets.values()}
     if targets == {TargetRole.LEADER}:
         # The rows of the leader and of a follower are those of regions then. Zones keep their own
         # rows, because surviving the failure of each one is the reason for having them.
         return len(regions) == len(other.nodes) and other.place_noun == "region"
-    return len(regions) == 2 and targets.isdisjoint(TargetRole)
+    has_names = {*targets, *own.targets.values()}.isdisjoint(TargetRole)
+    return has_names and _sides(other) == _sides(of_region)
+
+
+def _sides(plan: Plan) -> set[frozenset[str]]:
+    """Return the two sides of the isolation of the nodes that a plan names."""
+    [fault] = plan.faults
+    names = [name for text in fault.targets.values() for name in parse_target(text).arguments]
+    isolated = frozenset(plan.placement.expand(names, plan.nodes))
+    return {isolated, frozenset(plan.nodes) - isolated}

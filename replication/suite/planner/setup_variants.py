@@ -5,12 +5,12 @@ from collections.abc import Iterator
 from replication.suite.definition.schema import ExperimentTable, SectionTable, Suite, VariantTable
 from replication.suite.planner.base_plan import base_plan
 from replication.suite.planner.setting_fallbacks import fit_experiment
-from replication.suite.planner.topology import regions_with_nodes
+from replication.suite.planner.topology import places_to_lose
 from replication.suite.user_setup.request import Request
 
 
 def fit_suite(suite: Suite, request: Request) -> Suite:
-    """Return the suite with a variant for each region, and with its figure for a setup file.
+    """Return the suite with a variant for each place, and with its figure for a setup file.
 
     The other figure then becomes the first section.
     """
@@ -30,15 +30,13 @@ def _for_each_region(experiment: ExperimentTable, request: Request) -> Experimen
     request = request.for_experiment(experiment)
     for variant in templates:
         plan = base_plan(fit_experiment(experiment, request), variant, request, variant.side)
-        if plan is not None and len(regions := regions_with_nodes(plan)) > 1:
+        if plan is not None and (places := places_to_lose(plan)):
             others = [each for each in experiment.variants if each not in templates]
-            return experiment.model_copy(
-                update={"variant": [*others, *_repeat(templates, regions)]}
-            )
+            return experiment.model_copy(update={"variant": [*others, *_repeat(templates, places)]})
     return experiment
 
 
-def _repeat(templates: list[VariantTable], regions: list[str]) -> Iterator[VariantTable]:
-    for number, region in enumerate(regions, 1):
+def _repeat(templates: list[VariantTable], places: list[str]) -> Iterator[VariantTable]:
+    for number, place in enumerate(places, 1):
         for variant in templates:
-            yield variant.model_copy(update={"name": f"{variant.name}-{number}", "region": region})
+            yield variant.model_copy(update={"name": f"{variant.name}-{number}", "region": place})

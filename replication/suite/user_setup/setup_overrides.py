@@ -14,6 +14,7 @@ from replication.plan.resolution.model_settings import selected_models, subtable
 from replication.plan.schema.reference import backend_reference_table, scenario_reference_tables
 from replication.plan.units import toml_value
 from replication.plan.workloads.operations import WorkloadKind
+from replication.plan.zones import implied_regions, zone_names
 from replication.protocol import Family
 from replication.suite.definition.schema import ExperimentTable, VariantTable
 from replication.suite.user_setup.setup_file import SetupFile, setup_settings
@@ -37,11 +38,15 @@ def setup_overrides(
     tables = scenario_tables(variant.scenario or experiment.scenario, experiment.set)
     workload = subtable(tables, "workload")
     kept = _kept_paths(setup, experiment, variant, workload)
-    # An experiment on regions keeps them, because a cluster cannot have zones as well.
-    if setup.settings.get("cluster.zones") and subtable(tables, "cluster").get("regions"):
-        kept += ["cluster.zones", "cluster.regions", "cluster.round_trips"]
+    given = dict(setup.settings)
+    # An experiment on regions keeps them, unless the setup's zones are in regions of their own.
+    if (zones := given.get("cluster.zones")) and subtable(tables, "cluster").get("regions"):
+        if given.get("cluster.regions") or len(implied_regions(zone_names(zones))) > 1:
+            given.setdefault("cluster.regions", [])
+        else:
+            kept += ["cluster.zones", "cluster.regions", "cluster.round_trips"]
     settings = {}
-    for path, value in setup.settings.items():
+    for path, value in given.items():
         if not any(f"{path}.".startswith(f"{prefix}.") for prefix in kept):
             settings[path] = value
     settings = _without_conflicting_keys(workload, settings) | settings

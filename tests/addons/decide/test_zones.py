@@ -72,7 +72,7 @@ def test_a_cluster_for_each_region_is_counted_once_for_near_regions() -> None:
 def test_the_trials_have_the_zones_and_their_round_trips() -> None:
     needs = make_needs({"zones": 3, "round_trips": {"zone-1": {"zone-2": "1ms"}}}, "needs.toml")
     plan = read_scenario(scenario_tables(needs, candidates(needs)[0], PARTITION), "x", "x").plan
-    assert (plan.place_noun, plan.regions) == ("zone", needs.zones)
+    assert (plan.place_noun, plan.zones) == ("zone", needs.zones)
     for distances_ns in (plan.round_trips, needs.distances_ns):
         trips_ns = [distances_ns["zone-1", other] for other in ("zone-2", "zone-3")]
         assert trips_ns == [MILLISECOND_NS, 2 * MILLISECOND_NS]
@@ -87,6 +87,7 @@ def test_a_single_zone_is_one_data_centre() -> None:
     ("tables", "start"),
     [
         ({"zones": 3, "regions": ["Tokyo"]}, "zones and regions are both set"),
+        ({"zones": ["us-east-1a", "eu-west-1a"]}, "zones are in us-east-1 and eu-west-1"),
         ({"zones": 0}, "zones: 0 cannot be used"),
         ({"zones": 10**9}, "zones: 1000000000 cannot be used"),
         ({"zones": True}, "zones: true cannot be used"),

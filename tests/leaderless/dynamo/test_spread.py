@@ -11,6 +11,8 @@ from tests.support.harness.dynamo_cluster import SECOND, Cluster, put
 NODES = ("n1", "n2", "n3", "n4", "n5", "n6")
 RING_ORDER = DynamoSettings(region_members="n1 n4, n2 n5, n3 n6")
 SPREAD = replace(RING_ORDER, spread_replicas=True)
+PER_REGION = DynamoSettings(n=2, per_region=True, region_members="n1 n3 n5, n2 n4 n6")
+ZONES = "n1 n3 | n5, n2 n4 | n6"
 
 
 def test_each_region_stores_one_copy_of_a_write_also_after_a_restart() -> None:
@@ -33,6 +35,11 @@ def test_each_region_stores_one_copy_of_a_write_also_after_a_restart() -> None:
         (RING_ORDER, SPREAD),
         (SPREAD, RING_ORDER),
         (SPREAD, replace(SPREAD, region_members="n1 n2, n3 n4, n5 n6")),
+        (PER_REGION, replace(PER_REGION, region_members=ZONES)),
+        (
+            replace(SPREAD, region_members=ZONES),
+            replace(SPREAD, region_members="n1 n3 n5, n2 n4 n6"),
+        ),
     ],
 )
 def test_a_store_refuses_another_placement(before: DynamoSettings, after: DynamoSettings) -> None:

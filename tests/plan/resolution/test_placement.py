@@ -42,7 +42,7 @@ def plan(*overrides: str) -> Plan:
 def fewest_regions_of_a_key(chosen: Plan) -> int:
     settings = chosen.backends[Family.LEADERLESS].settings
     ring = make_ring(chosen.nodes, settings.partitions, settings.n, spread=settings.spread_regions)
-    region = chosen.placement
+    region = chosen.placement.regions
     return min(len({region[node] for node in replicas}) for replicas in ring.preferences)
 
 
@@ -87,7 +87,7 @@ def test_sharded_raft_has_a_replica_of_every_range_in_each_region(round_robin: l
     placement = Placement(3, round_robin, chosen.backends[Family.LEADER].settings.spread_regions)
     for name in KEYS:
         voters = placement.of(name, Configuration(chosen.nodes)).voters
-        assert sorted(chosen.placement[node] for node in voters) == sorted(chosen.regions)
+        assert sorted(chosen.placement.regions[node] for node in voters) == sorted(chosen.regions)
 
 
 def failed_writes(family: Family, since_ns: int, *overrides: str) -> int:
@@ -167,4 +167,6 @@ def test_every_region_sends_the_same_number_of_requests() -> None:
     chosen = plan("cluster.nodes=3", "workload.arrival.rate=18/s", "run.duration=2s")
     history = simulate(chosen, Family.LEADERLESS).history
     load = [op for op in history.operations if op.phase is Phase.LOAD]
-    assert Counter(chosen.placement[op.client] for op in load) == dict.fromkeys(chosen.regions, 12)
+    assert Counter(chosen.placement.regions[op.client] for op in load) == dict.fromkeys(
+        chosen.regions, 12
+    )

@@ -48,7 +48,7 @@ def resolved(
     plan = plan_of(shop(fault, cluster=cluster))
     nodes = members or plan.nodes
     view = ClusterView(
-        Family.LEADER, True, nodes, frozenset(nodes), "n2", plan.homes, regions=plan.placement
+        Family.LEADER, True, nodes, frozenset(nodes), "n2", plan.homes, placement=plan.placement
     )
     return resolve(plan.faults[0], view, Random(1))
 
@@ -226,7 +226,7 @@ def test_the_loss_of_a_region_spares_its_neighbours(
     plan = plan_of(shop(f'kind = "kill", target = "{target}"', regions, "nodes = 4"))
     assert len(set(plan.regions)) == 3
     lost = plan.faults[0].targets[Family.LEADER]
-    assert sum(plan.placement[node] == lost for node in plan.nodes) == 1
+    assert sum(plan.placement.regions[node] == lost for node in plan.nodes) == 1
     delays = {(rule.source, rule.destination): rule.delay_ns for rule in plan.region_delay_rules()}
     assert delays.get(("n1", "n2")) == delay_ns
 

@@ -12,8 +12,8 @@ PARTITION = '[[fault]]\nkind = "partition"\nat = "2s"\n'
 
 
 TARGETS = (
-    "leader, follower, nearest-follower, leader-region, random, all, minority-with-leader, "
-    "majority, previous, "
+    "leader, follower, nearest-follower, leader-region, leader-zone, random, all, "
+    "minority-with-leader, majority, previous, "
     "first-replica-of:KEY, coordinator-of:KEY"
 )
 SPARES = "[cluster]\nspares = 1\n"

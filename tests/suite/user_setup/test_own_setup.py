@@ -156,13 +156,37 @@ def test_each_zone_is_killed_and_isolated(tmp_path, nodes):
         assert faults[f"{zone} killed"] == faults[f"{zone} isolated"] == 2
 
 
+@pytest.mark.parametrize(
+    ("cluster", "zones"),
+    [
+        ("nodes = 6, zones = 3", []),
+        ("nodes = 5, zones = 2", ["Paris-a", "Tokyo-a", "Paris-b", "Tokyo-b"]),
+    ],
+)
+def test_the_regions_and_the_leaders_zone_are_lost_and_each_zone_if_they_differ(
+    tmp_path, cluster, zones
+):
+    text = f'cluster = {{ regions = ["Paris", "Tokyo"], {cluster} }}'
+    results, cases = plan_main_table(tmp_path, "failover", text)
+    running = [case for case in cases if case.runs]
+
+    def targets(experiment):
+        plans = [case.scenario.plan for case in running if case.id.startswith(f"{experiment}.")]
+        return Counter(text for plan in plans for text in {*plan.faults[0].targets.values()})
+
+    assert targets("region-loss") == dict.fromkeys(["leader-zone", *zones, "Paris", "Tokyo"], 2)
+    # One partition isolates both regions.
+    assert targets("region") == dict.fromkeys(["leader-zone", *zones, "Paris"], 2)
+    assert results.cases[running[0].id].setup["zones"] == f"{cluster[-1]} zones per region"
+
+
 def test_a_zone_fails_under_its_own_name_even_if_a_role_or_a_node_has_it(tmp_path):
     text = 'cluster = { nodes = 3, zones = ["n2", "leader", "a"] }'
     results, cases = plan_main_table(tmp_path, "failover", text)
     plans = {results.cases[c.id].setup["fault"]: c.scenario.plan for c in cases if c.runs}
     for zone, node in (("zone n2", "n1"), ("zone leader", "n2"), ("a", "n3")):
         plan = plans[f"{zone} killed"]
-        assert {*plan.faults[0].targets.values()} == {zone} == {plan.placement[node]}
+        assert {*plan.faults[0].targets.values()} == {zone} == {plan.placement.zones[node]}
     assert "Leader killed" in plans
 
 
@@ -171,6 +195,15 @@ def test_an_experiment_on_regions_keeps_them_if_the_setup_has_zones(tmp_path):
     case = results.cases["wan.leader"]
     assert (case.unavailable, case.place_noun) == ("", "region")
     assert "cluster.zones" in case.replaced
+
+
+@pytest.mark.parametrize(
+    "places",
+    ['regions = ["us-east-1", "eu-west-1"], zones = 2', 'zones = ["us-east-1a", "eu-west-1a"]'],
+)
+def test_an_experiment_on_regions_takes_the_zones_of_several_regions(tmp_path, places):
+    results, _ = plan_main_table(tmp_path, "quick", f"cluster = {{ nodes = 4, {places} }}")
+    assert {*results.cases["wan.leader"].placement.values()} == {"us-east-1", "eu-west-1"}
 
 
 @pytest.mark.parametrize("name", [pytest.param("quick", marks=pytest.mark.extended), "failover"])

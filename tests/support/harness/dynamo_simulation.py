@@ -187,7 +187,11 @@ class OracleWatcher:
         self.oracle.check_refused_writes()
         settings = self.oracle.settings
         ring = make_ring(
-            tuple(nodes), settings.partitions, settings.n, spread=settings.spread_regions
+            tuple(nodes),
+            settings.partitions,
+            settings.n,
+            spread=settings.spread_regions,
+            zones=settings.spread_zones,
         )
         for key in keys:
             self.oracle.check_no_lost_writes(key, ring.preference_list(key))

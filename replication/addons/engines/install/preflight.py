@@ -54,13 +54,13 @@ def unsupported_problems(plan: Plan, family: Family, backend: Backend) -> Iterat
     for fault in plan.faults:
         if family in fault.targets and (why := _fault_problem(fault, plan, family, engine)):
             yield f"fault[{fault.number}]: cannot inject {fault.kind} into {backend.title}: {why}"
-    places = f"{plan.place_noun}s"
-    if plan.regions and engine.site is not None:
+    places = "zones" if plan.zones else "regions"
+    if plan.innermost_places and engine.site is not None:
         yield (
             f"{backend.title} is attached, so it cannot be placed in {places}; use a scenario "
             f"without cluster.{places}"
         )
-    elif plan.regions and (why := _namespace_problem()):
+    elif plan.innermost_places and (why := _namespace_problem()):
         yield f"{backend.title} cannot be placed in {places}: {why}"
     if family is Family.LEADERLESS and plan.clients[0].route is Route.TOKEN_AWARE:
         yield f'the clients of {backend.title} are not token-aware; use workload.route = "follow"'

@@ -80,6 +80,8 @@ def _usual(cases: Sequence[StoredCase], name: str) -> str:
 
 def _describe_cluster(cases: Sequence[StoredCase]) -> str:
     parts = [_describe_places(cases[0]) or _usual(cases, "cluster")]
+    if zones := cases[0].setup.get("zones"):
+        parts[0] += f", in {zones}"
     if round_trips := _usual(cases, "round-trips"):
         parts.append(f"round trips {round_trips.replace(' ms to ', '-')}")
     if delay := _usual(cases, "link-delay"):
@@ -137,7 +139,7 @@ def _describe_systems(case_ids: Sequence[str], results: Results) -> Iterator[tup
         cases = [results.cases[each] for each in usual or own]
         lists = [case.setup.get("settings", "").split(", ") for case in cases]
         phrases = [phrase for phrase in lists[0] if all(phrase in other for other in lists)]
-        if (copies := common_copies(cases)) and not any(copies in phrase for phrase in phrases):
+        if (copies := common_copies(cases)) and not any("N=" in phrase for phrase in phrases):
             phrases.insert(0, copies)
         shown = (results.series[each] for each in first_page_cases(results))
         if region := _first_leader_region(each for each in shown if each.family == side):

@@ -4,7 +4,7 @@ from random import Random
 from typing import Any
 
 from replication.plan.fault_kinds import FaultKind
-from replication.plan.faults import TARGET_EXPRESSIONS
+from replication.plan.faults import TARGET_EXPRESSIONS, TargetRole
 from replication.plan.model import Direction, DiskEffect, PartitionShape
 
 Table = dict[str, Any]
@@ -47,8 +47,16 @@ def draw_fault(rng: Random, form: Table, cluster: Table) -> Table:
     return fault
 
 
+def add_zones(faults: list[Table], cluster: Table) -> None:
+    """Turn the leader's region into its zone, and give the cluster zones if that is a target."""
+    for fault in faults:
+        if fault.get("target") == TargetRole.LEADER_REGION:
+            fault["target"], cluster["zones"] = TargetRole.LEADER_ZONE.value, 2
+
+
 def _draw_target(rng: Random, nodes: list[str], regions: list[str]) -> str | list[str] | None:
     targets: list[Any] = [text.replace("KEY", "k0003") for text in TARGET_EXPRESSIONS]
+    targets.remove(TargetRole.LEADER_ZONE)  # it needs zones; see `add_zones`
     # Most questions are about the leader, and some faults have no target.
     targets += ["leader"] * 4 + [None] * 4
     targets += [rng.choice(nodes), rng.sample(nodes, min(2, len(nodes))), *regions]

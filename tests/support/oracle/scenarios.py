@@ -13,7 +13,7 @@ from replication.plan.fault_kinds import FaultKind
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.plan.validation.support import check_support, refusals
-from tests.support.oracle.fault_draws import Table, draw_fault, fault_forms
+from tests.support.oracle.fault_draws import Table, add_zones, draw_fault, fault_forms
 from tests.support.oracle.loss_scenarios import draw_loss_scenario
 
 PROTOCOL_WEIGHTS = {
@@ -109,6 +109,8 @@ def _draw_tables(rng: Random, seed: int, protocol: str, form: Table | None) -> T
     if form and rng.random() < 0.45:
         forms.append(rng.choice(_supported_forms(protocol)))
     faults, end_ms = _draw_faults(rng, forms, cluster)
+    if "regions" not in cluster and cluster["nodes"] > 1 and seed % 2:
+        add_zones(faults, cluster)
     if any(FaultKind(fault["kind"]).spec.adds_member for fault in faults):
         cluster["spares"] = 1
     return {

@@ -283,13 +283,17 @@ def fuzz_command(vary: int, keep_going: bool, shrink: bool, **parameters: Any) -
 def _load_scenario(options: CommandOptions) -> "Scenario":
     from replication import api
     from replication.fuzz.profiles import require_undrawn_settings, without_overridden_keys
+    from replication.plan.load import overrides_any
 
     overrides = [*options.overrides]
     if options.nodes:
         overrides.append(f"swarm.nodes=[{options.nodes}]")
     arguments = single_scenario(options, "storm"), [*overrides, *options.system_overrides]
+    # A drawn cluster may be too small for the other side. Otherwise both sides are loaded, so that
+    # a campaign has the same key for either.
+    sides = options.sides if overrides_any(overrides, ["swarm.nodes"]) else tuple(Family)
     try:
-        scenario = api.load_scenario(*arguments)  # the same campaign key for either side
+        scenario = api.load_scenario(*arguments, sides)
     except ConfigError:
         scenario = api.load_scenario(*arguments, options.sides)  # the other side may be invalid
     require_undrawn_settings(scenario)

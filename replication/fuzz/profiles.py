@@ -78,7 +78,7 @@ def without_overridden_keys(raw: Mapping[str, Any], overrides: Iterable[str]) ->
 def require_undrawn_settings(scenario: Scenario) -> None:
     """Raise ConfigError for each override that no seed would use.
 
-    A seed draws the settings in ``[swarm]`` anew, and these may enable the others.
+    A seed draws the settings in ``[swarm]`` itself, and these may enable the others.
     """
     swarm = subtable(scenario.plan.scenario, "swarm")
     problems = {}

@@ -318,13 +318,15 @@ def test_a_one_sided_scenario_rejects_the_other_side(argv: tuple[str, ...], tmp_
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("argv", [("simulate",), ("fuzz", "--seeds", "1")])
+@pytest.mark.parametrize(
+    "argv",
+    [("simulate", "--set", "run.duration=1s", "--set", "run.warmup=0s"), ("fuzz", "--seeds", "1")],
+)
 def test_one_side_alone_may_have_fewer_nodes_than_the_other_needs(
     argv: tuple[str, ...], tmp_path: Path
 ) -> None:
-    short = ("--set", "run.duration=1s", "--set", "run.warmup=0s", "--set", "cluster.nodes=1")
     runs = str(tmp_path / "runs")
-    code, out, err = invoke(*argv, "steady", "--side", "leader", *short, "--out", runs)
+    code, out, err = invoke(*argv, "steady", "--side", "leader", "--nodes", "1", "--out", runs)
     assert (code, err) == (ExitCode.MET, ""), out
 
 

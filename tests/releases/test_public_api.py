@@ -43,10 +43,9 @@ def signature_breaks(old: list[str], new: list[str]) -> Iterator[str]:
     if not any(name.startswith("**") for name in new):
         yield from (f"{name} removed" for name in before if name not in now)
     yield from (f"{name} required" for name in now if now[name] and not before.get(name))
-    if any(
-        name in now and positional(new)[index : index + 1] != [name]
-        for index, name in enumerate(positional(old))
-    ):
+    # A removal shifts the later names too. If that counted, its exception would hide an insertion.
+    kept = [name for name in positional(old) if name in now]
+    if positional(new)[: len(kept)] != kept:
         yield "order"
 
 

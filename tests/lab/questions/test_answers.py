@@ -73,7 +73,10 @@ def assert_equal_results(checked, reported) -> None:
 @pytest.mark.parametrize("target", [*TARGET_EXPRESSIONS, "n2"])
 def test_the_grader_has_every_result_of_the_students_command(target: str, tmp_path: Path) -> None:
     path = tmp_path / "hang.toml"
-    path.write_text(SCENARIO.format(target=target.replace("KEY", "k0001")))
+    text = SCENARIO.format(target=target.replace("KEY", "k0001"))
+    if target == "leader-zone":
+        text = text.replace("cluster.nodes", "cluster.zones = 2\ncluster.nodes")
+    path.write_text(text)
     both = simulated(tmp_path / "both", path, "--seed", 3)["hang"]
     for side, reported in both.sides.items():
         assert_equal_results(analyse_side(str(path), side, 3)[0], reported)

@@ -79,9 +79,12 @@ def killed_replicas_max(plan: Plan, family: Family) -> int:
 
 
 def _replicas_among(plan: Plan, family: Family, nodes: Sequence[str]) -> int:
-    """Return the most replicas of one key that ``nodes`` have, if its list begins with them."""
+    """Return the most replicas of one key that ``nodes`` have, if its list begins with them.
+
+    Only Dynamo has preference lists. In the other systems, each node may have a replica of the key.
+    """
     settings = plan.backends[family].settings
-    if not hasattr(settings, "spread_zones"):
+    if not hasattr(settings, "region_nodes"):
         return len(nodes)
     candidates = sorted(plan.nodes, key=lambda node: node not in nodes)
     replicas: list[str] = []

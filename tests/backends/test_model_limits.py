@@ -9,6 +9,8 @@ from replication.addons.decide.products import load_products
 from replication.backends.models import load_models
 from replication.cluster.execute import check_prerequisites
 from replication.errors import ConfigError
+from replication.plan.failed_nodes import killed_replicas_max
+from replication.plan.faults import TARGET_EXPRESSIONS
 from replication.plan.validation import model_limits
 from replication.plan.validation.model_limits import (
     model_problems,
@@ -216,3 +218,21 @@ def test_the_checks_before_a_run_refuse_it_with_the_reason():
     check_plan_supported(plan, plan.families)
     with pytest.raises(ConfigError, match="use replication simulate"):
         check_prerequisites(plan, plan.families)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("model", load_models())
+def test_every_model_can_be_checked_with_every_kind_of_target(model):
+    roles = [role.replace("KEY", "k0001") for role in TARGET_EXPRESSIONS]
+    nodes = min(6, load_models()[model].nodes_max)
+    cluster = {"nodes": nodes, "regions": REGIONS[:2], "zones": 2 if nodes > 3 else 1}
+    for target in ("n1", ["n1", "n2"], "us-east", "us-west-a", *roles):
+        if target == "minority-with-leader" and nodes < 3:
+            continue
+        faults = [{"kind": "pause", "target": "n2", "at": "500ms", "for": "100ms"}, kill(target)]
+        plan = model_plan(model, *faults, cluster=cluster)
+        family = plan.families[0]
+        assert 1 <= killed_replicas_max(plan, family) <= nodes, target
+        # A figure is withheld, or a run refused, only for a reason that the model states.
+        reasons = {model_refusal(plan, family), *withheld_figures(plan, family).values()}
+        assert reasons <= {"", *(omission.because for omission in plan.model(family).omits)}

@@ -400,6 +400,7 @@ def promises(settings: EtcdSettings, members: int) -> Promises:
         "write survives the loss of any minority of the nodes.",
         one_order=True,
         durable=True,
+        write_copies=members // 2 + 1,
         fresh=True,
         converges=True,
         transactions=True,

@@ -507,6 +507,9 @@ def promises(settings: GaleraSettings, members: int) -> Promises:
         f"{ISOLATION_DESCRIPTIONS[isolation]}",
         one_order=True,
         durable=True,
+        write_copies=members // 2 + 1,
+        # The other nodes of the primary component have received a write, but commit it later.
+        synced_copies=1,
         synced=settings.synced == 1,
         fresh=settings.sync_reads,
         converges=True,

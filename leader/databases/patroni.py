@@ -11,7 +11,7 @@ import json
 import shutil
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from pathlib import Path
 
@@ -297,7 +297,11 @@ def promises(settings: PatroniSettings, members: int) -> Promises:
         if settings.sync
         else "A failover loses acknowledged writes that had not reached the new primary."
     )
-    return server_promises(durability, settings.isolation, durable=settings.sync, synced=True)
+    guarantees = server_promises(
+        durability, settings.isolation, standbys=int(settings.sync), synced=True
+    )
+    # Without synchronous_mode_strict, a primary that has no standby left commits alone.
+    return replace(guarantees, write_copies=1) if members <= 2 else guarantees
 
 
 backend = Backend(

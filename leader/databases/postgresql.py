@@ -401,16 +401,21 @@ def promises(settings: PostgresqlSettings, members: int) -> Promises:
         else "A failover loses acknowledged writes that had not reached the new primary"
     )
     sentence = f"{durability}. An isolated primary keeps serving reads."
-    return server_promises(sentence, settings.isolation, durable=durable, synced=settings.synced)
+    standbys = settings.sync_standby_count(members) if durable else 0
+    return server_promises(sentence, settings.isolation, standbys=standbys, synced=settings.synced)
 
 
-def server_promises(sentence: str, level: Isolation, *, durable: bool, synced: bool) -> Promises:
-    """Return the guarantees of PostgreSQL under a failover tool that ``sentence`` describes."""
+def server_promises(sentence: str, level: Isolation, *, standbys: int, synced: bool) -> Promises:
+    """Return the guarantees of PostgreSQL under a failover tool that ``sentence`` describes.
+
+    A commit waits for that many ``standbys``.
+    """
     isolation = isolated.GUARANTEED_ISOLATION[level]
     return Promises(
         f"{sentence} {ISOLATION_DESCRIPTIONS[isolation]}",
         one_order=True,
-        durable=durable,
+        durable=standbys > 0,
+        write_copies=1 + standbys,
         synced=synced,
         converges=True,
         transactions=True,

@@ -371,6 +371,7 @@ def promises(settings: ZookeeperSettings, members: int) -> Promises:
         "the nodes. Reads may be stale. Transactions write atomically.",
         one_order=True,
         durable=True,
+        write_copies=members // 2 + 1,
         converges=True,
         # https://zookeeper.apache.org/doc/r3.9.6/apidocs/zookeeper-server/org/apache/zookeeper/class-use/Transaction.html
         transactions=True,

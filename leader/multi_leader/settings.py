@@ -127,13 +127,14 @@ class MultiLeaderSettings:
 
 def promises(settings: MultiLeaderSettings, members: int) -> Promises:
     if settings.mode is Mode.CERTIFIED:
-        return _certified_guarantees(settings)
+        return _certified_guarantees(settings, members)
     if settings.home:
         return Promises(
             "Each key has one leader, so writes never conflict; reads at other leaders are "
             "local and may be stale, and a key cannot be written while its leader is down.",
             one_order=True,
             durable=True,
+            write_copies=1,
             converges=True,
             idempotent=True,
             forwards=True,
@@ -150,6 +151,7 @@ def promises(settings: MultiLeaderSettings, members: int) -> Promises:
         last_write_wins=not siblings,
         supersedes=siblings,
         durable=siblings,
+        write_copies=1,
         # A wall clock may let a write lose to one that its writer had read.
         causal=settings.causal and settings.versions is not Versions.LWW,
         converges=True,
@@ -157,7 +159,7 @@ def promises(settings: MultiLeaderSettings, members: int) -> Promises:
     )
 
 
-def _certified_guarantees(settings: MultiLeaderSettings) -> Promises:
+def _certified_guarantees(settings: MultiLeaderSettings, members: int) -> Promises:
     local = settings.read is Read.LOCAL
     reads = "reads may be stale" if local else "a read sees every write acknowledged before it"
     return Promises(
@@ -165,6 +167,7 @@ def _certified_guarantees(settings: MultiLeaderSettings) -> Promises:
         f"based on the latest version of its key is rejected; {reads}.",
         one_order=True,
         durable=True,
+        write_copies=members // 2 + 1,
         fresh=not local,
         converges=True,
         idempotent=True,

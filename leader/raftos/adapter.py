@@ -111,6 +111,7 @@ def promises(settings: RaftosSettings, members: int) -> Promises:
         "acknowledged writes should survive the loss of any minority of the nodes.",
         one_order=True,
         durable=True,
+        write_copies=members // 2 + 1,
         fresh=True,
         converges=True,
         has_leader=True,

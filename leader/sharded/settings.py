@@ -130,7 +130,7 @@ class ShardedSettings(RaftSettings):
 
 def promises(settings: ShardedSettings, members: int) -> Promises:
     """Return the guarantees of a cluster with these settings: those of Raft, for each key."""
-    raft_guarantees = raft_promises(settings, members)
+    raft_guarantees = raft_promises(settings, min(settings.replicas or members, members))
     sentence = raft_guarantees.sentence
     if 0 < settings.replicas < members:
         sentence = describe_guarantees(settings, f"its {settings.replicas} replicas")

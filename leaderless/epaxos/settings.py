@@ -110,6 +110,7 @@ def promises(settings: EPaxosSettings, members: int) -> Promises:
         "minority of the nodes or their disks. A node that has lost its disk never serves again.",
         one_order=True,
         durable=True,
+        write_copies=members // 2 + 1,
         fresh=True,
         converges=True,
         idempotent=True,

@@ -10,6 +10,7 @@ from replication.analysis.checks.transactions import prevents_lost_updates
 from replication.analysis.records.guarantees import (
     UNDECLARED,
     Condition,
+    Copies,
     Guarantee,
     Guarantees,
     Reason,
@@ -17,6 +18,7 @@ from replication.analysis.records.guarantees import (
 from replication.checker.verdicts import may_apply_write_twice, versions_identify_writes
 from replication.checker.view import NEVER, View
 from replication.history import OperationKind, Phase
+from replication.plan.fault_kinds import fault_spec
 from replication.promises import DEFAULT_LEVEL, LOCAL_LEVELS
 
 _LEADER_LEVELS = ({"linearizable"}, {"lease"})
@@ -54,9 +56,12 @@ def _durability(view: View) -> Guarantee:
         conditions.append(Condition.TIMELY_DELETES)
     if not promises.synced:
         conditions.append(Condition.NO_POWER_LOSS)
-    has_one_copy = len(view.history.nodes) == 1 or (_writes_one_copy(view) and not uses_paxos)
-    conditions.append(Condition.EVERY_DISK if has_one_copy else Condition.ENOUGH_DISKS)
-    return Guarantee(tuple(conditions))
+    nodes = _nodes_with_write(view, uses_paxos)
+    conditions.append(Condition.EVERY_DISK if nodes == 1 else Condition.ENOUGH_DISKS)
+    if nodes is None:
+        return Guarantee(tuple(conditions))
+    disks = min(nodes, promises.synced_copies or nodes) if promises.synced else 0
+    return Guarantee(tuple(conditions), copies=Copies(nodes, disks))
 
 
 def _updates(view: View) -> Guarantee:
@@ -133,13 +138,23 @@ def _read_levels(view: View) -> set[str]:
     return {level or view.history.promises.read_level for level in _requested_read_levels(view)}
 
 
-def _writes_one_copy(view: View) -> bool:
-    """Return whether a store acknowledges a write that only one node has."""
-    promises = view.history.promises
+def _nodes_with_write(view: View, uses_paxos: bool) -> int | None:
+    """Return the fewest nodes that have a write when it is acknowledged; None if undeclared."""
+    promises, members = view.history.promises, len(view.history.nodes)
+    if members == 1:
+        return 1
     if promises.n and not promises.one_order:
-        return smallest_quorums(view)[1] == 1
-    # Without fresh reads or an election, each leader replicates asynchronously.
-    return not (promises.has_leader_per_key or promises.fresh)
+        if uses_paxos:
+            return promises.n // 2 + 1
+        quorum = smallest_quorums(view)[1]
+        return min(quorum, promises.write_copies or quorum) or None
+    if promises.write_copies:
+        kinds = [fault_spec(fault.kind) for fault in view.history.faults]
+        leaves = sum(kind.removes_member and not kind.adds_member for kind in kinds)
+        # A cluster that shrinks has a smaller majority.
+        majority = (members - leaves) // 2 + 1
+        return min(promises.write_copies, majority) if leaves else promises.write_copies
+    return None
 
 
 def _purges_deletes(view: View) -> bool:

@@ -9,6 +9,7 @@ from replication.analysis.migration import recover_guarantees
 from replication.analysis.records.guarantees import (
     Answer,
     Condition,
+    Copies,
     Guarantee,
     Guarantees,
     Reason,
@@ -136,6 +137,51 @@ def test_the_conditions_and_reasons_fit_the_setup(tmp_path: Path, name: str) -> 
         assert own.freshness.answer is not Answer.NO
 
 
+STANDBYS = 'cluster.leader = "primary_backup"\nleader.primary_backup = '
+LEAVE = 'fault = [{ kind = "leave", at = "0.2s", target = "follower" }]\n'
+COPIES = {
+    "raft-3": ("leader", "cluster.nodes = 3", Copies(2, 2)),
+    "raft-5": ("leader", "cluster.nodes = 5", Copies(3, 3)),
+    "raft-shrinks": ("leader", "cluster.nodes = 4\n" + LEAVE, Copies(2, 2)),
+    "raft-unsynced": ("leader", 'cluster.sync = "off"', Copies(3, 0)),
+    "sharded": (
+        "leader",
+        'cluster = { nodes = 5, leader = "sharded" }\nleader.sharded.replicas = 3',
+        Copies(2, 2),
+    ),
+    "sync": ("leader", STANDBYS + '{ mode = "sync" }', Copies(5, 5)),
+    "sync-removes": (
+        "leader",
+        STANDBYS + '{ mode = "sync", remove_standby_after = "1s" }',
+        Copies(3, 3),
+    ),
+    "arbiter": ("leader", "cluster.nodes = 2\n" + STANDBYS + "{ arbiter = true }", Copies(1, 1)),
+    "multi-leader": ("leader", 'cluster.leader = "multi_leader"', Copies(1, 1)),
+    "w1": ("leaderless", "leaderless.dynamo.w = 1", Copies(1, 1)),
+    "w3": ("leaderless", "leaderless.dynamo.w = 3", Copies(3, 3)),
+    "level-one": ("leaderless", 'workload.consistency.leaderless.put = "one"', Copies(1, 1)),
+    "paxos": ("leaderless", "leaderless.dynamo.w = 1\n" + LWW + CAS, Copies(2, 2)),
+    "vnodes": ("leaderless", 'cluster.leaderless = "like:riak"', Copies(1, 0)),
+    "epaxos": ("leaderless", 'cluster = { nodes = 5, leaderless = "epaxos" }', Copies(3, 3)),
+}
+
+
+@pytest.mark.quick_cases("w1")
+@pytest.mark.parametrize("name", COPIES)
+def test_durability_says_how_many_disks_have_a_write(tmp_path: Path, name: str) -> None:
+    family, lines, copies = COPIES[name]
+    [run] = simulate_text(tmp_path, SCENARIO.format(side=family, lines=lines))
+    durability = run.sides[family].guarantees.durability
+    assert durability.copies == copies
+    assert (Condition.EVERY_DISK in durability.conditions) == (copies.nodes == 1)
+
+
+def test_several_runs_have_the_fewest_copies_of_any() -> None:
+    two, three = (Guarantee((DISKS,), copies=Copies(count, count)) for count in (2, 3))
+    assert weakest([three, Guarantee(), two]) == two
+    assert weakest([three, Guarantee((DISKS,))]).copies is None
+
+
 def test_a_reason_outweighs_every_condition() -> None:
     conditional = Guarantee((Condition.CLOCKS_AGREE, DISKS))
     absent = Guarantee(reasons=(Reason.FAILOVER,))
@@ -145,10 +191,13 @@ def test_a_reason_outweighs_every_condition() -> None:
 
 def test_the_wording_of_each_answer() -> None:
     assert str(Guarantee()) == "yes"
-    assert str(Guarantee((DISKS,))) == "yes, unless disks are lost"
-    assert str(Guarantee((Condition.CLOCKS_AGREE, DISKS))) == (
-        "only if clocks agree and disks survive"
-    )
+    assert str(Guarantee((DISKS,), copies=Copies(2, 2))) == "yes, on 2 disks"
+    assert str(Guarantee((DISKS,), copies=Copies(2, 1))) == "yes, on 2 nodes, but only 1 disk"
+    assert str(Guarantee((DISKS,))) == "yes, on an unknown number of disks"
+    one_copy = Guarantee((Condition.EVERY_DISK,), copies=Copies(1, 1))
+    assert str(one_copy) == "only if no disk is lost (on 1 disk)"
+    unsynced = Guarantee((Condition.NO_POWER_LOSS, DISKS), copies=Copies(2, 0))
+    assert str(unsynced) == "only if there is no power outage (on 2 nodes, but no disk)"
     assert str(Guarantee(reasons=(Reason.PARTIAL_QUORUMS,))) == "no, because R + W ≤ N"
     assert all(Guarantee((condition,)).detail for condition in Condition)
     assert all(Guarantee(reasons=(r,)).detail for r in Reason if r is not Reason.UNRECORDED)

@@ -129,6 +129,7 @@ def promises(settings: Settings, members: int) -> Promises:
         "Reads and writes are linearizable, and available only while the leader is up.",
         one_order=True,
         durable=True,
+        write_copies=1,  # the nodes that have a write when it is acknowledged
         synced=settings.synced,
         fresh=True,
         has_leader=True,

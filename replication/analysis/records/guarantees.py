@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import StrEnum
 
-from replication.wording.phrases import join_names
+from replication.wording.phrases import join_names, pluralize
 
 
 class Answer(StrEnum):
@@ -56,7 +56,6 @@ _CONDITIONS = {
     Condition.TIMELY_DELETES: "no tombstone is purged early",
     Condition.NO_POWER_LOSS: "there is no power outage",
     Condition.EVERY_DISK: "no disk is lost",
-    Condition.ENOUGH_DISKS: "disks survive",
     Condition.UNRECORDED: "conditions hold that were not recorded",
 }
 _REASONS = {
@@ -79,11 +78,30 @@ _REASONS = {
 
 
 @dataclass(frozen=True, slots=True)
+class Copies:
+    """Where a write is when it is acknowledged, in the worst case that the settings allow."""
+
+    nodes: int  # that have the write
+    disks: int  # of those nodes, to which it has been synced
+
+    def __str__(self) -> str:
+        """Return "on 2 disks", or "on 2 nodes, but no disk" if the nodes sync later."""
+        disks = pluralize(self.disks, "disk")
+        if self.disks == self.nodes:
+            return f"on {disks}"
+        synced = f"only {disks}" if self.disks else "no disk"
+        return f"on {pluralize(self.nodes, 'node')}, but {synced}"
+
+
+@dataclass(frozen=True, slots=True)
 class Guarantee:
     """One guarantee. It is absent if there is any reason, and otherwise has its conditions."""
 
     conditions: tuple[Condition, ...] = ()
     reasons: tuple[Reason, ...] = ()
+    # Only a guarantee of durability has this. It is None if the system does not declare it, or if
+    # the run did not record it.
+    copies: Copies | None = None
 
     @property
     def answer(self) -> Answer:
@@ -98,16 +116,29 @@ class Guarantee:
         return join_names(phrases, None) if phrases else ""
 
     @property
+    def condition(self) -> str:
+        """The conditions of "only if", such as "clocks agree"; "" if there are none."""
+        phrases = [_CONDITIONS[each] for each in self.conditions if each in _CONDITIONS]
+        return join_names(phrases, None) if phrases else ""
+
+    @property
+    def storage(self) -> str:
+        """Where an acknowledged write is, such as "on 2 disks"; "" unless this is durability."""
+        if self.copies is not None:
+            return str(self.copies)
+        return "on an unknown number of disks" if Condition.ENOUGH_DISKS in self.conditions else ""
+
+    @property
     def detail(self) -> str:
         """The words that follow the answer, such as "because R + W ≤ N"; "" if there are none."""
         if self.answer is Answer.NO:
             return f"because {self.causes}" if self.causes else ""
         if self.answer is Answer.YES:
-            return "unless disks are lost" if self.conditions else ""
-        return join_names([_CONDITIONS[each] for each in self.conditions], None)
+            return self.storage
+        return f"{self.condition} ({self.storage})" if self.storage else self.condition
 
     def __str__(self) -> str:
-        """Return "yes", "only if clocks agree" or "no, because R + W ≤ N"."""
+        """Return "yes, on 2 disks", "only if clocks agree" or "no, because R + W ≤ N"."""
         separator = " " if self.answer is Answer.ONLY_IF else ", "
         return separator.join(filter(None, [self.answer, self.detail]))
 
@@ -116,14 +147,22 @@ def weakest(guarantees: Iterable[Guarantee]) -> Guarantee:
     """Return the guarantee that all of ``guarantees`` hold, such as those of several runs."""
     conditions: set[Condition] = set()
     reasons: set[Reason] = set()
+    copies: list[Copies | None] = []
     for guarantee in guarantees:
+        if guarantee.storage:
+            copies.append(guarantee.copies)
         conditions.update(guarantee.conditions)
         reasons.update(guarantee.reasons)
     if reasons:
         return Guarantee(reasons=tuple(reason for reason in Reason if reason in reasons))
     if Condition.EVERY_DISK in conditions:
         conditions.discard(Condition.ENOUGH_DISKS)
-    return Guarantee(tuple(condition for condition in Condition if condition in conditions))
+    ordered = tuple(condition for condition in Condition if condition in conditions)
+    known = [each for each in copies if each is not None]
+    if not known or len(known) < len(copies):
+        return Guarantee(ordered)
+    fewest = Copies(min(each.nodes for each in known), min(each.disks for each in known))
+    return Guarantee(ordered, copies=fewest)
 
 
 UNDECLARED = Guarantee(reasons=(Reason.UNDECLARED,))

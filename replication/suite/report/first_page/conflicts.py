@@ -272,6 +272,7 @@ def _safety(method: WriteMethod) -> Line:
         rest = ""
     elif guarantee.answer is Answer.ONLY_IF:
         rest = f" {_condition(method, guarantee)}"
+        rest += f" ({guarantee.storage})" if guarantee.storage else ""
     if guarantee.answer is Answer.NO and not method.has_lost:
         rest += ". These runs lost none, but it can happen"
     elif guarantee.answer is not Answer.NO and method.has_lost:
@@ -280,10 +281,11 @@ def _safety(method: WriteMethod) -> Line:
 
 
 def _condition(method: WriteMethod, guarantee: Guarantee) -> str:
-    is_own_name = guarantee.conditions == (Condition.ONLY_COMPARE_AND_SET,)
-    return (
-        "all writers use it" if is_own_name and not method.needs.synchronous else guarantee.detail
-    )
+    if method.needs.synchronous or Condition.ONLY_COMPARE_AND_SET not in guarantee.conditions:
+        return guarantee.condition
+    # The name of the way of writing already says "compare-and-set".
+    others = [each for each in guarantee.conditions if each is not Condition.ONLY_COMPARE_AND_SET]
+    return " and ".join(filter(None, ["all writers use it", Guarantee(tuple(others)).condition]))
 
 
 def _other_anomalies(method: WriteMethod) -> Iterator[str]:
@@ -303,7 +305,6 @@ def _explain(methods: Sequence[WriteMethod], columns: Sequence[Column]) -> Itera
     noun = _noun(methods)
     if Column.RACED in columns:
         yield f"{upper_first(noun)} raced if they changed one key concurrently."
-    yield '"Safe" means no loss while disks last.'
     if Column.REPLACED in columns:
         yield "A replaced put is no loss."
     if any(row.count(Column.FAILED) or row.count(Column.GIVEN_UP) for row in rows):

@@ -6,7 +6,7 @@ from enum import StrEnum
 
 from replication.analysis.findings import SideFindings
 from replication.analysis.metrics.lookup import metric_value
-from replication.analysis.records.guarantees import Answer, Condition, Guarantee, Reason, weakest
+from replication.analysis.records.guarantees import Answer, Guarantee, Reason, weakest
 from replication.analysis.records.impacts import ConflictOutcome
 from replication.analysis.request_counts import WHOLE_RUN, WITH_WARM_UP, counts_in_part
 from replication.analysis.withheld import withheld_reason
@@ -20,7 +20,6 @@ from replication.suite.report.statements import fill_text
 from replication.suite.results import Results, StoredCase
 
 NO_FAULT, PARTITION = "no fault", "partition"
-_DISK_CONDITIONS = (Condition.ENOUGH_DISKS, Condition.EVERY_DISK)
 
 
 class Column(StrEnum):
@@ -164,12 +163,7 @@ class WriteMethod:
         """Whether no acknowledged write is lost; None without a run. Blind puts may overwrite."""
         parts = [side.guarantees.durability for side in self.sides]
         parts += (side.guarantees.updates for side in self.sides if side.updates)
-        if not parts:
-            return None
-        # Every way of writing needs its disks, so the page says that only once.
-        whole = weakest(parts)
-        conditions = (each for each in whole.conditions if each not in _DISK_CONDITIONS)
-        return replace(whole, conditions=tuple(conditions))
+        return weakest(parts) if parts else None
 
     @property
     def is_safe(self) -> bool:

@@ -349,7 +349,8 @@ def test_a_store_that_applies_the_updates_is_safe_and_counts_races(tmp_path, kin
     text = f"""leaderless.dynamo = {{ w = 1, r = 1 }}
         workload = {{ kind = "{kind}", arrival.rate = "20/s", keys.count = 2 }}"""
     blocks = printed_blocks(run_page(tmp_path, text, ["yours.atomic", "yours.crdt"]))
-    assert [block.safety for block in blocks.values()] == ["Yes.", "Yes."]
+    safety = [block.safety for block in blocks.values()]
+    assert safety == ["Yes, on 2 disks.", "Only if no disk is lost (on 1 disk)."]
     assert blocks["Dynamo, CRDT"].count("partition", "raced") > 0
 
 

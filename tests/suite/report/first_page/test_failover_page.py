@@ -51,14 +51,13 @@ def test_the_top_is_in_the_rows_and_no_fault_is_worse_than_its_cell_in_any_forma
 
 
 @pytest.mark.long
-def test_the_readmes_page_has_35_lines_with_its_read_outage(tmp_path, monkeypatch):
+def test_the_readmes_page_has_35_lines_and_no_outage_for_a_slow_node(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)  # the page has the path of the file
     [text, *_] = re.findall(r"```toml\n(.*?)```", (ROOT / "README.md").read_text("utf-8"), re.S)
     results, _ = run_main_table(Path(), "failover", text, controls=True)
     assert len("\n".join(printed_page(results)).strip().splitlines()) <= 35
-    slow = panel(results, "Raft", "Slow node")
     [run] = results.series["slow.leader"].runs
-    assert f"{run.side.availability['reads'].longest_outage_ns / 1e6:.0f} ms" in slow["remarks"][0]
+    assert [each.longest_outage_ns for each in run.side.availability.values()] == [0, 0]
     check_page(results)
 
 

@@ -1,16 +1,46 @@
 """Hashes of source code, to tell whether two processes or two runs have the same version."""
 
 import os
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable, Mapping
 from functools import cache
 from hashlib import sha256
 from importlib.util import find_spec
 from pathlib import Path
 
-from replication.backends.registry import ATTACH, LIKE, PROGRAM, backend_path, load_backend
+from replication.backends.registry import (
+    ATTACH,
+    LIKE,
+    PROGRAM,
+    backend_path,
+    load_addon,
+    load_backend,
+)
 from replication.batch.source_files import PROJECT_PACKAGES, module_files, program_files
+from replication.version import VERSION, installed_commit
 
+VERSION_INPUT = "the version of replication"
 HASH_SEED = "PYTHONHASHSEED"  # compared if set here: set iteration order in a core depends on it
+
+
+def digest_with_software(inputs: Mapping[str, object], backends: Collection[str]) -> dict[str, str]:
+    """Return a hash of each of ``inputs``, and of the software that runs, by their descriptions."""
+    # Modified files are among the other inputs, under their own names.
+    values = {VERSION_INPUT: [VERSION, installed_commit().partition("-")[0]], **inputs}
+    for name, digest in code_digests(()).items():
+        values[f"the package {name}" if name in PROJECT_PACKAGES else name] = [digest]
+    for backend in map(load_backend, backends):
+        if backend.engine is not None and backend.engine.site is None:
+            find_version = load_addon("engines.install.packages:find_version")
+            version = find_version(backend.name, backend.engine.package)
+            values[f"the version of {backend.title}"] = [version]
+    digests = {name: digest_of(repr(value).encode()) for name, value in values.items()}
+    return digests | backend_digests(backends)
+
+
+def changed_inputs(before: Mapping[str, str], now: Mapping[str, str]) -> list[str]:
+    """Return the descriptions of the inputs that differ; only the version, if that does."""
+    changed = [name for name in {**before, **now} if before.get(name) != now.get(name)]
+    return [VERSION_INPUT] if VERSION_INPUT in changed else changed
 
 
 def code_digests(backends: Iterable[str]) -> dict[str, str]:

@@ -185,10 +185,11 @@ def _report_side_by_side(
 
 def _report_suite(folder: Path, output: str, fresh: bool, svg: Path | None, full: bool) -> NoReturn:
     """Print a suite's results again and exit. A suite that was killed gets its report first."""
+    from replication.batch.report_folder import locked
     from replication.cli.stored_runs import analyse_suite, explain_unknown_counts
     from replication.cli.suites import print_results
     from replication.report.storage.run_directory import PAGE
-    from replication.suite.folder import locked, write_reports
+    from replication.suite.folder import write_reports
     from replication.suite.results import RUNS, read_results
 
     if svg is not None:

@@ -81,7 +81,7 @@ def analyse_suite(folder: Path, results: "Results") -> bool:
     Returns whether the findings of all runs are now those of this release. Only then is a new
     report sure to have every figure of the stored one.
     """
-    from replication.suite.folder import locked, replace_findings
+    from replication.batch.report_folder import locked, replace_findings
 
     runs = {folder / RUNS / name: run.side.family for name, run in results.runs().items()}
     unchanged = [run for run, family in runs.items() if not has_history(run / family)]

@@ -17,6 +17,7 @@ from rich.console import Console
 
 from replication.backends.registry import load_addon
 from replication.batch.dask_cluster import dask_client
+from replication.batch.digests import changed_inputs
 from replication.batch.runs import split_values
 from replication.cli.arguments import CommandOptions, refuse_databases, require_installed
 from replication.cli.browser import open_if_requested
@@ -35,7 +36,7 @@ from replication.report.storage import run_directory
 from replication.suite.definition.schema import SEEDS_MAX, SIDES, Suite
 from replication.suite.pipeline import execute_suite, make_request, metric_rows, start_suite
 from replication.suite.planner.cases import NEEDLESS, Case
-from replication.suite.planner.resume_inputs import changed_inputs, digest_inputs
+from replication.suite.planner.resume_inputs import digest_inputs
 from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.report.compose import compose, compose_markdown
 from replication.suite.report.notes import suite_notes

@@ -11,7 +11,15 @@ from pathlib import Path
 
 from replication.analysis.findings import RunFindings
 from replication.batch.capacity import Resources, machine_capacity
+from replication.batch.estimate import START_S, Pace, format_estimate, simulation_seconds
 from replication.batch.execute import Batch
+from replication.batch.report_folder import (
+    CLUSTERS,
+    compress_run,
+    delete_cluster_data,
+    delete_node_data,
+    save_findings,
+)
 from replication.batch.rounds import seconds_left
 from replication.batch.runs import (
     PlannedRun,
@@ -21,15 +29,7 @@ from replication.batch.workers import WorkerSpec
 from replication.checker.findings import Verdict
 from replication.report.storage import run_directory
 from replication.runner.execute import Progress, Stage
-from replication.suite.estimate import START_S, Pace, format_estimate, simulation_seconds
-from replication.suite.folder import (
-    CLUSTERS,
-    compress_run,
-    delete_cluster_data,
-    delete_node_data,
-    save_findings,
-    write_first_page,
-)
+from replication.suite.folder import write_first_page
 from replication.suite.planner.cases import Case
 from replication.suite.report.compose_first_page import has_first_page
 from replication.suite.results import RUNS, Results, Role, control_id, write_results

@@ -9,16 +9,18 @@ from typing import Any
 from replication.analysis.metrics.lookup import metrics_row
 from replication.batch.dask_cluster import DaskClusterLost
 from replication.batch.options import RunOptions
+from replication.batch.report_folder import delete_unfinished_runs, locked, space_for_report
 from replication.errors import ConfigError, DiskFull, is_disk_full
 from replication.plan.load import find_suite
 from replication.plan.metrics import METRICS
 from replication.plan.resolution.stretch import stretch_notice
+from replication.plan.setup_tables import split_sources
 from replication.protocol import Family
 from replication.report.storage import run_directory
 from replication.suite.definition.load import DEFAULT_SUITE, suite_of_scenarios
 from replication.suite.definition.schema import Suite
 from replication.suite.execute import Execution, SuiteProgress
-from replication.suite.folder import locked, prepare_to_resume, space_for_report, write_reports
+from replication.suite.folder import write_reports
 from replication.suite.planner.cases import NEEDLESS, Case
 from replication.suite.planner.section_filter import MAIN
 from replication.suite.planner.unused_overrides import refuse_ineffective_overrides
@@ -26,7 +28,7 @@ from replication.suite.results import Results
 from replication.suite.schedule import Schedule
 from replication.suite.scope import plan_scope, plan_sections
 from replication.suite.user_setup.request import NODES, Request
-from replication.suite.user_setup.setup_file import read_setup_file, split_sources
+from replication.suite.user_setup.setup_file import read_setup_file
 from replication.util.portability import is_linux, shell_join, sigterm_interrupts
 from replication.wording.notes import Note
 
@@ -137,7 +139,7 @@ def execute_suite(
     interrupted = False
     with locked(folder), sigterm_interrupts():
         if options.resume:
-            prepare_to_resume(folder, results)
+            delete_unfinished_runs(folder, {*results.finished.values()})
         execution = Execution(Schedule(results.suite, results.request, cases), results, folder)
         execution.resume()
         if notice := _duration_notice(results, cases, execution.progress()):

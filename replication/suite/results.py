@@ -13,6 +13,7 @@ from replication.analysis.findings import RunFindings, SideFindings, Verdict, in
 from replication.analysis.migration import recover_guarantees
 from replication.backends.models import Model, load_models
 from replication.backends.registry import load_backend
+from replication.batch.digests import VERSION_INPUT
 from replication.errors import ConfigError, check_format
 from replication.history.outline import PlaceNoun
 from replication.plan.configuration import setup_phrases
@@ -25,14 +26,14 @@ from replication.suite.definition.references import Reference
 from replication.suite.definition.schema import Suite
 from replication.suite.definition.setup_facts import describe_setup
 from replication.suite.planner.cases import NEEDLESS, Case
-from replication.suite.planner.resume_inputs import VERSION_INPUT, digest_inputs
+from replication.suite.planner.resume_inputs import digest_inputs
 from replication.suite.user_setup.request import Request
 from replication.suite.user_setup.setup_file import SetupFile
 from replication.suite.user_setup.setup_overrides import added_settings, replaced_settings
 from replication.wording.notes import Note
 from replication.wording.phrases import pluralize
 
-FORMAT = 7
+FORMAT = run_directory.SUITE_FORMAT
 RUNS = "runs"  # the subfolder that holds the individual runs
 Role = Literal["measured", "simulated", "controls"]  # the list of a ``Series`` that a run is in
 

@@ -10,12 +10,12 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from replication.batch.capacity import Resources, machine_capacity
+from replication.batch.estimate import simulation_seconds
 from replication.batch.rounds import seconds_left
 from replication.errors import ConfigError
 from replication.plan.load import is_shipped
 from replication.suite.definition.load import load_suite
 from replication.suite.definition.schema import Suite
-from replication.suite.estimate import simulation_seconds
 from replication.suite.planner.cases import Case
 from replication.suite.planner.empty_charts import empty_chart_notes
 from replication.suite.planner.section_filter import (

@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from replication.analysis.metrics.lookup import metrics_row
+from replication.batch.report_folder import locked
 from replication.runner import disk_space
 from replication.suite import folder as suite_folder
 from replication.suite.results import read_results
@@ -70,7 +71,7 @@ def test_a_suite_is_not_resumed_with_other_inputs_or_while_it_runs(suite_file, m
     end_after(0, KeyboardInterrupt(), suite_file, monkeypatch)
     runs = suite_file.parent / "runs"
     assert invoke("simulate", suite_file, "--seed", 9, "--resume", "--out", runs).exit_code == 2
-    with suite_folder.locked(runs / "latest"):
+    with locked(runs / "latest"):
         assert invoke("simulate", suite_file, "--resume", "--out", runs).exit_code == 2
         invoke("runs", "--delete-older-than", "0s", "--out", runs)
     (suite_file.parent / "crash.toml").write_text(SCENARIO.replace("60/s", "70/s"))

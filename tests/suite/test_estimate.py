@@ -2,9 +2,9 @@
 
 import pytest
 
+from replication.batch.estimate import Pace, format_estimate, simulation_seconds
 from replication.batch.runs import PlannedRun, load_scenario
 from replication.protocol import Family
-from replication.suite.estimate import Pace, format_estimate, simulation_seconds
 
 
 def planned(*overrides, scenario="steady", real=False):

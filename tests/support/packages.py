@@ -19,6 +19,7 @@ PACKAGES = {
     "replication/cli": "core",
     "replication/lab": "core",
     "replication/suite": "core",
+    "replication/failover_report": "core",
     "replication/fuzz": "core",
     "replication/batch": "core",
     "replication/trace": "core",

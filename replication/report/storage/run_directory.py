@@ -40,6 +40,7 @@ FINDINGS = "findings.json"
 UNFINISHED = "unfinished"
 PAGE = "report.html"
 SUITE_FILE = "suite.json"  # only in the folder of a suite, whose runs are in its subfolder "runs"
+SUITE_FORMAT = 7  # of that file
 LOCK_FILE = ".lock"  # locked while a command writes to the folder of a suite
 RUN_FILE = "run.json"
 TRACE = "trace.json"

@@ -11,31 +11,22 @@ already finished, a changed input only causes a warning.
 """
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 
-from replication.backends.registry import load_addon, load_backend
-from replication.batch.digests import backend_digests, code_digests, digest_of
+from replication.batch.digests import digest_with_software
 from replication.batch.runs import load_scenario
-from replication.batch.source_files import PROJECT_PACKAGES
 from replication.errors import ConfigError
 from replication.plan.files import read_toml
 from replication.plan.load import find_suite, scenario_tables, split_variant
 from replication.suite.definition.load import find_included
 from replication.suite.planner.cases import Case
 from replication.suite.user_setup.request import Request
-from replication.version import VERSION, installed_commit
-
-VERSION_INPUT = "the version of replication"
 
 
 def digest_inputs(request: Request, cases: Sequence[Case]) -> dict[str, str]:
     """Return a hash of each input other than the command line, by the input's description."""
-    # Modified files are among the other inputs, under their own names.
-    commit = installed_commit().partition("-")[0]
-    inputs: defaultdict[str, list[object]] = defaultdict(list, {VERSION_INPUT: [VERSION, commit]})
-    for name, digest in code_digests(()).items():
-        inputs[f"the package {name}" if name in PROJECT_PACKAGES else name].append(digest)
+    inputs: defaultdict[str, list[object]] = defaultdict(list)
     for source in request.sources:
         with suppress(ConfigError):  # a file that is gone or unreadable counts as changed
             if path := find_suite(source):
@@ -55,16 +46,4 @@ def digest_inputs(request: Request, cases: Sequence[Case]) -> dict[str, str]:
             inputs[f"the scenario {name}"].append(scenario.plan.scenario)
             if case.runs:
                 backends[scenario.plan.backends[case.family].path] = None
-    for backend in map(load_backend, backends):
-        if backend.engine is not None and backend.engine.site is None:
-            find_version = load_addon("engines.install.packages:find_version")
-            version = find_version(backend.name, backend.engine.package)
-            inputs[f"the version of {backend.title}"] = [version]
-    digests = {name: digest_of(repr(values).encode()) for name, values in inputs.items()}
-    return digests | backend_digests(backends)
-
-
-def changed_inputs(before: Mapping[str, str], now: Mapping[str, str]) -> list[str]:
-    """Return the descriptions of the inputs that differ; only the version, if that does."""
-    changed = [name for name in {**before, **now} if before.get(name) != now.get(name)]
-    return [VERSION_INPUT] if VERSION_INPUT in changed else changed
+    return digest_with_software(inputs, backends)

@@ -6,6 +6,7 @@ from zlib import crc32
 
 from replication.backends.registry import load_backend
 from replication.errors import ConfigError
+from replication.failover_report.topology import causes_election, spares_leader_and_majority
 from replication.history import OperationKind
 from replication.plan.guarantees import effective_guarantees
 from replication.plan.model import Route
@@ -16,7 +17,6 @@ from replication.protocol import Family
 from replication.suite.definition.schema import WORST_CASE, ExperimentTable, Suite, VariantTable
 from replication.suite.definition.setup_facts import write_fraction
 from replication.suite.planner.remedies import loses_racing_updates
-from replication.suite.planner.topology import causes_election, spares_leader_and_majority
 from replication.suite.user_setup.request import Request
 
 RUNS_MAX = 1_500  # not counting repeats on real processes

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 
+from replication.failover_report.topology import costliest_places, masks_followers, places_to_lose
 from replication.suite.definition.schema import (
     WORST_CASE,
     ExperimentTable,
@@ -11,7 +12,6 @@ from replication.suite.definition.schema import (
 )
 from replication.suite.planner.base_plan import base_plan, forget_compiled_plans
 from replication.suite.planner.setting_fallbacks import fit_experiment
-from replication.suite.planner.topology import costliest_places, masks_followers, places_to_lose
 from replication.suite.user_setup.request import Request
 
 

@@ -6,6 +6,11 @@ from itertools import product
 
 from replication.backends.registry import add_side_to_program_name, load_backend
 from replication.batch.runs import CONTROL_OVERRIDE
+from replication.failover_report.topology import (
+    are_nodes_alike,
+    has_leader_most_clients,
+    node_with_most_keys,
+)
 from replication.history import OperationKind
 from replication.plan.drivers import is_product, lacks_health_checks
 from replication.plan.load import overrides_any
@@ -49,11 +54,6 @@ from replication.suite.planner.seeds import (
     count_repetitions,
     depends_on_seed,
     timer_overrides,
-)
-from replication.suite.planner.topology import (
-    are_nodes_alike,
-    has_leader_most_clients,
-    node_with_most_keys,
 )
 from replication.suite.planner.variant_needs import (
     designs_of,

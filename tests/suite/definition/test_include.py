@@ -2,9 +2,10 @@
 
 import pytest
 
+from replication.batch.digests import changed_inputs
 from replication.errors import ConfigError
 from replication.suite.definition.load import load_suite
-from replication.suite.planner.resume_inputs import changed_inputs, digest_inputs
+from replication.suite.planner.resume_inputs import digest_inputs
 from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.user_setup.request import Request
 from tests.support.harness.small_suite import SUITE

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from replication.batch import digests
 from replication.batch.digests import backend_digests
 from replication.plan.load import load_scenario
 from replication.protocol import Family
@@ -124,9 +125,9 @@ def test_a_variant_that_was_added_to_one_of_several_scenarios_is_noticed(monkeyp
     ],
 )
 def test_changed_software_is_named(name, replacement, named, monkeypatch):
-    monkeypatch.setattr(resume_inputs, "code_digests", lambda _: {"leader": "released"})
+    monkeypatch.setattr(digests, "code_digests", lambda _: {"leader": "released"})
     interrupt(monkeypatch, *COMMAND)
-    monkeypatch.setattr(resume_inputs, name, replacement)
+    monkeypatch.setattr(digests, name, replacement)
     assert f": {named} has changed" in refusal("simulate")
 
 
@@ -209,7 +210,7 @@ def test_another_version_of_a_database_is_named(monkeypatch):
     before = resume_inputs.digest_inputs(request, cases)
     monkeypatch.setattr(packages, "detect_version", lambda package, installation: "3.6.0")
     now = resume_inputs.digest_inputs(request, cases)
-    assert resume_inputs.changed_inputs(before, now) == ["the version of etcd"]
+    assert digests.changed_inputs(before, now) == ["the version of etcd"]
 
 
 @pytest.mark.needs("linux")
@@ -218,6 +219,4 @@ def test_an_attached_cluster_includes_its_site_file():
     write_files({"shop.toml": site})
     before = backend_digests(["attach:shop.toml"])
     edit("shop.toml", "2379", "2479")
-    assert resume_inputs.changed_inputs(before, backend_digests(["attach:shop.toml"])) == [
-        "shop.toml"
-    ]
+    assert digests.changed_inputs(before, backend_digests(["attach:shop.toml"])) == ["shop.toml"]

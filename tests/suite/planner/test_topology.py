@@ -8,9 +8,9 @@ import pytest
 from replication.analysis.metrics.lookup import metric_value
 from replication.batch.execute import Batch
 from replication.batch.runs import PlannedRun, load_scenario, target_sources
+from replication.failover_report import topology
 from replication.plan.faults import parse_target
 from replication.protocol import Family
-from replication.suite.planner import topology
 from replication.suite.planner.section_filter import (
     MAIN,
     experiments_of_sections,

@@ -6,6 +6,7 @@ import shlex
 
 import pytest
 
+from replication.batch.digests import changed_inputs
 from replication.batch.options import RunOptions
 from replication.batch.runs import load_scenario
 from replication.errors import ConfigError
@@ -13,7 +14,6 @@ from replication.report.documents.model import plain_text
 from replication.suite.definition.load import load_suite
 from replication.suite.definition.schema import ChartTable
 from replication.suite.pipeline import make_request
-from replication.suite.planner.resume_inputs import changed_inputs
 from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.report.charts import grid_title
 from replication.suite.report.setup_text import setup_paragraphs

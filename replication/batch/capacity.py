@@ -54,7 +54,7 @@ class Resources:
 
 def estimate_demand(plan: Plan, family: Family) -> Resources:
     """Return what one side needs during its workload. A saturating one needs infinite cores."""
-    nodes = len(plan.nodes) + len(plan.spares)
+    nodes = plan.started_nodes_max
     backend = load_backend(plan.backends[family].path)
     engine = backend.engine
     memory_mb = PROCESS_MB + nodes * (engine.package.memory_mb if engine else PROCESS_MB)
@@ -81,7 +81,7 @@ def mostly_waits_for_network(plan: Plan, family: Family) -> bool:
 
 
 def _reference_cores(plan: Plan, family: Family, *, is_database: bool) -> float:
-    nodes = len(plan.nodes) + len(plan.spares)
+    nodes = plan.started_nodes_max
     rate_per_s = plan.estimated_operations * SECOND_NS / plan.timing.duration_ns
     if isinstance(plan.workload, GeneratedWorkload) and plan.reads_before_writes(family):
         rate_per_s *= 1 + sum(share for kind, share in plan.workload.mix if kind.is_write)

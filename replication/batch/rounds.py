@@ -80,9 +80,7 @@ def plan_rounds(runs: Sequence[PlannedRun], sources: Sources, capacity: Resource
 
     def make_round(sides: Sequence[Side], is_serial: bool = False) -> Round:
         # A pair has to see the same cores, however many the machine has.
-        shares = sum(
-            len(side.plan.nodes + side.plan.spares) * side.plan.cpu_share for side in sides
-        )
+        shares = sum(side.plan.started_nodes_max * side.plan.cpu_share for side in sides)
         lacks_cores = shares >= ONE_CORE_SHARE_MAX or not capacity.covers(total_demand(sides))
         return Round(sides, is_serial, not is_serial and lacks_cores and _can_alternate(sides))
 

@@ -5,7 +5,6 @@ import re
 from replication.client.routing import SharedState
 from replication.history import planned_client
 from replication.plan.model import PlannedClient
-from replication.plan.placement import assign_places
 from replication.plan.plan import Plan
 
 
@@ -19,8 +18,9 @@ class Locations:
         self._named: set[str] = set()
         for fault in plan.omitted_faults or plan.faults:
             self._named.update(re.findall(r"\w+", " ".join(fault.targets.values())), *fault.sides)
-        nodes = (*plan.nodes, *plan.spares)
-        self._place_of = assign_places(plan.regions, plan.zones, nodes).innermost
+        nodes = {*plan.nodes, *plan.spares}
+        places = plan.placement.innermost
+        self._place_of = {name: place for name, place in places.items() if name in nodes}
         self._round_trips = plan.round_trips
         self._states: dict[str, SharedState] = {}
 

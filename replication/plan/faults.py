@@ -132,7 +132,20 @@ def resolve(
     nodes, description = _resolve_targets(fault, view, rng, same)
     if fault.kind.affects_links:
         return _with_arbiter_links(_resolve_link_fault(fault, view, nodes, description), view)
+    if fault.kind.spec.adds_member and view.placement.innermost:
+        return _resolve_placed_spare(fault, nodes[0], description, view.placement.innermost)
     return ResolvedFault(fault, nodes, (), (), describe_fault_action(fault, description))
+
+
+def _resolve_placed_spare(
+    fault: PlannedFault, node: NodeId, description: str, place_of: Mapping[str, str]
+) -> ResolvedFault:
+    """Resolve the join or the replacement of ``node``, and say where the new member is."""
+    place = place_of[node]
+    if fault.spares_by_place:
+        fault = replace(fault, spare=fault.spares_by_place[place], spares_by_place={})
+    words = f"{describe_fault_action(fault, description)} in {place}"
+    return ResolvedFault(fault, (node,), (), (), words)
 
 
 def _with_arbiter_links(resolved: ResolvedFault, view: ClusterView) -> ResolvedFault:
@@ -193,7 +206,7 @@ def action_values(fault: PlannedFault, target: str) -> dict[str, object]:
         **{key: f"{getattr(fault, key) * 100:g}%" for key in ("loss", "duplicate", "reorder")},
         "kind": fault.kind,
         "target": target,
-        "spare": fault.spare,
+        "spare": "the spare in the same place" if fault.spares_by_place else fault.spare,
         "messages": f"{fault.message} messages".lstrip(),
         "delay": delay,
         "delay_range": delay + longest,

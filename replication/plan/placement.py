@@ -71,12 +71,15 @@ def assign_places(
     nodes: Sequence[NodeId],
     homes: Mapping[str, NodeId] | None = None,
 ) -> Placement:
-    """Assign the places to ``nodes`` round-robin, and each client in ``homes`` to its node's."""
+    """Assign the places to ``nodes`` round-robin.
+
+    Each client or replacement in ``homes`` gets the place of the node that is listed for it.
+    """
 
     def assign(names: Sequence[str]) -> dict[str, str]:
         if not names:
             return {}
         place_of = dict(zip(nodes, cycle(names), strict=False))
-        return place_of | {client: place_of[home] for client, home in (homes or {}).items()}
+        return place_of | {name: place_of[home] for name, home in (homes or {}).items()}
 
     return Placement(assign(regions), assign(zones))

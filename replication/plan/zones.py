@@ -4,6 +4,8 @@ Amazon adds a letter to the region, as in us-east-1a ("Regions and Zones", Amazo
 Google adds a hyphen and a letter, as in us-central1-a (cloud.google.com/compute/docs/
 regions-zones). Azure numbers the zones of a region, and its Kubernetes labels join the two, as in
 centralus-1 (kubernetes-sigs.github.io/cloud-provider-azure/topics/availability-zones).
+Amazon's zones also have IDs, such as use1-az1 for a zone of us-east-1 ("Availability Zone IDs for
+your Amazon resources", Amazon Resource Access Manager User Guide).
 """
 
 import re
@@ -11,17 +13,35 @@ from collections.abc import Sequence
 from itertools import cycle, islice
 from string import ascii_lowercase
 
-from replication.plan.regions import find_provider_region, find_region
+from replication.plan.regions import find_region
 
 ZONES_PER_REGION_MAX = len(ascii_lowercase)  # if the scenario gives only their number
 
 _DIRECTION = "(?:central|(?:north|south)(?:east|west)?|east|west)"
 _AMAZON_REGION = rf"[a-z]{{2}}(?:-gov)?-{_DIRECTION}-[0-9]+"
 _GOOGLE_REGION = rf"(?:us|me|europe|asia|africa|australia|[a-z]+america)-{_DIRECTION}[0-9]+"
-_AZURE_REGION = rf"{_DIRECTION}+(?:us|europe|asia|india)[0-9]?"  # others have no common form
+_AZURE_COUNTRY = (
+    "(?:australia|austria|belgium|brazil|canada|chile|china|denmark|france|germany|india|indonesia"
+    "|israel|italy|japan|korea|malaysia|mexico|newzealand|norway|poland|qatar|southafrica|spain"
+    "|sweden|switzerland|taiwan|uae|uk)"
+)
+_AZURE_REGION = (
+    rf"(?:{_DIRECTION}{{1,2}}(?:us|europe|asia|india)|{_AZURE_COUNTRY}{_DIRECTION}{{1,2}})[0-9]?"
+)
 _CLOUD_ZONE = re.compile(
     rf"({_AMAZON_REGION})-?[a-z]|({_GOOGLE_REGION})-[a-z]|({_AZURE_REGION})-[1-9]", re.IGNORECASE
 )
+_AMAZON_AREA = "(?:af|ap|ca|cn|eu|il|me|mx|sa|us)"
+_CLOUD_REGION = re.compile(
+    rf"(?<![a-z])(?:(?={_AMAZON_AREA}){_AMAZON_REGION}|{_GOOGLE_REGION}|{_AZURE_REGION}(?![a-z]))",
+    re.IGNORECASE,
+)
+_AMAZON_ZONE_ID = re.compile(
+    rf"(?<![a-z])({_AMAZON_AREA})(g?)([ns][ew]?|[cew])([0-9]+)-az[0-9]", re.IGNORECASE
+)
+_DIRECTIONS = {"c": "central", "n": "north", "s": "south", "e": "east", "w": "west"}
+_WORD = re.compile(r"[^\W\d_]+|\d+")
+_REGION_WORDS_MAX = 3  # as in "Germany West Central"
 
 
 def zone_names(zones: int | Sequence[str]) -> list[str]:
@@ -34,16 +54,35 @@ def zone_names(zones: int | Sequence[str]) -> list[str]:
 def implied_region(zone: str) -> str | None:
     """Return the region that the name of a zone implies, as spelt there; None if it implies none.
 
-    Besides the providers' names, a built-in region with a letter is a zone, as in "Dublin-a".
+    Besides the providers' names, any name that contains a region implies it, as "Dublin-a" and
+    "dc1.tokyo" do. The name of a region itself implies none: us-east-2 is no zone of us-east.
     """
     if match := _CLOUD_ZONE.fullmatch(zone):
         return next(region for region in match.groups() if region)
-    region, _, suffix = zone.rpartition("-")
-    if len(suffix) != 1 or find_region(zone):
+    if is_region_name(zone):
         return None
-    # Only Azure numbers its zones: us-east-2 is a region, and not a zone of us-east.
-    is_of_azure = find_provider_region(region) is not None and "-" not in region
-    return region if find_region(region) and (suffix.isalpha() or is_of_azure) else None
+    if match := _AMAZON_ZONE_ID.search(_hyphenate(zone)):
+        area, government, initials, number = map(str.lower, match.groups())
+        direction = "".join(_DIRECTIONS[initial] for initial in initials)
+        return f"{area}{'-gov' if government else ''}-{direction}-{number}"
+    if match := _CLOUD_REGION.search(_hyphenate(zone)):
+        return match[0]
+    words = [*_WORD.finditer(zone)]
+    phrases = (
+        zone[first.start() : last.end()]
+        for index, first in enumerate(words)
+        for last in words[index : index + _REGION_WORDS_MAX]
+    )
+    return max(filter(find_region, phrases), key=len, default=None)
+
+
+def is_region_name(name: str) -> bool:
+    """Return whether ``name`` is a built-in region, or has the form of a provider's region."""
+    return bool(find_region(name) or _CLOUD_REGION.fullmatch(_hyphenate(name)))
+
+
+def _hyphenate(name: str) -> str:
+    return re.sub(r"[\W_]", "-", name)
 
 
 def implied_regions(zones: Sequence[str]) -> list[str]:

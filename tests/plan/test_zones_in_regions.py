@@ -80,6 +80,19 @@ def failed_operations(history):
         ("centralus-1", "centralus"),
         ("japaneast-3", "japaneast"),
         ("Dublin-a", "Dublin"),
+        ("frankfurt-1", "frankfurt"),
+        ("Tokyo-az1", "Tokyo"),
+        ("São Paulo 1", "São Paulo"),
+        ("dc2.london3", "london"),
+        ("eu-central-1-az1", "eu-central-1"),
+        ("aws_us_east_2b", "us-east-2"),
+        ("use1-az1", "us-east-1"),
+        ("apne2-az3", "ap-northeast-2"),
+        ("usgw1-az1", "us-gov-west-1"),
+        ("westus-2", "westus"),
+        ("canadacentral-1", "canadacentral"),
+        ("uaenorth-3", "uaenorth"),
+        *((name, None) for name in ("Tokyo", "parish-1", "dc-east-1", "northeast-1", "az1")),
         *((name, None) for name in ("us-east-1", "us-east-2", "zone-1", "us-a", "my-rack1-a")),
     ],
 )
@@ -122,6 +135,38 @@ def test_cloud_zones_on_different_continents_have_the_distances_of_their_regions
     by_regions = make_plan({"nodes": 3, "regions": regions})
     assert by_zones.region_delay_rules() == by_regions.region_delay_rules()
     assert by_zones.timing == by_regions.timing
+
+
+@pytest.mark.parametrize(
+    "zones",
+    [
+        ["frankfurt-1", "tokyo-1", "frankfurt-2"],
+        ["Frankfurt 1", "Tokyo 1"],
+        ["eu-central-1-az1", "ap-northeast-1-az1"],
+        ["euc1-az2", "apne1-az4"],
+        ["az1-frankfurt", "az1-tokyo"],
+    ],
+)
+def test_zones_that_are_named_after_distant_regions_are_far_apart(zones):
+    plan = make_plan({"nodes": 3, "zones": zones})
+    assert plan.round_trips[zones[0], zones[1]] == 235 * MILLISECOND_NS
+
+
+@pytest.mark.parametrize(
+    "zones",
+    [
+        ["eastus-1", "switzerlandnorth-1"],
+        ["frankfurt-1", "lima-1"],
+        ["Frankfurt", "tokyo-1"],
+        ["Frankfurt", "Lima"],
+        ["us-east-2", "ca-central-1"],
+    ],
+)
+def test_zones_that_may_be_far_apart_need_a_round_trip(zones):
+    with pytest.raises(ConfigError, match=r"round.trip"):
+        make_plan({"nodes": 3, "zones": zones})
+    plan = make_plan({"nodes": 3, "zones": zones, "round_trips": {zones[0]: {zones[1]: "9ms"}}})
+    assert plan.round_trips[zones[0], zones[1]] == 9 * MILLISECOND_NS
 
 
 def test_an_unknown_region_needs_one_round_trip_and_not_one_for_each_pair_of_zones():

@@ -26,7 +26,7 @@ from replication.plan.resolution.region_names import complete_round_trips
 from replication.plan.schema.reference import ReferenceKey, ReferenceTable, setting_keys
 from replication.plan.schema.tables import NODES_MAX
 from replication.plan.units import NUMBER, format_for_message, parse_duration_ns, parse_number
-from replication.plan.validation.zones import zone_problems
+from replication.plan.validation.zones import unknown_distance_problem, zone_problems
 from replication.plan.zones import implied_regions, zone_names
 from replication.protocol import MILLISECOND_NS, VALUE_BYTES_MAX, setting
 
@@ -255,6 +255,9 @@ def make_needs(tables: Mapping[str, Any], source: str) -> Needs:
     if needs.zones:
         for name, message in zone_problems(needs.zones, needs.round_trips or {}, needs.zones):
             problems.add(name, message)
+        problems.raise_if_any()
+        if problem := unknown_distance_problem(needs.zones, needs.round_trips or {}):
+            problems.add("zones", problem)
     problems.raise_if_any()
     for one, other in region_pairs_without_round_trip(needs.regions, needs.distances_ns):
         problem = f'no round-trip time between {one} and {other}; add one such as "80ms"'

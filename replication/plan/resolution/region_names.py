@@ -68,7 +68,7 @@ def resolve_places(cluster: ClusterSection) -> tuple[list[str], list[str]]:
         regions, zones = divide_into_zones(regions, each, NODES_MAX + SPARES_MAX)
     elif zones and len({*regions}) == 1:
         regions = regions[:1] * len(zones)
-    elif implied:
+    elif implied and (regions or all(map(implied_region, zones))):
         listed = regions or _unify_aliases(implied, cluster.round_trips)
         regions = [spell_region(implied_region(zone) or implied[0], listed) for zone in zones]
     return (

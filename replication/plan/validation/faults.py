@@ -18,6 +18,7 @@ from replication.plan.resolution.plan_parts import (
     member_names,
     partition_shape,
     place_nodes,
+    replacement_spares,
     spare_names,
     target_expression,
     workload_keys,
@@ -46,6 +47,9 @@ def _check_targets(document: Document, problems: Problems) -> None:
     spares, joining = spare_names(document), assign_spares(document)
     placement = place_nodes(document, with_spares=True)
     members, away = set(member_names(document)), set[str]()
+    # The place of the replaced node decides whether such a spare or another one joins.
+    replacements = replacement_spares(document).values()
+    uncertain = {spare for choices in replacements if len(choices) > 1 for spare in choices}
     for index, fault in sorted(enumerate(document.fault), key=lambda indexed: indexed[1].at or 0):
         here, kind, spare = problems.at("fault", index), fault.kind, joining.get(id(fault))
         if kind is None or not here.is_valid("kind", "target"):
@@ -75,12 +79,15 @@ def _check_targets(document: Document, problems: Problems) -> None:
             _check_target(text, target, fault, document, place)
             if target.role is not TargetRole.NAMED:
                 continue
+            for name in sorted(uncertain.intersection(target.arguments)):
+                reason = "each place has its own spare for a target that may be in any of them"
+                place.add((), f"{name} may never join, because {reason}; name the node to replace")
             if place.is_valid() and problems.is_valid(("cluster", "nodes")):
                 _check_target_membership(target, members, away, document, place)
                 _check_place_targets(target, fault, sorted(members - away), document, place)
             if kind.spec.removes_member:
                 away.update(placement.expand(target.arguments, [*members]))
-        if spare is not None:
+        if spare is not None and spare not in uncertain:
             members.add(spare)
 
 

@@ -1,6 +1,7 @@
 """Validates the availability zones of a cluster, their regions and their round-trip times."""
 
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import combinations
 
 from replication.plan.problems import Problems, format_alternatives
 from replication.plan.regions import REGIONS_MAX, find_region
@@ -10,6 +11,7 @@ from replication.plan.zones import (
     ZONES_PER_REGION_MAX,
     implied_region,
     implied_regions,
+    is_region_name,
     zone_names,
 )
 from replication.wording.phrases import pluralize
@@ -35,6 +37,9 @@ def check_zones(cluster: ClusterSection, problems: Problems, *, is_stored: bool)
         return
     for key, message in zone_problems(written, cluster.round_trips, [*regions, *zones]):
         here.add(key, message)
+    needs_distances = not regions and not is_stored and here.is_valid("zones", "round_trips")
+    if needs_distances and (problem := unknown_distance_problem(written, cluster.round_trips)):
+        here.add("zones", problem)
     needed = nodes_min(cluster)
     if cluster.nodes < needed and here.is_valid("nodes", "zones"):
         empty = next(zone for zone in zones if zone not in zones[: cluster.nodes])
@@ -55,7 +60,7 @@ def nodes_min(cluster: ClusterSection) -> int:
 def _region_problem(zones: Sequence[str], regions: Sequence[str]) -> str:
     """Return an error if the names of ``zones`` contradict ``regions``, or leave a region open."""
     implied = implied_regions(zones)
-    if len(implied) > 1 or (implied and len({*regions}) > 1):
+    if regions and implied and max(len(implied), len({*regions})) > 1:
         for zone in zones:
             if not implied_region(zone):
                 return (
@@ -99,6 +104,32 @@ def _ambiguity(regions: Sequence[str], zones: Sequence[str]) -> str:
             return f'"{zone}" would be the name of both a zone and a region; rename one of them'
         if (other := region_of.setdefault(zone.casefold(), region)) != region:
             return f'"{zone}" would be a zone of both {other} and {region}; rename one of them'
+    return ""
+
+
+def unknown_distance_problem(
+    zones: Sequence[str], round_trips: Mapping[str, Mapping[str, object]]
+) -> str:
+    """Return an error if two ``zones`` may be in different regions, and have no round trip.
+
+    This is for zones without regions. Names that point to no region count as one region.
+    """
+    given = {
+        frozenset((one.casefold(), other.casefold()))
+        for one, row in round_trips.items()
+        for other in row
+    }
+
+    def hint(zone: str) -> str:
+        region = implied_region(zone) or (zone if is_region_name(zone) else "")
+        return find_region(region) or region.casefold()
+
+    for one, other in combinations(dict.fromkeys(zones), 2):
+        if hint(one) != hint(other) and frozenset((one.casefold(), other.casefold())) not in given:
+            return (
+                f'"{one}" and "{other}" may be in different regions; give their distance in '
+                'round_trips, or begin the name of each zone with its region, as in "us-east-1a"'
+            )
     return ""
 
 

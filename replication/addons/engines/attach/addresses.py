@@ -5,6 +5,7 @@ import subprocess
 from collections.abc import Sequence
 from dataclasses import replace
 
+from replication.addons.engines.attach.command_log import log_output
 from replication.addons.engines.attach.shell import run_shell
 from replication.addons.engines.attach.site import Site, is_lookup, is_valid_address, split_address
 from replication.addons.engines.engine import Engine
@@ -28,10 +29,11 @@ async def look_up(endpoint: str) -> Sequence[tuple[str, str]]:
         code, output = await asyncio.to_thread(
             run_shell, command, LOOKUP_TIMEOUT_S, separate_errors=True
         )
-    except subprocess.TimeoutExpired:
-        code, output = 1, f"no answer after {LOOKUP_TIMEOUT_S:g} s"
+        result = f"exit code {code}"
+    except subprocess.TimeoutExpired as timeout:
+        code, output, result = 1, timeout.output, f"no answer after {LOOKUP_TIMEOUT_S:g} s"
     if code or not output or not all(map(is_valid_address, output.split())):
-        reason = " ".join(output.splitlines()) or "no output"
+        reason = f"{result}; {log_output(f'{command}: {result}', output)}"
         raise ConnectionError(f"`{command}` gives no address ({reason}); is the cluster running?")
     return [
         (LOCALHOST if address in WILDCARD_ADDRESSES else address, port)

@@ -1,4 +1,8 @@
-"""Removes passwords from what an attached cluster and its commands say, before it is recorded."""
+"""Removes passwords from the texts that a run on an attached cluster records.
+
+These are the errors of servers and drivers, the commands that restore the cluster, and the lines in
+which a command says what it did instead of its fault. Other output goes only to ``command_log``.
+"""
 
 import os
 import re
@@ -50,7 +54,6 @@ def _character_pattern(character: str) -> str:
     forms = [
         "".join(f"%{byte:02x}" for byte in data),  # in a URL
         "".join(rf"\\x{byte:02x}" for byte in data),  # in Python's bytes
-        "".join(rf"\\{byte:03o}" for byte in data),  # in Bash's $'...'
         "".join(rf"\\u{unit}" for unit in units),  # in JSON
         rf"\\{{0,3}}{re.escape(character)}",
     ]

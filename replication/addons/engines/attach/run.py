@@ -337,7 +337,10 @@ class AttachedCluster(DatabaseCluster):
                 await self.wait_until_available()
         except (TimeoutError, NodeFailed):
             lines = "; ".join(line for node in affected_nodes for line in node.recovery_commands())
-            message = f"the cluster has not recovered after the run: {self.not_ready_reason}"
+            reasons = [self.not_ready_reason]
+            for node in affected_nodes:
+                reasons += node.failed_recoveries.values()
+            message = f"the cluster has not recovered after the run: {'; '.join(reasons)}"
             message = self._site.without_passwords(f"{message}. To restore it: {lines}")
             self.failures.append(NodeFailed("", message))
 

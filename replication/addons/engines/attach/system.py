@@ -14,6 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from replication.addons.engines.attach.command_log import log_output
 from replication.addons.engines.attach.partitions import nodes_to_isolate
 from replication.addons.engines.attach.shell import run_shell
 from replication.addons.engines.attach.site import Command, Site, read_site
@@ -100,6 +101,7 @@ class AttachedNode:
         self.isolated_from: Sequence[str] = ()  # other nodes
         self.injected_faults: set[Command] = set()  # fault commands attempted on this node
         self.substitutes: dict[Command, str] = {}  # what a command did in place of its fault
+        self.failed_recoveries: dict[Command, str] = {}  # the result of each one's last attempt
         self._site = site
         self._command_lock = asyncio.Lock()
 
@@ -144,6 +146,8 @@ class AttachedNode:
         if self.paused:
             await self._retry_recovery_command("resume")
         await self.start(())
+        async with self._command_lock:  # the last attempt may outlast the retries
+            pass
 
     async def _retry_recovery_command(self, command: Command) -> None:
         """Run a command that undoes a fault, retrying until it succeeds or time runs out.
@@ -162,7 +166,8 @@ class AttachedNode:
             yield self._site.command(command, self.host.node)
 
     def describe_exit(self) -> str:
-        return f"{self.host.node} ({self.host.address}) did not start"
+        message = f"{self.host.node} ({self.host.address}) did not start"
+        return "; ".join((message, *self.failed_recoveries.values()))
 
     def wipe(self) -> Evidence:
         message = f"{self.host.node} belongs to an attached cluster, so its files are never deleted"
@@ -175,21 +180,30 @@ class AttachedNode:
         async with self._command_lock:
             if command in RECOVERY_COMMANDS:
                 self.injected_faults.add(command)
+            line = self._site.command(command, self.host.node, peers)
             try:
-                line = self._site.command(command, self.host.node, peers)
                 code, output = await asyncio.to_thread(run_shell, line, COMMAND_TIMEOUT_S)
-                done = shown = code == 0
-                if done and (substitute := substitute_of(command, line, output)):
-                    self.substitutes[command] = self._site.without_passwords(substitute)
-                    if MARKER not in output:
-                        output = f"{output}\n{MARKER} {substitute}".strip()
-                output = self._site.without_passwords(output) or f"exit code {code}"
-            except subprocess.TimeoutExpired:
-                output = f"the command timed out after {COMMAND_TIMEOUT_S:g} s and was killed"
-                done, shown = command in RECOVERY_COMMANDS, False  # assume that a fault took effect
+                done = succeeded = code == 0
+                result = f"exit code {code}"
+            except subprocess.TimeoutExpired as timeout:
+                output = timeout.output
+                result = f"the command timed out after {COMMAND_TIMEOUT_S:g} s and was killed"
+                done = command in RECOVERY_COMMANDS  # assume that a fault took effect
+                succeeded = False
             if done:
                 self._update_state(command, peers)
-            return Evidence(f"{command} {self.host.node}: {output}", shown)
+            description = f"{command} {self.host.node}: {result}"
+            whereabouts = log_output(description, output)
+            if not succeeded:
+                description += f" ({whereabouts})"
+            elif substitute := substitute_of(command, line, output):
+                self.substitutes[command] = self._site.without_passwords(substitute)
+                description += f", {MARKER} {self.substitutes[command]}"
+            if command not in RECOVERY_COMMANDS:
+                self.failed_recoveries.pop(command, None)
+                if not succeeded:
+                    self.failed_recoveries[command] = description
+            return Evidence(description, succeeded)
 
     def _update_state(self, command: Command, peers: Sequence[str]) -> None:
         match command:

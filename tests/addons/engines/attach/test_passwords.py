@@ -2,22 +2,14 @@
 
 import json
 import shlex
-import subprocess
 from collections.abc import Callable
 from urllib.parse import quote, quote_plus
 
 import pytest
 
-from replication.addons.engines.attach import shell
 from replication.addons.engines.attach.passwords import MASK, mask_passwords
 
 PASSWORD = "Open s'e\"s\\a/m@é:4711"
-
-
-def traced_by_bash(password: str) -> str:
-    command = ["bash", "-xc", ': "$0"', password]
-    traced = subprocess.run(command, capture_output=True, text=True, env={"LC_ALL": "C"})
-    return traced.stderr.removeprefix("+ : ").strip()
 
 
 ENCODINGS: dict[str, Callable[[str], str]] = {
@@ -40,15 +32,6 @@ def test_an_escaped_password_is_masked(
 ) -> None:
     monkeypatch.setenv("SHOP", PASSWORD)
     assert mask_passwords(encode(PASSWORD), ["SHOP"]).strip("'\"") == MASK
-
-
-@pytest.mark.needs("linux")
-@pytest.mark.parametrize("password", [PASSWORD, "it's a $ecret"])
-def test_a_password_in_a_trace_of_bash_is_masked(
-    password: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("SHOP", password)
-    assert mask_passwords(traced_by_bash(password), ["SHOP"]).strip("$'") == MASK
 
 
 @pytest.mark.parametrize("name", ["PGPASSWORD", "MYSQL_PWD", "REDISCLI_AUTH", "SSHPASS"])
@@ -79,12 +62,6 @@ def test_other_text_is_kept(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PWD", "/shop")
     text = "ssh://admin@db1:22/shop: password authentication failed; see http://db1:80 or a@b"
     assert mask_passwords(text, ["SHOP"]) == text
-
-
-@pytest.mark.needs("linux")
-def test_long_output_is_not_cut_inside_a_password(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(shell, "OUTPUT_BYTES_MAX", 12)
-    assert shell.run_shell("echo first; echo Sekret4711", 30) == (0, "first")
 
 
 def test_a_switch_with_the_name_of_a_secret_masks_nothing(monkeypatch):

@@ -3,8 +3,10 @@
 import asyncio
 import contextlib
 import socket
+import stat
 import subprocess
 import time
+from base64 import b64encode
 from collections.abc import AsyncIterator, Callable, Iterator
 from pathlib import Path
 from random import Random
@@ -16,7 +18,8 @@ import pytest
 from leader.databases.postgresql_server import PostgresqlServer
 from leader.databases.redis_server import PACKAGE
 from replication import api
-from replication.addons.engines.attach import run, verification
+from replication.addons.engines.attach import run, system, verification
+from replication.addons.engines.attach.command_log import log_path
 from replication.addons.engines.attach.passwords import MASK
 from replication.addons.engines.attach.run import AttachedCluster
 from replication.addons.engines.engine import StoredValue
@@ -167,6 +170,37 @@ def test_no_message_of_a_command_or_a_server_keeps_the_password(
     messages.append(refusal(tmp_path, lookup, 2))
     assert [str(message) for message in messages if "Sekret" in str(message)] == []
     assert [MASK in str(message) for message in messages] == [True] * 9
+
+
+def test_the_output_of_commands_goes_only_to_a_private_log(
+    tmp_path: Path, servers: FakePostgresql, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("SHOP", "admin:Sekret4711")
+    monkeypatch.setattr(run, "RECOVERY_TIMEOUT_S", 0.0)
+    monkeypatch.setattr(system, "RECOVERY_TIMEOUT_S", 0.0)
+    encoded, leak = b64encode(b"admin:Sekret4711").decode(), "printf $SHOP | base64"
+    site = f"""{POSTGRESQL}
+        faults.kill = "{leak}; echo instead: a clean stop"
+        faults.pause = "{leak} >&2; exit 3"
+        faults.start = "{leak}; exit 4"
+    """
+    messages: list[str] = []
+
+    async def inject() -> None:
+        async with attach(tmp_path, site, 2, may_fail=True) as cluster:
+            messages.append((await cluster.kill("n1")).description)
+            messages.append(cluster.observations().conditions)
+            messages.append((await cluster.pause("n2")).description)
+        messages.extend(map(str, cluster.failures))
+
+    asyncio.run(inject())
+    lookup = POSTGRESQL.replace("127.0.0.1:1", f"$({leak} >&2; false)")
+    messages.append(refusal(tmp_path, lookup, 2))
+    assert [message for message in messages if encoded in message] == []
+    assert ["a clean stop" in message for message in messages[:2]] == [True, True]
+    assert [str(log_path()) in message for message in messages] == [False, False, True, True, True]
+    assert log_path().read_text().count(encoded) >= 4
+    assert stat.S_IMODE(log_path().stat().st_mode) == 0o600
 
 
 def test_start_waits_for_a_lagging_standby(tmp_path: Path, servers: FakePostgresql) -> None:

@@ -14,6 +14,7 @@ from leaderless.databases.cassandra import Cassandra, CassandraSettings
 from leaderless.databases.cassandra import backend as cassandra_backend
 from replication import api
 from replication.addons.engines.attach import run, system
+from replication.addons.engines.attach.command_log import log_path
 from replication.addons.engines.attach.partitions import nodes_to_isolate
 from replication.addons.engines.attach.run import (
     delete_test_keys,
@@ -92,20 +93,29 @@ def attached_node(shop: Path) -> AttachedNode:
     return AttachedNode(Host("n1", "10.0.0.1", "10.0.0.1", Path()), engine.site)
 
 
-def test_command_output_is_the_fault_evidence(shop: Path) -> None:
+def test_exit_code_of_a_command_is_the_fault_evidence(shop: Path) -> None:
     node = attached_node(shop)
 
     async def exercise() -> None:
         killed = await node.kill()
-        assert (killed.description, killed.confirmed) == ("kill n1: n1 at 10.0.0.1 is dead", True)
+        assert (killed.description, killed.confirmed) == ("kill n1: exit code 0", True)
+        assert log_path().read_text().endswith("kill n1: exit code 0\nn1 at 10.0.0.1 is dead\n")
         assert not node.is_running
         await node.release()
         assert node.is_running, "the node is restored"
         paused = await node.pause()
-        assert (paused.description, paused.confirmed) == ("pause n1: exit code 7", False)
+        assert paused == Evidence("pause n1: exit code 7 (no output)", False)
         assert not node.paused
 
     asyncio.run(exercise())
+
+
+def test_a_fault_is_undone_although_its_output_cannot_be_logged(shop: Path) -> None:
+    node = attached_node(shop)
+    log_path().unlink()
+    assert asyncio.run(node.kill()).confirmed
+    asyncio.run(node.release())
+    assert node.is_running
 
 
 def test_interrupted_fault_command_is_still_undone(shop: Path, tmp_path: Path) -> None:
@@ -136,9 +146,9 @@ def test_node_started_by_a_command_outlives_the_runner(shop: Path) -> None:
     shop.write_text(SHOP.replace("exit 7", "sleep 60 & echo $!"))
     inherited, other = os.pipe()
     os.set_inheritable(inherited, True)
-    evidence = uvloop.run(attached_node(shop).pause())
+    uvloop.run(attached_node(shop).pause())
     os.close(other)
-    pid = int(evidence.description.split()[-1])
+    pid = int(log_path().read_text().split()[-1])
     try:
         assert not Path(f"/proc/{pid}/fd/{inherited}").exists()
         assert os.getsid(pid) != os.getsid(0)
@@ -352,7 +362,8 @@ def test_release_heals_a_remaining_partition(shop: Path) -> None:
 
     async def exercise() -> None:
         (evidence,) = await node.isolate_from(["n2", "n3"])
-        assert evidence == Evidence("cut n1: not to 10.0.0.2,10.0.0.3", True)
+        assert evidence.confirmed
+        assert log_path().read_text().endswith("not to 10.0.0.2,10.0.0.3\n")
         assert node.isolated_from
         await node.release()
         assert not node.isolated_from
@@ -369,8 +380,10 @@ def test_command_that_times_out_is_killed_with_its_children(
     os.mkfifo(fifo)
     reader = os.open(fifo, os.O_RDONLY | os.O_NONBLOCK)
     monkeypatch.setattr(system, "COMMAND_TIMEOUT_S", 0.3)
-    shop.write_text(SHOP.replace("exit 7", f"exec 3> '{fifo}'; sleep 30 & wait"))
+    shop.write_text(SHOP.replace("exit 7", f"echo waiting; exec 3> '{fifo}'; sleep 30 & wait"))
     evidence = asyncio.run(attached_node(shop).pause())
-    assert evidence == Evidence("pause n1: the command timed out after 0.3 s and was killed", False)
+    result = "pause n1: the command timed out after 0.3 s and was killed"
+    assert evidence == Evidence(f"{result} (its output is in {log_path()})", False)
+    assert log_path().read_text().endswith(f"{result}\nwaiting\n")
     assert select.select([reader], [], [], 10)[0], "the last writer has closed the pipe"
     os.close(reader)

@@ -385,7 +385,7 @@ NEEDS_LINUX = (
     *(f"replication/{name}" for name in ("cluster", "host", "engines")),
     *(f"replication/addons/{name}" for name in ("engines", "hosts", "maelstrom", "record")),
     *("replication/addons/service", "replication/testing", "replication/addons/live/real.py"),
-    "replication/addons/live/real_side.py",
+    *("replication/addons/live/real_side.py", "replication/lab/student_code/confinement.py"),
     *("replication/batch/drivers.py", "replication/batch/measure.py"),
 )
 POSIX_MODULES = {"fcntl", "grp", "pty", "pwd", "resource", "select", "termios", "tty", "uvloop"}

@@ -155,8 +155,8 @@ def labs() -> None:
     replication("lab", "check", "experiment", expect=(1,))
     Path("submissions").mkdir()
     shutil.copytree("writes", "submissions/ada")
-    warned = "not fully isolated" in replication("lab", "grade", "submissions", "--workers", "1")
-    assert warned == (sys.platform != "linux")
+    graded = replication("lab", "grade", "submissions", "--workers", "1", "--unconfined")
+    assert "not confined" in graded or sys.platform == "linux"
 
 
 def refusals() -> None:

@@ -30,6 +30,12 @@ def _has_fuse():
     return can_mount_disks()
 
 
+def _can_confine():
+    from replication.lab.student_code.sandbox import confinement_problem
+
+    return not confinement_problem()
+
+
 def _has_compose():
     from replication.addons.engines.attach.discovery.compose_project import _find_program
 
@@ -63,6 +69,7 @@ LINUX_FEATURES = {
     "namespaces": ("user namespaces and iproute2", _has_namespaces),
     "time-namespaces": ("user and time namespaces", lambda: _has_namespaces("--time")),
     "fuse": ("user namespaces and FUSE", _has_fuse),
+    "landlock": ("Landlock and seccomp", _can_confine),
     "compose": ("Docker Compose", _has_compose),
     "ipv6": ("IPv6", _has_ipv6),
 }

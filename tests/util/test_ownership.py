@@ -150,7 +150,7 @@ def test_no_command_changes_what_the_user_has_put_among_its_outputs(
     monkeypatch.setattr(class_grades, "check_lab", lambda *_, **__: [])  # it takes seconds
     runs, foreign = work / "runs", Foreign(Random(seed), tmp_path / "outside")
     suite, [first, *_] = (runs / "latest").resolve(), sorted(runs.glob("*-tiny-1"))
-    grade = "lab", "grade", "submissions", "--workers", 1
+    grade = "lab", "grade", "submissions", "--workers", 1, "--unconfined"
     succeed(*grade)
     (work / "new").mkdir()
     own = [path for path in walk(runs) if path.is_file() and path.name != "results.db"]
@@ -352,7 +352,10 @@ def test_a_command_refuses_to_overwrite_a_file_of_the_user(
     [
         ("lab/results.json", ("lab", "check", "lab")),
         ("lab/ada-05-quorums.zip", ("lab", "submit", "lab")),
-        ("grades/ada/results.json", ("lab", "grade", "submissions", "--workers", 1)),
+        (
+            "grades/ada/results.json",
+            ("lab", "grade", "submissions", "--workers", 1, "--unconfined"),
+        ),
     ],
 )
 def test_a_lab_file_that_is_edited_or_in_no_manifest_is_not_replaced(
@@ -388,7 +391,16 @@ def test_a_lab_can_start_in_a_repository_with_a_readme(tmp_path):
 
 def test_grades_that_are_edited_or_in_no_manifest_are_not_replaced(outputs, tmp_path, monkeypatch):
     monkeypatch.setattr(class_grades, "check_lab", lambda *_, **__: [])
-    grade = "lab", "grade", outputs / "submissions", "--out", tmp_path, "--workers", 1
+    grade = (
+        "lab",
+        "grade",
+        outputs / "submissions",
+        "--out",
+        tmp_path,
+        "--workers",
+        1,
+        "--unconfined",
+    )
     for name in ("grades.csv", "ada/quorum.py"):
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).write_text("submission,student,lab,points,why\n")

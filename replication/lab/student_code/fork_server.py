@@ -16,7 +16,7 @@ PRELOADED = (
 def fork_server_context() -> Any:
     """Return the context that forks from it. Windows lacks the class of that context."""
     context = get_context("forkserver")
-    context.set_forkserver_preload(["__main__", *PRELOADED])
+    context.set_forkserver_preload(["__main__", *PRELOADED, f"{__package__}.confinement"])
     return context
 
 

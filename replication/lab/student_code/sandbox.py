@@ -8,6 +8,7 @@ import sys
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, redirect_stderr, redirect_stdout, suppress
+from functools import cache
 from multiprocessing import get_context
 from multiprocessing.connection import Connection
 from typing import Any, TypeVar, cast
@@ -22,6 +23,7 @@ from replication.lab.student_code.sandboxed_runs import (
     Server,
     Work,
     describe_error,
+    do_nothing,
     run_with_limits,
     send,
     send_error,
@@ -47,6 +49,17 @@ class SubmissionError(ReplicationError):
 
     The error message is written for the student.
     """
+
+
+class SandboxSetupError(ReplicationError):
+    """A sandbox could not be set up. The student's code has not run, and is not to blame."""
+
+    def __init__(self, reason: str) -> None:
+        super().__init__(reason)
+        self.reason = reason
+
+    def __str__(self) -> str:
+        return f"the sandbox for the student's code could not be set up: {self.reason}"
 
 
 class Sandbox:
@@ -159,14 +172,16 @@ class _ResponseQueue(deque[bytes]):
     send_bytes = deque.append
 
 
-def isolation_warning() -> str:
-    """Return a warning for graders if this system cannot fully isolate student code, else ""."""
-    if is_linux():
-        return ""
-    return (
-        f"warning: student code is not fully isolated on {system_name()}: it has no memory limit. "
-        "Grade on Linux."
-    )
+@cache
+def confinement_problem() -> str:
+    """Return why the kernel cannot confine a student's code here, or "" if it can."""
+    if not is_linux():
+        return f"the sandbox needs Linux, but this is {system_name()}"
+    try:
+        with _start_process(CPU_S, True, do_nothing):
+            return ""
+    except SandboxSetupError as error:
+        return error.reason
 
 
 def sandbox_memory_bytes(container_bytes: float) -> int:
@@ -191,7 +206,8 @@ def sandbox(
     """Run ``work(connection, *arguments)`` in a subprocess for the length of a ``with`` block.
 
     It may use ``cpu_s`` of CPU time, within the other limits of ``run_with_limits``.
-    ``on_printed`` gets what the student's code prints.
+    ``on_printed`` gets what the student's code prints. The kernel confines the subprocess unless
+    there is a ``confinement_problem``, so a caller with other people's code must check that first.
 
     The subprocess is forked from a fork server, which holds no grading state.
     A fork of the grader itself would have the hidden seeds in its memory. On macOS and
@@ -201,15 +217,25 @@ def sandbox(
         with closing(InProcessConnection(work, *arguments)) as connection:
             yield Sandbox(cast(Connection, connection), os.getpid(), on_printed)
         return
+    with _start_process(cpu_s, not confinement_problem(), work, *arguments) as (connection, pid):
+        yield Sandbox(connection, pid, on_printed)
+
+
+@contextmanager
+def _start_process(
+    cpu_s: int, confine: bool, work: Work, *arguments: Any
+) -> Iterator[tuple[Connection, int]]:
+    """Return the pipe and the id of a restricted process; raise SandboxSetupError if that fails."""
     if sys.platform == "linux":
         context = fork_server_context()
     else:
         context = get_context("spawn")  # a second slower
+    ours: Any  # Windows has a class of its own for pipes
     ours, theirs = context.Pipe()
     memory_bytes = sandbox_memory_bytes(cgroups.memory_limit_bytes())
     process = context.Process(
         target=run_with_limits,
-        args=(theirs, cpu_s, memory_bytes, work, *arguments),
+        args=(theirs, cpu_s, memory_bytes, confine, work, *arguments),
         daemon=True,
     )
     with inherited_by_children():
@@ -217,7 +243,13 @@ def sandbox(
     theirs.close()
     try:
         assert process.pid is not None, "a started process must have a pid"
-        yield Sandbox(ours, process.pid, on_printed)
+        try:
+            problem = ours.recv_bytes().decode()
+        except (EOFError, ConnectionError):
+            problem = "its process ended while it was starting"
+        if problem:
+            raise SandboxSetupError(problem)
+        yield ours, process.pid
     finally:
         ours.close()
         process.kill()

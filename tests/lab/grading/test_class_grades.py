@@ -17,7 +17,7 @@ from replication.lab.checking import graded_parts
 from replication.lab.checking.graded_parts import check_lab, read_source
 from replication.lab.definition.catalogue import FORMAT, Lab, Task, read_task
 from replication.lab.definition.courses import all_labs, built_in_course, find_lab, open_course
-from replication.lab.grading import class_grades
+from replication.lab.grading import autograder, class_grades
 from replication.lab.grading.class_grades import Grade, grade, submit, write_grades
 from replication.lab.grading.outputs import RESULTS
 from replication.lab.grading.unpacking import infer_task, safe_file_name, unpack
@@ -289,8 +289,8 @@ def test_autograder_stops_before_the_gradescope_timeout_and_keeps_finished_parts
         result.score = result.part.points
 
     monkeypatch.setattr(graded_parts, "_check_part", check_part)
-    monkeypatch.setattr(class_grades, "PACKAGED_DIRS", ())
-    monkeypatch.setattr(class_grades, "GRADESCOPE_MARGIN_S", 2 * 60 - 1)
+    monkeypatch.setattr(autograder, "PACKAGED_DIRS", ())
+    monkeypatch.setattr(autograder, "GRADESCOPE_MARGIN_S", 2 * 60 - 1)
     monkeypatch.chdir(tmp_path)
     write_submission(tmp_path / "submission", "ada", SOLUTION)
     CliRunner().invoke(main, ["lab", "gradescope", "quorums", "--timeout", "2"])

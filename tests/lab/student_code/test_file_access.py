@@ -32,7 +32,7 @@ ATTEMPTS = {
 }
 
 
-@pytest.mark.long
+@pytest.mark.needs("landlock")
 @pytest.mark.parametrize("code", ATTEMPTS.values(), ids=ATTEMPTS)
 def test_a_solution_of_someone_else_is_out_of_reach(code, tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(ROOT)

@@ -6,7 +6,7 @@ refusals. As in gRPC's retry throttling (gRFC A6), successes earn the tokens tha
 If those are used up, the overload is not a burst. Refusing five requests for each one that it
 serves would still cost a node half of its time. So the requests in flight to that node are then
 limited too, and the others fail in the client (Beyer et al., "Site Reliability Engineering",
-chapter 21, calls this client-side throttling). A node that has stalled refuses its whole queue at
+chapter 21, calls this client-side throttling). A node can refuse much of its queue at
 once. As with the congestion window of TCP (RFC 5681), one round trip lowers the limit only to a
 fraction. Otherwise the node would be idle while the limit grows again.
 """
@@ -18,7 +18,7 @@ from math import inf
 from replication.protocol import NodeId
 
 SUCCESSES_PER_RETRY = 10
-RETRIES_MAX = 500  # in a burst, such as the queue that a node sheds after a stall
+RETRIES_MAX = 500  # in a burst, such as a long queue that a node sheds
 # A refusal lowers the limit by one, so a node gets about one excess request for two that it serves.
 LIMIT_PER_SUCCESS = 0.5
 FLOOR_FRACTION = 0.25

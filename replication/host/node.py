@@ -164,14 +164,13 @@ class HostNode:
         versions: VersionLog | None = None,
         client_addresses: Mapping[NodeId, str] | None = None,
         wall_correction_ns: int = 0,
-        sheds_after_pause: bool = True,
         cancels_requests: bool = True,
     ) -> None:
         """Wrap a core that has not been started yet. Requires a running event loop.
 
         ``client_addresses`` has the host:port of each node, which is added to NotLeader errors.
-        If ``sheds_after_pause`` is false, the time that a request has waited in its socket is no
-        reason to refuse it, unless its client has given up and ``cancels_requests`` is true.
+        If ``cancels_requests`` is false, the timeout of a request begins when the node reads it, so
+        the node also serves the requests whose clients have given up during a pause.
         """
         self.core = core  # read-only for other classes
         self.store = store
@@ -180,7 +179,6 @@ class HostNode:
         self._progress = progress
         self._versions = versions
         self._client_addresses = client_addresses or {}
-        self._sheds_after_pause = sheds_after_pause
         self._cancels_requests = cancels_requests
         self.clock = NodeClock(wall_correction_ns)
         # It is called before each input, and applies the faults that have changed (``faults``).
@@ -268,15 +266,14 @@ class HostNode:
     ) -> None:
         """Queue the operations of a message. Their results go to ``source``, by their numbers.
 
-        ``since_ns`` is the time at which the client sent them, or else now. Their timeouts and
-        their queueing delay count from then, except in the model of a product.
+        ``since_ns`` is the time at which the client sent them, or else now. Their queueing
+        delay counts from then, and so do their timeouts if the node cancels requests.
         """
-        queued_ns = since_ns if self._sheds_after_pause else self.now_ns()
-        timed_ns = since_ns if self._cancels_requests else queued_ns
+        timed_ns = since_ns if self._cancels_requests else self.now_ns()
         room, add, unpack = self._room(), self._requests.add, source.unpack
         for operation in operations[:room]:
             timeout_ns = operation.timeout_ms * 1_000_000 or DEFAULT_TIMEOUT_NS
-            add((source, operation.number, operation, unpack), queued_ns, timed_ns + timeout_ns)
+            add((source, operation.number, operation, unpack), since_ns, timed_ns + timeout_ns)
         if excess := operations[room:]:
             self.inbox_refused += len(excess)
             error = self._no_room_error()
@@ -419,7 +416,8 @@ class HostNode:
                 core.refuse_forwarded(request, Overloaded())
 
     def _submit_requests(self, now: Instant) -> None:
-        for waiting, deadline_ns, refusal in self._requests.take_turn(self.clock.monotonic_ns):
+        decisions = self._requests.take_turn(self.clock.monotonic_ns, process_time_ns())
+        for waiting, deadline_ns, refusal in decisions:
             self._dequeued += 1
             if isinstance(waiting, ForwardedRequest):
                 assert self._forwarding is not None, "the request was taken from this core"

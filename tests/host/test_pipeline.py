@@ -98,20 +98,32 @@ def test_pipeline_reports_each_kind_of_failure_by_its_class(tmp_path: Path) -> N
     run_on_one_node(tmp_path, scenario)
 
 
-def test_time_in_buffers_counts_as_waiting_and_against_the_timeout(tmp_path: Path) -> None:
+@pytest.mark.parametrize("was_paused", [False, True])
+def test_time_in_buffers_counts_against_the_timeout_and_as_waiting_unless_the_node_was_paused(
+    was_paused: bool, tmp_path: Path, monkeypatch
+) -> None:
     async def scenario(nodes: Nodes, client: Client) -> None:
+        # A minute passes on the node's clock, in which it uses either no CPU time or all of it.
+        minute_ns, cpu_ns = 60 * 10**9, time.process_time_ns
+        await client.put("k")
+        clock = type(nodes.processes["n1"].node.clock)
+        monkeypatch.setattr(clock, "monotonic_ns", lambda _: time.monotonic_ns() + minute_ns)
+        if not was_paused:
+            monkeypatch.setattr(
+                "replication.host.node.process_time_ns", lambda: cpu_ns() + minute_ns
+            )
         stream = client.storage.Pipeline()
         request = pipeline_request([client.put_request("k"), client.put_request("k")])
         request.operations[0].timeout_ms = 60_000
         request.operations[1].timeout_ms = 500
-        request.sent_ns = time.monotonic_ns() - 1_000_000_000
+        request.sent_ns = time.monotonic_ns() - 40 * 10**9
         await stream.write(request)
         await stream.done_writing()
         failures = {}
         while (response := await stream.read()) is not grpc.aio.EOF:
             failures.update({result.number: result.failure for result in response.results})
-        assert {failure.reason for failure in failures.values()} == {"Overloaded"}
-        assert "the node is behind" in failures[1].message
+        assert failures[1].reason == ("" if was_paused else "Overloaded")
+        assert failures[2].reason == "Overloaded"
         assert "the deadline passed" in failures[2].message
 
     run_on_one_node(tmp_path, scenario, QUEUE_DELAY_NS_MAX)

@@ -15,10 +15,10 @@ from replication.simulation.execute import simulate
 from tests.support.levels import sample_sizes
 
 
-def take_turn(queue, now_ns, cost_ns=0):
+def take_turn(queue, now_ns, cost_ns=0, cpu_ns=0):
     """Return the admitted and the refused operations, if admitting one takes ``cost_ns``."""
     admitted, refused = [], []
-    for operation, _, refusal in queue.take_turn(lambda: now_ns + cost_ns * len(admitted)):
+    for operation, _, refusal in queue.take_turn(lambda: now_ns + cost_ns * len(admitted), cpu_ns):
         (admitted if refusal is None else refused).append(operation)
     return admitted, refused
 
@@ -37,7 +37,7 @@ def test_refusals_leave_the_whole_budget_to_the_admitted_operations():
         queue.add(number, 0, 10 * SECOND_NS)
         for _ in range(3):
             queue.add("expired", 0, 0)
-    for decision in queue.take_turn(lambda: len(decisions) * TURN_BUDGET_NS_MAX // 10):
+    for decision in queue.take_turn(lambda: len(decisions) * TURN_BUDGET_NS_MAX // 10, 0):
         decisions.append(decision)
     assert [operation for operation, _, refusal in decisions if refusal is None] == [*range(10)]
 
@@ -66,6 +66,39 @@ def test_an_operation_is_refused_if_it_waited_too_long(share, waited_ns, timeout
     queue = RequestQueue(share)
     queue.add("operation", 0, timeout_ns)
     assert take_turn(queue, waited_ns)[0] == ["operation"] * is_admitted
+
+
+@pytest.mark.parametrize("share", [1, 0.1])
+@pytest.mark.parametrize(("paused_ms", "timeout_ms"), [(900, 1_000), (40, 50), (999, 1_000)])
+@pytest.mark.parametrize("was_busy", [False, True])
+def test_a_wait_is_a_reason_to_refuse_only_if_the_node_was_busy(
+    share, paused_ms, timeout_ms, was_busy
+):
+    queue, now_ns = RequestQueue(share), paused_ms * MILLISECOND_NS
+    take_turn(queue, 0)
+    queue.add("expired", 0, now_ns)
+    queue.add("in time", 0, timeout_ms * MILLISECOND_NS)
+    admitted, _ = take_turn(queue, now_ns, cpu_ns=int(now_ns * share) * was_busy)
+    assert admitted == ([] if was_busy else ["in time"])
+
+
+def test_a_pause_also_excuses_the_operations_that_are_read_some_turns_later():
+    queue = RequestQueue()
+    take_turn(queue, 0)
+    for now_ms in (900, 910, 920):
+        queue.add("recent", (now_ms - 1) * MILLISECOND_NS, 10 * SECOND_NS)
+        take_turn(queue, now_ms * MILLISECOND_NS)
+    queue.add("old", 0, 10 * SECOND_NS)
+    assert take_turn(queue, 921 * MILLISECOND_NS) == (["old"], [])
+
+
+def test_an_idle_time_excuses_no_later_wait():
+    queue, now_ns = RequestQueue(), 10 * SECOND_NS
+    take_turn(queue, 0)
+    take_turn(queue, now_ns)
+    queue.add("operation", now_ns, 20 * SECOND_NS)
+    waited_ns = QUEUE_DELAY_NS_MAX + 1
+    assert take_turn(queue, now_ns + waited_ns, cpu_ns=waited_ns) == ([], ["operation"])
 
 
 @pytest.mark.long
@@ -101,6 +134,45 @@ def test_at_five_times_its_capacity_a_cluster_keeps_serving(family, coordinators
 def run_load(family, seed=1, **tables):
     loaded = read_scenario({"title": "Load", "question": "What fails?", **tables}, "a", "a.toml")
     return simulate(make_plan(loaded, seed), family, invariants=False, load_only=True).history
+
+
+def run_with_pause(cluster, rate_per_s, duration, pause):
+    """Pause a leader that can serve 200 requests per second, too briefly for an election."""
+    return run_load(
+        Family.LEADER,
+        run={"duration": duration, "warmup": "100ms", "operation_timeout": "1s"},
+        cluster={"nodes": 3, "leader": cluster},
+        leader={"raft": {"election_timeout_min": "2s", "election_timeout_max": "3s"}}
+        if cluster == "raft"
+        else {},
+        simulation={"processor": {"request": "5ms"}},
+        workload={
+            "mix": {"put": 1},
+            "route": "plain",
+            "arrival": {"kind": "open", "rate": f"{rate_per_s}/s"},
+        },
+        fault=[{"kind": "pause", "target": "leader", "at": "200ms", "for": pause}],
+    )
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("rate_per_s", [20, 120])
+@pytest.mark.parametrize("cluster", ["raft", "like:etcd", "like:postgresql"])
+def test_a_paused_leader_serves_its_whole_backlog(cluster, rate_per_s):
+    history = run_with_pause(cluster, rate_per_s, "2s", "800ms")
+    assert {(op.outcome, op.attempts - op.redirects) for op in history.operations} == {
+        (Outcome.OK, 1)
+    }
+    assert max(each.complete_ns - each.invoke_ns for each in history.operations) > 0.7 * SECOND_NS
+
+
+@pytest.mark.long
+def test_an_overloaded_leader_returns_to_its_limit_after_a_pause():
+    history = run_with_pause("raft", 400, "2500ms", "300ms")
+    late = [op for op in history.operations if op.invoke_ns > history.load_end_ns - SECOND_NS // 2]
+    assert {op.error for op in late} == {None, "Overloaded"}
+    waits_ns = [op.complete_ns - op.invoke_ns for op in late if op.attempts == 1]
+    assert max(waits_ns) < 2 * QUEUE_DELAY_NS_MAX
 
 
 @pytest.mark.long

@@ -167,6 +167,20 @@ def assert_refused(reason: str, *arguments: object) -> None:
     assert reason in result.stderr
 
 
+def test_runs_that_kept_no_plan_are_shown_without_their_settings(a: Path, b: Path) -> None:
+    def settings_row() -> list[object]:
+        *_, table = compare(a, b).blocks()
+        assert isinstance(table, Table)
+        [row] = table.rows
+        return [*row]
+
+    (b / "plan.json").unlink()
+    assert settings_row() == ["settings", "recorded", "not recorded"]
+    (a / "plan.json").unlink()
+    assert settings_row() == ["settings", "not recorded", "not recorded"]
+    assert report(a, b).exit_code == ExitCode.MET
+
+
 def test_what_cannot_be_compared_is_refused(a: Path, b: Path) -> None:
     assert_refused("both refer to", a, b, a)
     assert_refused("is a suite", a, EARLIER / "d679dd64/suite")

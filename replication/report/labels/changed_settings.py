@@ -39,6 +39,11 @@ def _is_pinned_target(path: str, runs: Mapping[str, RunFindings]) -> bool:
     return path.endswith(".target") and any(pinned) and not all(pinned)
 
 
+def has_recorded_settings(run: RunFindings) -> bool:
+    """Return whether a run has its plan, which a large suite of 0.10.0 did not keep."""
+    return run.folder is not None and (Path(run.folder) / PLAN_FILE).exists()
+
+
 def read_settings(run: RunFindings) -> dict[str, str]:
     """Return the settings that a stored run's scenario states, by their paths.
 

@@ -10,12 +10,13 @@ from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.metrics.control import control_run_name
 from replication.report.documents.formats import sanitize_prose
 from replication.report.documents.model import Block, Cell, Command, Table
-from replication.report.labels.changed_settings import DEFAULT, read_settings
+from replication.report.labels.changed_settings import DEFAULT, has_recorded_settings, read_settings
 from replication.report.labels.variants import split_controls
 from replication.wording.amounts import DASH
 
 _LABEL_CHARACTERS_MAX = 24  # of a label that consists of settings
 _COLUMNS_MAX = 4  # with more variants, each is a row of the table of differences
+NOT_RECORDED = "not recorded"
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,6 +105,9 @@ class SideBySide:
         grid = [["Setting", *self.labels]]
         grid += [[name, *values] for name, values in facts.items() if len(set(values)) > 1]
         grid += [[path, *values] for path, values in self._settings.items()]
+        recorded = [has_recorded_settings(variant.runs[0]) for variant in self._variants]
+        if not all(recorded):
+            grid.append(["settings", *("recorded" if each else NOT_RECORDED for each in recorded)])
         if len(grid) == 1:
             yield Table([], [], note="These runs have the same settings.", content="numbers")
             return
@@ -138,15 +142,16 @@ def _systems(variant: StoredVariant) -> str:
 
 
 def _differing_settings(variants: Sequence[StoredVariant]) -> dict[str, list[str]]:
-    """Map the path of each setting that differs to its value in each variant."""
-    settings = [read_settings(variant.runs[0]) for variant in variants]
+    """Map the path of each setting that is known to differ to its value in each variant."""
+    runs = [variant.runs[0] for variant in variants]
+    settings = [read_settings(run) if has_recorded_settings(run) else None for run in runs]
     differing = {}
-    for path in dict.fromkeys(path for own in settings for path in own):
+    for path in dict.fromkeys(path for own in settings for path in own or ()):
         values = [
-            own.get(path) or _unset_value(variant.runs[0], path)
-            for variant, own in zip(variants, settings, strict=True)
+            NOT_RECORDED if own is None else own.get(path) or _unset_value(run, path)
+            for run, own in zip(runs, settings, strict=True)
         ]
-        if len(set(values)) > 1:
+        if len({*values} - {NOT_RECORDED}) > 1:
             differing[path] = values
     return differing
 

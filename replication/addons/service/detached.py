@@ -19,14 +19,15 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from replication.addons.service.addresses import Addresses
-from replication.addons.service.control import send_request
-from replication.addons.service.folder_lock import lock_for_start, remove_stale_files
+from replication.addons.service.control import SOCKET_FILE, send_request
+from replication.addons.service.folder_lock import lock_after_exit, lock_for_start
 from replication.addons.service.messages import LEADER, Action, ProcessInfo, Request
 from replication.addons.service.requests import require_current_daemon
 from replication.addons.service.state import (
     DAEMON_VERSION,
     LOG_FILE,
     SPEC_FILE,
+    STATE_FILE,
     ClusterState,
     process_start_ticks,
     write_spec,
@@ -160,7 +161,12 @@ def _new_cluster_state(name: str, backend: str, daemon: "DaemonHandle") -> Clust
 
 
 def stop_cluster(state: ClusterState) -> bool:
-    """Stop a cluster's daemon and wait for it to exit; return whether it was running."""
+    """Stop a cluster's daemon and wait for it to exit; return whether it was running.
+
+    The data of a database is deleted, also if its daemon was killed before it could do that.
+    """
+    from replication.addons.service.node_folders import delete_database_files
+
     was_alive = state.is_alive
     if was_alive:
         os.kill(state.supervisor_pid, signal.SIGTERM)
@@ -168,7 +174,13 @@ def stop_cluster(state: ClusterState) -> bool:
             # The kernel kills the nodes along with their daemon.
             os.kill(state.supervisor_pid, signal.SIGKILL)
             _wait_for_exit(state)
-    remove_stale_files(state.folder)
+    with lock_after_exit(state) as is_locked:
+        if is_locked:
+            # The state file goes last, so that a failed command can be repeated.
+            if state.is_database and not (state.folder / SPEC_FILE).exists():
+                delete_database_files(state.folder, [*state.endpoints])
+            for name in (SOCKET_FILE, STATE_FILE):
+                (state.folder / name).unlink(missing_ok=True)
     return was_alive
 
 

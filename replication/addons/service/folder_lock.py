@@ -12,7 +12,7 @@ from pathlib import Path
 
 from replication.addons.service.control import SOCKET_FILE
 from replication.addons.service.discovery import running_daemons
-from replication.addons.service.state import STATE_FILE, read_state
+from replication.addons.service.state import STATE_FILE, ClusterState, read_state
 from replication.errors import ConfigError
 
 ABANDONED_TIMEOUT_S = 20.0
@@ -51,14 +51,24 @@ def lock_for_start(name: str, folder: Path, on_wait: Callable[[], None]) -> Iter
         os.close(lock)
 
 
-def remove_stale_files(folder: Path) -> None:
-    """Remove the state file and socket of a daemon that has exited, but not those of a new one."""
-    lock = _try_lock(folder)
-    if lock is None:
-        return
+@contextlib.contextmanager
+def lock_after_exit(state: ClusterState) -> Iterator[bool]:
+    """Lock the folder of a daemon that has exited; yield False if it is gone or has a new cluster.
+
+    The parent of a killed daemon holds the lock a little longer. Raises ConfigError if the lock is
+    not released.
+    """
+    deadline = time.monotonic() + ABANDONED_TIMEOUT_S
+    while (lock := _try_lock(state.folder)) is None:
+        stored = read_state(state.folder)
+        if stored is None or stored.supervisor_pid != state.supervisor_pid:
+            yield False
+            return
+        if time.monotonic() >= deadline:
+            raise ConfigError([f"{state.name} has not stopped yet; repeat the command"])
+        time.sleep(POLL_INTERVAL_S)
     try:
-        for name in (STATE_FILE, SOCKET_FILE):
-            (folder / name).unlink(missing_ok=True)
+        yield True
     finally:
         os.close(lock)
 

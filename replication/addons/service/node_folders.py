@@ -12,6 +12,7 @@ from pathlib import Path
 
 from replication.addons.service.state import LOG_FILE as DAEMON_LOG_FILE
 from replication.cluster.process import LOG_FILE
+from replication.errors import ConfigError
 from replication.host.config import ARRIVALS_FILE, CONFIG_FILE, EVENTS_FILE, PROGRESS_FILE
 from replication.host.log_files import trim_log
 from replication.protocol import NodeId
@@ -44,6 +45,25 @@ def claim_data_folders(folder: Path, nodes: Sequence[NodeId]) -> None:
                 path.rmdir()
     output.forget(filter(output.has_adopted, output.listed()))
     output.adopt(path for node in nodes for path in (folder / node, folder / node / LOG_FILE))
+
+
+def delete_database_files(folder: Path, nodes: Sequence[NodeId]) -> None:
+    """Delete what a stopped database has left in the folders of ``nodes``, except for the logs.
+
+    Raises ConfigError if a file cannot be deleted.
+    """
+    adopted = filter(OutputFolder(folder).has_adopted, (folder / node for node in nodes))
+    try:
+        for node_folder in filter(is_real_folder, adopted):
+            for path in [*node_folder.iterdir()]:
+                if is_real_folder(path):
+                    shutil.rmtree(path)
+                elif path.name != LOG_FILE:
+                    path.unlink()
+    except OSError as error:
+        problem = f"the database has stopped, but its data in {folder} cannot be deleted"
+        raise ConfigError([f"{problem}: {error}"]) from None
+    release_data_folders(folder, nodes)
 
 
 def release_data_folders(folder: Path, nodes: Sequence[NodeId]) -> None:

@@ -20,6 +20,7 @@ from replication.addons.service.detached import (
     stop_cluster,
 )
 from replication.addons.service.discovery import user_clusters
+from replication.addons.service.node_folders import claim_data_folders
 from replication.addons.service.requests import query_overview
 from replication.addons.service.state import (
     SPEC_FILE,
@@ -114,6 +115,34 @@ def test_a_detached_cluster_serves_until_it_is_taken_down_and_keeps_its_data(
         assert not (folder / STATE_FILE).exists()
     finally:
         stop_cluster(again)
+
+
+@pytest.mark.needs("linux")
+def test_down_deletes_the_data_that_the_killed_daemon_of_a_database_has_left(
+    tmp_path: Path,
+) -> None:
+    claim_data_folders(tmp_path, ["n1"])
+    kept = {"n1/node.log", "notes/mine.txt"}
+    for name in (*kept, "n1/data/base/1", "n1/server.conf"):
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).touch()
+    (tmp_path / "n1/link").symlink_to(tmp_path / "notes")
+    state = ClusterState(
+        name="shop",
+        folder=tmp_path,
+        family=Family.LEADER,
+        backend="postgresql",
+        endpoints={"n1": "127.0.0.1:1"},
+        secret="",
+        supervisor_pid=os.getpid(),
+        supervisor_started=-1,  # so it was an earlier process with this id
+        pids={},
+        url="postgresql://127.0.0.1:1",
+    )
+    state.write()
+    assert not stop_cluster(state)
+    assert {path.relative_to(tmp_path).as_posix() for path in tmp_path.glob("*/*")} == kept
+    assert read_state(tmp_path) is None
 
 
 async def _serving_nodes(state: ClusterState) -> list[str]:

@@ -7,12 +7,14 @@ import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from replication.addons.service.detached import stop_cluster
 from replication.addons.service.discovery import running_daemons
-from replication.addons.service.folder_lock import lock_for_start, remove_stale_files
+from replication.addons.service.folder_lock import lock_for_start
 from replication.addons.service.state import STATE_FILE, list_states
 from replication.cli.exit_codes import ExitCode
 from tests.support.harness.host_cluster import eventually
@@ -126,7 +128,8 @@ def test_one_of_two_simultaneous_commands_succeeds(backend: str, runs: Path) -> 
 def test_a_late_down_leaves_the_files_of_the_next_cluster(runs: Path) -> None:
     shell = Shell(runs)
     shell.output("up raft --nodes 1")
-    remove_stale_files(runs / "up" / "raft")
+    [state] = list_states(runs / "up")
+    assert not stop_cluster(replace(state, supervisor_pid=os.getpid(), supervisor_started=-1))
     assert (runs / "up" / "raft" / STATE_FILE).exists()
     assert shell.output("down") == "raft is down"
 

@@ -2,10 +2,10 @@
 
 Both have the scenario's answer template, broken guarantees, and why the run was inconclusive.
 
-A template's outage is followed by the failed requests, and any lost writes are added. Without a
-template, the answer begins with the failed requests, the slow writes, the outage and the lost data
-of both clusters. For a closed loop, the requests served come first. If the machine was too busy,
-the answer has only the lost data.
+Lost data comes first, with its count and its cause, unless the template gives the count. A
+template's outage is followed by the failed requests. Without a template, the answer has the failed
+requests, the slow writes and the outage of both clusters. For a closed loop, the requests served
+come before those. If the machine was too busy, the answer has only the lost data.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -14,7 +14,13 @@ from replication.analysis.checks import convergence
 from replication.analysis.findings import SideFindings, Verdict
 from replication.analysis.headline.comparison import compare_sides
 from replication.analysis.headline.impact import impact_sentences
-from replication.analysis.headline.sentences import metrics_in
+from replication.analysis.headline.lost_data import (
+    LOST_DATA,
+    LOST_WRITES,
+    describe_lost_data,
+    explain_lost_writes,
+)
+from replication.analysis.headline.sentences import Sentence, metrics_in
 from replication.analysis.headline.template import applicable_sentences, fill_template
 from replication.analysis.metrics.anomalies import catalogued, has_occurred
 from replication.analysis.metrics.lookup import metric_value
@@ -25,7 +31,7 @@ from replication.wording.phrases import join_names
 BUSY_MACHINE_WARNING = "This machine was too busy: latencies and success rates are unreliable."
 CONTROL_RUN_PREFIX = "Control run, without faults:"
 _NAMES_MAX = 3  # of checks or of variants
-_LOST_WRITES, _SPLIT_BRAINS = catalogued("lost-writes"), catalogued("split-brains")
+_SPLIT_BRAINS = catalogued("split-brains")
 
 
 def build_answer(template: str, sides: Mapping[str, SideFindings]) -> str:
@@ -36,16 +42,27 @@ def build_answer(template: str, sides: Mapping[str, SideFindings]) -> str:
     if template:
         return build_headline(template, sides)
     finished = [side for side in sides.values() if not side.problems]
-    return _compose([*impact_sentences(finished)], [_LOST_WRITES], sides)
+    return _compose([*impact_sentences(finished)], [], sides)
 
 
 def build_headline(template: str, sides: Mapping[str, SideFindings]) -> str:
     """Return the sentences above the table, or "" if the table says it all."""
     if not template:
-        return _compose([], [_LOST_WRITES], sides)
+        return _compose([], [], sides)
     finished = [side for side in sides.values() if not side.problems]
     form = applicable_sentences(template, finished)
-    return _compose(fill_template(form, finished), metrics_in(form), sides)
+    return _compose(fill_template(form, finished), _stated_metrics(form, finished), sides)
+
+
+def _stated_metrics(form: Sequence[Sentence], sides: Sequence[SideFindings]) -> list[Metric]:
+    """Return the template's metrics, without a loss whose clause lacks another value."""
+    stated = []
+    for sentence in form:
+        metrics = metrics_in([sentence])
+        complete = [s for s in sides if None not in (metric_value(s, m.name) for m in metrics)]
+        incomplete = [side for side in sides if not any(side is other for other in complete)]
+        stated += [m for m in metrics if m.name not in LOST_DATA or not has_occurred(m, incomplete)]
+    return stated
 
 
 def build_remarks(
@@ -53,12 +70,12 @@ def build_remarks(
 ) -> str:
     """Return the headline without the sentences that quote a metric, for a table of variants.
 
-    That table has the template's metrics, the lost writes and the ``shown`` metrics.
+    That table has the template's metrics and the ``shown`` metrics. Lost data is still named.
     """
     finished = [side for side in sides.values() if not side.problems]
     form = [each for each in applicable_sentences(template, finished) if not metrics_in([each])]
     results = fill_template(form, finished) if finished else []
-    return _compose(results, [_LOST_WRITES, *shown], sides)
+    return _compose(results, [each for each in shown if each.name not in LOST_DATA], sides)
 
 
 def _compose(
@@ -67,14 +84,18 @@ def _compose(
     """Add to the ``results`` what the reader must know, unless it is one of the ``stated`` metrics.
 
     If a system failed to run, the text begins with its error. Of its results, the text has only
-    broken guarantees and lost writes, because the failure may have caused the others.
+    broken guarantees and lost data, because the failure may have caused the others.
     """
     failed = [side for side in sides.values() if side.problems]
     finished = [side for side in sides.values() if not side.problems]
-    sentences = [*map(_describe_failure, failed), *results]
-    for metric in (_LOST_WRITES, _SPLIT_BRAINS):
-        if has_occurred(metric, failed if metric in stated else sides.values()):
-            sentences.append(compare_sides(metric, [*sides.values()]))
+    # The results cover only the systems that finished.
+    names = [metric.name for metric in stated if not has_occurred(metric, failed)]
+    losses = describe_lost_data([*sides.values()], names)
+    sentences = [*map(_describe_failure, failed), *losses, *results]
+    if LOST_WRITES in names:
+        sentences += explain_lost_writes(finished)
+    if _SPLIT_BRAINS.name not in names and has_occurred(_SPLIT_BRAINS, sides.values()):
+        sentences.append(compare_sides(_SPLIT_BRAINS, [*sides.values()]))
     titles: dict[str, list[str]] = {}
     for side in sides.values():
         for phrase in (*_broken_guarantees(side), *_missing_evidence(side)):

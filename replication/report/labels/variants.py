@@ -8,6 +8,7 @@ from urllib.parse import quote
 
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.headline.compose import build_headline, build_remarks
+from replication.analysis.headline.lost_data import describe_lost_data
 from replication.analysis.metrics.control import (
     control_run_name,
     describe_unaffected_metrics,
@@ -148,6 +149,14 @@ def variant_headlines(
             first = run_headline(runs[0])
         listed += [(name if len(groups) > 1 else "", first), *(("", text) for text in rest)]
     return listed
+
+
+def loss_headline(runs: Sequence[RunFindings]) -> str:
+    """Return only the sentences on lost data, for an output without the headline; "" for none."""
+    sides = []
+    for column in columns_of(runs):
+        sides.append(replace(combine_seeds(column.sides), title=column.series.full_name))
+    return _sanitize_headline(" ".join(describe_lost_data(sides)))
 
 
 def _sanitize_headline(text: str) -> str:

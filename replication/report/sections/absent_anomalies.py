@@ -25,7 +25,22 @@ def describe_absent(columns: Columns, named: Sequence[str]) -> Iterator[str]:
     labels = {name: lower_first(WRONG_DATA[name]) for name in names}
     yield from describe_zero_counts(labels, sides_of(columns))
     yield from describe_uncounted_stale_reads(sides_of(columns))
+    yield from _describe_conditional_durability(columns)
     yield from _describe_unguaranteed_zeros(columns)
+
+
+def _describe_conditional_durability(columns: Columns) -> Iterator[str]:
+    """Yield the condition on which a system that lost no write keeps its writes."""
+    exposed: dict[Guarantee, list[Series]] = {}
+    for column in columns:
+        guarantee = _guarantee_of_zero(column, "lost-writes")
+        if guarantee and guarantee.answer is Answer.ONLY_IF and guarantee.storage:
+            exposed.setdefault(guarantee, []).append(column)
+    for guarantee, own in exposed.items():
+        yield (
+            f"With {_name_columns(own, columns)}, a write is acknowledged {guarantee.storage}, and "
+            f"is kept only if {guarantee.condition}."
+        )
 
 
 def _describe_unguaranteed_zeros(columns: Columns) -> Iterator[str]:
@@ -34,7 +49,8 @@ def _describe_unguaranteed_zeros(columns: Columns) -> Iterator[str]:
     for metric in _ANOMALIES_WITH_GUARANTEES:
         exposed: dict[str, list[Series]] = {}
         for column in columns:
-            if guarantee := _missing_guarantee(column, metric):
+            guarantee = _guarantee_of_zero(column, metric)
+            if guarantee and guarantee.answer is Answer.NO:
                 exposed.setdefault(guarantee.detail, []).append(column)
         for reason, own in exposed.items():
             key = _name_columns(own, columns), reason
@@ -44,14 +60,13 @@ def _describe_unguaranteed_zeros(columns: Columns) -> Iterator[str]:
         yield f"{clause}, {reason}." if reason else f"{clause}."
 
 
-def _missing_guarantee(column: Series, metric: str) -> Guarantee | None:
-    """Return the guarantee that a column lacks, if all of its runs counted 0."""
+def _guarantee_of_zero(column: Series, metric: str) -> Guarantee | None:
+    """Return a column's guarantee against an anomaly, if all of its runs counted 0."""
     sides = sides_of([column])
     # The verdict on a system without any guarantee already says what it permits.
     if any(metric_value(side, metric) != 0 or side.has_no_guarantees for side in sides):
         return None
-    guarantee = weakest(filter(None, (side.guarantees.against(metric) for side in sides)))
-    return guarantee if guarantee.answer is Answer.NO else None
+    return weakest(filter(None, (side.guarantees.against(metric) for side in sides)))
 
 
 def _name_columns(chosen: Columns, columns: Columns) -> str:

@@ -35,7 +35,10 @@ def raft(check: str = "", violations: int = 0, **counts: int) -> SideFindings:
 def test_lost_updates_are_not_reported_as_lost_writes() -> None:
     side = raft("elements", 227, lost=227)
     side.conflicts.lost_update_count = 227
-    assert build_headline(LOST, {"leader": side}) == ("Raft lost 0 of 541 acknowledged writes.")
+    assert build_headline(LOST, {"leader": side}) == (
+        "Lost updates (clients overwrote each other): Raft 227. "
+        "Raft lost 0 of 541 acknowledged writes."
+    )
     asked = "[{system} had {lost-updates:lost update}]."
     assert build_headline(asked, {"leader": side}) == "Raft had 227 lost updates."
 
@@ -52,13 +55,21 @@ def test_a_loss_of_one_side_is_given_for_both(template: str) -> None:
     first, second = raft(), raft()
     second.title, second.conflicts.lost_count = "Dynamo", 17
     headline = build_answer(template, {"leader": first, "leaderless": second})
-    assert re.search(r"Raft (lost )?0.*, Dynamo 17 of 541\.", headline)
+    assert re.search(r"Raft lost (0|none)", headline)
+    assert re.search(r"Dynamo (lost )?17 of 541", headline.partition(". ")[0])
+
+
+def test_a_loss_is_stated_even_if_the_template_cannot_fill_its_clause() -> None:
+    side = raft()
+    side.conflicts.lost_count = 17
+    template = "[{system} lost {lost-writes} and had {wrong-sums} wrong sums]."
+    assert build_headline(template, {"leader": side}) == "Raft lost 17 of 541 acknowledged writes."
 
 
 @pytest.mark.parametrize(
     ("template", "count", "sentence"),
     [
-        ("", 3, "Acknowledged writes lost: Raft at least 3 of 541."),
+        ("", 3, "Raft lost at least 3 of 541 acknowledged writes."),
         (LOST, 0, "Raft lost 0 of 541 acknowledged writes, as far as reads show."),
         ("[{system} lost {lost-writes:write}].", 1, "Raft lost at least 1 write."),
         ("[{system} lost {lost-writes:write}].", 0, "Raft lost no writes, as far as reads show."),
@@ -67,7 +78,7 @@ def test_a_loss_of_one_side_is_given_for_both(template: str) -> None:
 def test_a_lower_bound_is_not_stated_as_exact(template: str, count: int, sentence: str) -> None:
     side = raft()
     side.conflicts.lost_count, side.conflicts.lower_bounds = count, ["lost_count"]
-    assert build_answer(template, {"leader": side}).endswith(sentence)
+    assert build_answer(template, {"leader": side}).startswith(sentence)
 
 
 def test_a_sentence_that_counts_every_loss_is_kept() -> None:

@@ -66,7 +66,7 @@ def test_a_cause_appears_only_for_a_run_that_had_it() -> None:
     assert [*answer_template_errors("{if lost-write} Replication lagged.")]
     assert "lagged" not in build_headline(template, sides())
     lossy = sides(add_lost_writes)
-    assert build_headline(template, lossy).startswith("Replication lagged.")
+    assert build_headline(template, lossy).endswith(" Replication lagged.")
     lossy["leader"].verdict = Verdict.VIOLATED
     assert "lagged" not in build_headline(template, lossy)
 
@@ -85,7 +85,7 @@ def test_counted_nouns_get_their_plural() -> None:
 
 
 def test_lost_writes_are_reported_whatever_the_template_asks() -> None:
-    assert "Raft 58 of 551" in build_headline(OUTAGE, sides(add_lost_writes))
+    assert "Raft lost 58 of 551" in build_headline(OUTAGE, sides(add_lost_writes))
     asked = "[{system} lost {lost-writes} of {acknowledged-writes:acknowledged write}]."
     assert build_headline(asked, sides(add_lost_writes)).count("58") == 1
 
@@ -149,7 +149,7 @@ def test_a_side_that_failed_to_run_still_has_its_data_loss_and_violations(templa
     result["leader"].findings["durability"].verdict = Verdict.VIOLATED
     headline = build_headline(template, result)
     assert headline.startswith("Raft failed to run: n2 stopped responding.")
-    assert "Raft 58 of 551" in headline
+    assert "Raft lost 58 of 551" in headline
     assert "Raft violated its guarantees (durability)" in headline
 
 

@@ -79,8 +79,8 @@ def test_every_summary_has_the_worst_run_and_the_number_of_runs_with_any(seed: i
         rows = metric_rows(*named_values([series], [metric]))
         assert numbers(" ".join(str(row.values[0]) for row in rows)) == expected
         template = f"[{{system}} had {{{metric}}}]."
-        first_sentence = build_headline(template, {"leader": combined}).partition(". ")[0]
-        assert numbers(first_sentence) == expected
+        headline = build_headline(template, {"leader": combined})
+        assert numbers(headline[headline.index("Raft had") :].partition(". ")[0]) == expected
 
         table = series_by_column([series], [("", metric)])
         chart = bar_chart("", [("", series, metric)])

@@ -150,8 +150,8 @@ def test_a_variant_that_did_not_pass_is_named_with_its_reason() -> None:
     for finding in runs[1].sides["leaderless"].findings.values():
         finding.promised = False
     headline = conclusion(runs)
-    assert headline.startswith("Inconclusive: two: ")
-    assert "makes no guarantees that can be checked" in headline
+    assert headline.startswith("Inconclusive: ")
+    assert "Dynamo-style (two) makes no guarantees that can be checked" in headline
 
 
 def test_a_metric_is_formatted_with_its_unit() -> None:

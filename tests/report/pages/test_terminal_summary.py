@@ -144,7 +144,7 @@ def test_a_run_that_failed_states_the_acknowledged_writes_that_a_node_truncated(
     run = replace(variants(1)[0], sides=sides, answer=build_headline("", sides))
     text = words(reports.terminal(run))
     assert "failed to run: n2 stopped responding." in text
-    assert "lost: Dynamo 1 of 1." in text
+    assert "Dynamo lost 1 of 1 acknowledged write" in text
 
 
 @pytest.mark.long

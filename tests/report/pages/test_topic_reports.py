@@ -166,7 +166,7 @@ def test_every_page_has_the_title_the_setup_and_no_answer_about_only_one_side(st
         above = page.blocks[: page.blocks.index(setup)]
         answer = [b for b in above if isinstance(b, Paragraph) and b.role == "conclusion"]
         assert all(re.search("Raft.*Dynamo", plain_text(part.line)) for part in answer)
-        assert bool(answer) is (name == "conflicts")
+        assert answer, "every page begins with the lost updates"
 
 
 @pytest.mark.long

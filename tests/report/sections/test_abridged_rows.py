@@ -196,8 +196,8 @@ def test_a_run_in_the_folder_of_a_lab_has_every_row(tmp_path, monkeypatch):
 
 
 @pytest.mark.long
-def test_the_summary_of_the_shopping_cart_has_at_most_55_lines(tmp_path):
+def test_the_summary_of_the_shopping_cart_has_at_most_58_lines(tmp_path):
     arguments = ["simulate", "shopping-cart", "--workers", "1", "--out", str(tmp_path)]
     result = CliRunner().invoke(main, arguments, env={"COLUMNS": "80"})
     assert result.exit_code == 0
-    assert len(result.stdout.splitlines()) <= 55
+    assert len(result.stdout.splitlines()) <= 58

@@ -182,7 +182,7 @@ def test_a_run_without_a_fault_has_its_regions_as_rows():
 
 # With zones, updates race, and the summary has to report their retries.
 @pytest.mark.long
-@pytest.mark.parametrize(("has_zones", "lines_max"), [(False, 39), (True, 44)])
+@pytest.mark.parametrize(("has_zones", "lines_max"), [(False, 39), (True, 45)])
 def test_the_summary_of_the_readmes_scenario_is_short(has_zones, lines_max):
     readme = (Path(__file__).parents[3] / "README.md").read_text(encoding="utf-8")
     (text,) = re.findall(r"```toml\n(.*?)```", readme, re.S)

@@ -182,12 +182,13 @@ def test_the_views_of_a_database_keep_its_runs(release: Path, results: Path) -> 
             rows = database.execute(f"SELECT count(*), count(DISTINCT run) FROM {view}")
             assert rows.fetchone() == (4, 2), view
         old, now = database.execute(
-            "SELECT scenario, seed, write_p99_ms, stale_reads FROM comparison"
+            "SELECT scenario, seed, write_p99_ms, stale_reads, throughput_per_s FROM comparison"
             " WHERE side = 'leader' ORDER BY run = 'new'"
         )
         unrecorded = "SELECT DISTINCT experiment, case_label, node_count, n, w, r FROM comparison"
         assert database.execute(unrecorded).fetchall() == [(None,) * 6]
     assert old == now, "it is the same run"
+    assert now[-1] == new.sides["leader"].throughput_per_s > 0
 
 
 def test_a_database_of_format_7_keeps_the_cases_of_its_runs(tmp_path: Path) -> None:

@@ -54,7 +54,7 @@ def notes_by_case(results: Results) -> dict[str, list[Note]]:
         runs = sorted(results.findings.get(case_id, ()), key=lambda run: run.again)
         if runs:
             sides = (side for run in runs for side in run.sides.values())
-            own = [*variant_notes(runs), *system_notes(sides), *figure_notes(runs)]
+            own = [*variant_notes(runs), *system_notes(sides), *figure_notes(runs, in_suite=True)]
             by_case[case_id] = _applicable(own, case.family)
     return by_case
 

@@ -37,5 +37,10 @@ def test_an_unfinished_outage_is_not_attributed_to_all_variants(tmp_path):
 fault = [{ kind = "kill", target = "n3", at = "500ms" }]
 variant = [{ name = "two", set = ["w=2"] }, { name = "all", set = ["w=3"] }]
 """
-    [note] = texts(simulate_text(tmp_path, HEAD + text), "unfinished-outage")
+    runs = simulate_text(tmp_path, HEAD + text)
+    [note] = texts(runs, "unfinished-outage")
     assert note.startswith("all: ")
+    # A suite ignores the duration and the faults of the user's file.
+    notes = explain_figures(runs, in_suite=True)
+    [in_suite] = (each.text for each in notes if each.kind == "unfinished-outage")
+    assert ("run.duration" in note, "run.duration" in in_suite) == (True, False)

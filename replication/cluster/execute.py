@@ -16,6 +16,8 @@ from replication.cluster.processes import (
 )
 from replication.errors import ConfigError
 from replication.host.config import SYNC_ALWAYS
+from replication.host.guard_probe import require_working_guard
+from replication.plan.hardware import SimulationSettings
 from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
 from replication.plan.validation.model_limits import require_modelled
@@ -34,7 +36,7 @@ def check_prerequisites(plan: Plan, families: Sequence[Family]) -> None:
     require_modelled(plan, families, on_processes=True)
     check_can_run_processes(plan)
     simulated = (problem for side in families for problem in plan.simulation_only_problems(side))
-    problems = list(dict.fromkeys(simulated))
+    problems = [*dict.fromkeys(simulated), *_simulated_condition_problems(plan)]
     for family in families:
         if system := load_backend(plan.backends[family].path).system:
             problems += system.refusals(plan, family)
@@ -42,6 +44,20 @@ def check_prerequisites(plan: Plan, families: Sequence[Family]) -> None:
         problems += load_addon("engines.install.preflight:database_problems")(plan, families)
     if problems:
         raise ConfigError([f"{plan.name}: {problem}" for problem in problems])
+    if any(load_backend(plan.backends[family].path).create for family in families):
+        require_working_guard()
+
+
+def _simulated_condition_problems(plan: Plan) -> Iterator[str]:
+    """Yield an error for simulated links and clocks, without which a run is another experiment."""
+    default = SimulationSettings()
+    for table, kinds in (("network", '"delay" or "loss"'), ("clock", '"clock"')):
+        if getattr(plan.room, table) != getattr(default, table):
+            yield (
+                f"real processes cannot apply [simulation.{table}]; use replication simulate, or "
+                f"replace that table with a fault of the kind {kinds}. To run without it, add "
+                f"--set 'simulation.{table}={{}}'"
+            )
 
 
 def check_open_files(plan: Plan, families: Sequence[Family]) -> None:

@@ -45,6 +45,7 @@ class OwnerGuard:
 
     def __init__(self) -> None:
         self.listener_count = 0  # of the listening sockets that gRPC has shown to the guard
+        self.connection_count = 0  # likewise, of the accepted connections
         self._methods = _Methods(mutate_fd_2=_Mutate(self._on_socket))
         self._mutator = _Mutator(ctypes.pointer(self._methods), references=1)
 
@@ -60,6 +61,7 @@ class OwnerGuard:
         if info.contents.usage == _LISTENER_USAGE:
             self.listener_count += 1
             return True
+        self.connection_count += 1
         connection = socket.socket(fileno=info.contents.descriptor)
         try:
             if not is_connection_from_same_user(connection):

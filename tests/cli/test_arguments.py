@@ -106,7 +106,7 @@ def planned(monkeypatch: pytest.MonkeyPatch) -> Planned:
         ),
         ("simulate steady --side leaderless --leader etcd", "steady dynamo 5"),
         ("run epaxos steady", "steady epaxos 5"),
-        ("run gossip-rounds:n3", "gossip-rounds dynamo 3"),
+        ("run gossip-rounds:n3 --set simulation.network={}", "gossip-rounds dynamo 3"),
     ],
 )
 def test_arguments_choose_the_systems(line: str, expected: str, planned: Planned) -> None:

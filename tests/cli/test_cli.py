@@ -299,13 +299,25 @@ def test_too_many_real_nodes_are_rejected_before_anything_starts(
     tmp_path: Path,
 ) -> None:
     for argv in (("compare",), ("run", "--side", "leaderless")):
-        code, out, err = invoke(*argv, "gossip-rounds", "--out", str(tmp_path / "runs"))
+        options = "--set", "simulation.network={}", "--out", str(tmp_path / "runs")
+        code, out, err = invoke(*argv, "gossip-rounds", *options)
         assert (code, out) == (ExitCode.USAGE, "")
         assert err.splitlines() == [
             "gossip-rounds:n100: 100 nodes need one process each, but the limit is 51; "
             "replication simulate supports up to 1,000"
         ]
     assert not (tmp_path / "runs").exists()
+
+
+@pytest.mark.needs("linux")
+@pytest.mark.parametrize("setting", ["network.delay=40ms", "network.loss=0.1", "clock.offset=1s"])
+def test_real_processes_refuse_simulated_links_and_clocks(setting: str, tmp_path: Path) -> None:
+    runs = tmp_path / "runs"
+    code, out, err = invoke(
+        "compare", "steady", "--set", f"simulation.{setting}", "--out", str(runs)
+    )
+    assert (code, out, runs.exists()) == (ExitCode.USAGE, "", False)
+    assert f"cannot apply [simulation.{setting.partition('.')[0]}]" in err
 
 
 @pytest.mark.needs("linux")

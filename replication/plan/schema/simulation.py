@@ -188,7 +188,10 @@ class ChecksTable(Section):
 
 
 class SimulationTable(Section):
-    """``[simulation]``: the simulated hardware. Real runs ignore it."""
+    """``[simulation]``: the simulated hardware.
+
+    Real processes refuse ``network`` and ``clock``, and ignore the other tables.
+    """
 
     network: NetworkTable = NetworkTable()
     disk: DiskTable = DiskTable()

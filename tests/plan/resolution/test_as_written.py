@@ -196,7 +196,7 @@ def test_only_built_in_expectations_are_left_out_and_the_report_says_so(
         ("expect[1].when={leader.raft.pre_vote=false}", "expect[1] is not evaluated"),
         ("fault[1].side=leaderless", "fault[1] is not injected"),
         ("run.control=true", "evaluates no expectation"),
-        ("simulation.network.loss=0.1", "ignore [simulation.network]"),
+        ("simulation.disk.commit=5ms", "ignore [simulation.disk]"),
     ],
 )
 def test_what_a_run_leaves_out_is_reported(override: str, remark: str, tmp_path: Path) -> None:

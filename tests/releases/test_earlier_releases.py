@@ -182,7 +182,7 @@ def test_the_views_of_a_database_keep_its_runs(release: Path, results: Path) -> 
             rows = database.execute(f"SELECT count(*), count(DISTINCT run) FROM {view}")
             assert rows.fetchone() == (4, 2), view
         old, now = database.execute(
-            "SELECT scenario, seed, write_p99_ms, stale_reads, throughput_per_s FROM comparison"
+            "SELECT scenario, seed, write_p99_ms, stale_reads, throughput FROM comparison"
             " WHERE side = 'leader' ORDER BY run = 'new'"
         )
         unrecorded = "SELECT DISTINCT experiment, case_label, node_count, n, w, r FROM comparison"

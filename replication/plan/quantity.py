@@ -62,9 +62,14 @@ def with_refused_share(value: float, share: float) -> float:
     return result
 
 
+_ANOMALY_PATHS = (
+    "conflicts.", "split_brains.", "staleness.", "findings.counter.", "updates.lost_increments",
+)  # fmt: skip
+
+
 def is_none_seen(metric: str, value: float | None) -> bool:
     """Return whether a value counts the anomalies that reads prove, and they proved none."""
-    is_anomaly = metric_path(metric).startswith(("conflicts.", "split_brains.", "staleness."))
+    is_anomaly = metric_path(metric).startswith(_ANOMALY_PATHS)
     return is_anomaly and value == 0 and isinstance(value, LowerBound)
 
 

@@ -25,6 +25,7 @@ from dataclasses import dataclass, field
 from itertools import chain, pairwise
 
 from replication.analysis.checks import convergence
+from replication.analysis.checks.increments import increments_in_final_value
 from replication.analysis.checks.removals import find_removals
 from replication.checker import phrases
 from replication.checker.findings import Finding, Verdict, Witness
@@ -427,8 +428,12 @@ def _check_counters(view: View) -> Finding:
     duplicated = _duplicated_increments(violations)
     counts = {"out_of_bounds": len(violations), "too_high": too_high, "duplicated": duplicated}
     summary = f"{len(violations):,} of {pluralize(judged, 'read')} out of bounds"
-    if (lost := _lost_increments(view)) is not None:
-        counts["lost"] = lost
+    tallies = [_tally_increments(view, key) for key in view.by_key]
+    counts["duplicated_max"] = max(duplicated, sum(tally.duplicated_max for tally in tallies))
+    if any(tally.lost is not None for tally in tallies):
+        counts["lost"] = lost = sum(tally.lost or 0 for tally in tallies)
+        # An increment that was applied twice hides a lost one.
+        counts["lost_max"] = sum(tally.lost_max for tally in tallies) + duplicated
         summary += f", {pluralize(lost, 'acknowledged increment')} lost" if lost else ""
     if duplicated:
         summary += f", {pluralize(duplicated, 'increment')} too many"
@@ -472,20 +477,37 @@ def _out_of_bounds_witness(view: View, key: str, read: ReadResult, low: int, hig
     return _read_witness(view, key, read, description)
 
 
-def _lost_increments(view: View) -> int | None:
-    """Return by how much the final counters fall short of the acknowledged increments.
+@dataclass(frozen=True, slots=True)
+class _IncrementTally:
+    """What the final value of one counter proves, and the most that it leaves possible."""
 
-    This is a lower bound, since an unacknowledged increment that took effect hides a lost one.
-    None if no counter has a known final value.
+    lost: int | None  # acknowledged increments; None: the final value is unknown
+    lost_max: int
+    duplicated_max: int
+
+
+def _tally_increments(view: View, key: str) -> _IncrementTally:
+    """Count the lost increments of a counter, exactly if its versions show their lineage.
+
+    Otherwise only the total is known. An increment with an unknown outcome may then have taken
+    effect in place of a lost one, or not at all in place of a duplicate. A write that was resent to
+    a store that does not deduplicate may have been applied each time.
     """
-    shortfalls = []
-    for key, operations in view.by_key.items():
-        final = final_counter_value(view, key)
-        if final is not None:
-            increments = (write for write in operations if write.kind.is_write)
-            acknowledged = sum(write.outcome is Outcome.OK for write in increments)
-            shortfalls.append(max(acknowledged - final, 0))
-    return sum(shortfalls) if shortfalls else None
+    writes = [operation for operation in view.by_key[key] if operation.kind.is_write]
+    acknowledged = {write.write_id for write in writes if write.outcome is Outcome.OK}
+    unacknowledged = len(extract_additions(writes)) - len(acknowledged)
+    final = final_counter_value(view, key)
+    if final is None:
+        return _IncrementTally(None, len(acknowledged), len(acknowledged) + unacknowledged)
+    if view.cached(versions_identify_writes):
+        counted = increments_in_final_value(view, key)
+        if len(counted) == final:
+            lost = len(acknowledged - counted)
+            return _IncrementTally(lost, lost, 0)
+    resent = 0 if view.history.promises.idempotent else sum(write.repeats for write in writes)
+    shortfall = len(acknowledged) - final
+    lost_max = min(len(acknowledged), max(0, shortfall + unacknowledged + resent))
+    return _IncrementTally(max(0, shortfall), lost_max, max(-shortfall, resent))
 
 
 def final_counter_value(view: View, key: str) -> int | None:

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 
 from replication.analysis.checks import elements
 from replication.analysis.checks.disruptions import data_losing_faults, has_restarted
+from replication.analysis.checks.increments import increments_in_final_value
 from replication.analysis.checks.lineage import purged_deletes, update_bases
 from replication.analysis.checks.lost_writes import find_lost_writes
 from replication.analysis.checks.overwrites import Overwrites, clock_skew_start_ns
@@ -175,41 +176,10 @@ def _blindly_replaced(view: View) -> Iterator[str]:
 
 
 def _increments_lost_in_merges(view: View) -> list[Operation]:
-    """Return the acknowledged increments that clients dropped by merging sibling counters.
-
-    A client continues from the greatest sibling, so the final value n rests on one chain of writes
-    with the values 1 to n. Where siblings tie, the chain with most acknowledged writes counts.
-    """
+    """Return the acknowledged increments that clients dropped by merging sibling counters."""
     dropped: list[Operation] = []
     for key, operations in view.by_key.items():
-        finals = view.final_versions(key)
-        writes = sorted((write for write in operations if write.kind.is_write), key=_counter_value)
-        # By write id: the acknowledged writes in its chain, and its predecessor.
-        chains: dict[str | None, tuple[int, str | None]] = {}
-        for write in writes:
-            bases = [view.writes[base] for base in write.based_on if base in chains]
-            length, base_id = max(
-                (
-                    (chains[base.write_id][0], base.write_id)
-                    for base in bases
-                    if _counter_value(base) == _counter_value(write) - 1
-                ),
-                default=(0, None),
-            )
-            chains[write.write_id] = length + (write.outcome is Outcome.OK), base_id
-        heads = [write for write in view.source_writes(finals or ()) if write.write_id in chains]
-        if not heads:
-            continue
-        link = max(
-            heads, key=lambda write: (_counter_value(write), chains[write.write_id][0])
-        ).write_id
-        counted = set()
-        while link is not None:
-            counted.add(link)
-            link = chains[link][1]
-        dropped += [op for op in writes if op.outcome is Outcome.OK and op.write_id not in counted]
+        if counted := increments_in_final_value(view, key):
+            writes = (op for op in operations if op.kind.is_write and op.outcome is Outcome.OK)
+            dropped += [write for write in writes if write.write_id not in counted]
     return dropped
-
-
-def _counter_value(write: Operation) -> int:
-    return int(write.value) if write.value and write.value.isdecimal() else 0

@@ -139,6 +139,10 @@ def measure_updates(view: View, findings: Mapping[str, Finding]) -> Updates | No
         return None if lost is None else fraction(lost, acknowledged)
 
     latency = outcomes.latency
+    lower_bounds = [name for name in latency.lower_bounds if name in ("p50_ms", "p99_ms")]
+    counter = findings["counter"].counts if "counter" in findings else {}
+    if counter.get("lost_max") != counter.get("lost"):
+        lower_bounds.append("lost_increments_share")
     return Updates(
         requested=outcomes.count,
         completed_share=fraction(outcomes.succeeded, outcomes.count),
@@ -150,5 +154,5 @@ def measure_updates(view: View, findings: Mapping[str, Finding]) -> Updates | No
         lost_increments_share=lost_share("counter"),
         completed_per_s=throughput_per_s(view, only_writes=True),
         refused_share=latency.refused_share,
-        lower_bounds=[name for name in latency.lower_bounds if name in ("p50_ms", "p99_ms")],
+        lower_bounds=lower_bounds,
     )

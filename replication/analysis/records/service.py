@@ -188,7 +188,7 @@ class Updates:
     lost_increments_share: float | None  # lost increments as a fraction of the acknowledged updates
     completed_per_s: float | None = None  # acknowledged updates per second, after the warm-up
     refused_share: float | None = None  # fraction that was given up, or failed without a timeout
-    lower_bounds: list[str] = field(default_factory=list)  # latencies that a timeout cut off
+    lower_bounds: list[str] = field(default_factory=list)  # figures that are lower bounds only
 
 
 class StepName(StrEnum):

@@ -11,7 +11,6 @@ from replication.analysis.metrics.data.races import count_raced_writes
 from replication.analysis.records.data import ConflictReport
 from replication.checker.findings import Finding
 from replication.checker.view import View
-from replication.history import Outcome
 
 
 def report_applied_updates(view: View, findings: Mapping[str, Finding]) -> ConflictReport:
@@ -20,11 +19,7 @@ def report_applied_updates(view: View, findings: Mapping[str, Finding]) -> Confl
     is_complete = True
     if counter := findings.get(elements.COUNTER.name):
         report.lost_count = counter.counts.get("lost")
-        # An increment that timed out and took effect hides a lost one.
-        is_complete = not any(write.outcome is Outcome.UNKNOWN for write in view.writes.values())
-        is_complete &= all(
-            elements.final_counter_value(view, key) is not None for key in view.by_key
-        )
+        is_complete = counter.counts.get("lost_max") == report.lost_count
     elif collection := findings.get(elements.ELEMENTS.name):
         counts = collection.counts
         report.lost_count = counts["lost"] + counts.get("resurrected", 0)

@@ -21,10 +21,10 @@ from replication.addons.decide.recommend import (
 )
 from replication.addons.decide.requirements import (
     CAPACITY_KEY,
-    FRESH_KEY,
     LOSS_KEY,
     OUTAGE_KEY,
     UPDATES_KEY,
+    condition_of,
 )
 from replication.addons.decide.sizing import size_cluster
 from replication.addons.decide.trials import (
@@ -113,7 +113,6 @@ def describe_zones(needs: Needs) -> Iterator[str]:
 def describe_requirements(advice: Advice) -> Iterator[str]:
     """Yield the requirements that are missed, or else those that are met; then the unchecked."""
     designs = advice.recommended
-    conditional = [design for design in designs if advice.needs_conditional_writes(design)]
     met, unchecked = [], []
     for need in advice.needs:
         if not need.is_required or need.key == CAPACITY_KEY:
@@ -125,20 +124,41 @@ def describe_requirements(advice: Advice) -> Iterator[str]:
             why = ", ".join(sorted(set(reasons.values())))
             unchecked.append(f"Not checked for {names}: {text} ({why}).")
             text += f" (except as noted for {names})"
-        if need.key == FRESH_KEY:
-            with_clocks = _sorted_names(advice, [one for one in designs if one.relies_on_clocks])
-            if with_clocks:
-                text += f" ({join_names(with_clocks, None)}: if the clocks are accurate)"
-        if need.key == UPDATES_KEY and conditional:
-            products = join_names(_sorted_names(advice, conditional), None)
-            text += f" ({products}: if every update is a conditional write)"
+        if qualifiers := "; ".join(_qualify(advice, need.key, designs)):
+            text += f" ({qualifiers})"
         if len(reasons) < len(_sorted_names(advice, designs)):
             met.append(text)
     if advice.missed:
         yield describe_misses(advice, designs)
     elif met:
-        yield f"Met with the advised settings: {'; '.join(met)}."
+        text = f"Met with the advised settings: {'; '.join(met)}."
+        overwrites = not any(design.keeps_siblings for design in designs)
+        # If the application can merge, other sentences say how to keep its updates.
+        if overwrites and not advice.work.can_merge:
+            text += " A read-modify-write needs a conditional write."
+        yield text
     yield from unchecked
+
+
+def _qualify(advice: Advice, key: str, designs: Sequence[Candidate]) -> Iterator[str]:
+    """Yield the conditions of a requirement that is met, and the disks that have a write."""
+    if key == LOSS_KEY:
+        yield f"on {describe_disks(advice, designs)}"
+    by_condition: dict[str, list[Candidate]] = {}
+    for design in designs:
+        if condition := condition_of(key, design):
+            by_condition.setdefault(condition, []).append(design)
+    for condition, own in by_condition.items():
+        yield f"{join_names(_sorted_names(advice, own), None)}: {condition}"
+
+
+def describe_disks(advice: Advice, designs: Sequence[Candidate]) -> str:
+    """Return how many disks have an acknowledged write, such as "2 disks"."""
+    counts: set[int] = set()
+    for design in designs:
+        fixed = [product.write_copies for product in recommended_products(advice, design)]
+        counts.update(count or design.copies for count in fixed or [0])
+    return ("at least " if len(counts) > 1 else "") + pluralize(min(counts), "disk")
 
 
 def describe_misses(advice: Advice, designs: Sequence[Candidate]) -> str:
@@ -174,7 +194,7 @@ def cautions(advice: Advice) -> Iterator[str]:
     if _is_scaled_down(advice):
         yield (
             f"The runs were scaled down to {nodes} nodes and {tested_rate(advice):,} operations "
-            "per second. Load-test the product before you rely on the estimate."
+            "per second, so load-test the product."
         )
     outside = nodes - isolated_nodes(work)
     exposed = []

@@ -7,6 +7,7 @@ from pathlib import Path
 from replication.addons.decide.candidates import Candidate, name_isolated_places
 from replication.addons.decide.conclusion import (
     cautions,
+    describe_disks,
     describe_merging,
     describe_requirements,
     describe_ruled_out,
@@ -31,7 +32,13 @@ from replication.addons.decide.figures import Figure
 from replication.addons.decide.partition import summarize_partition
 from replication.addons.decide.products import configured_products, product_test_command
 from replication.addons.decide.recommend import Advice
-from replication.addons.decide.requirements import CAPACITY_KEY, UPDATES_KEY, Requirement
+from replication.addons.decide.requirements import (
+    CAPACITY_KEY,
+    LOSS_KEY,
+    UPDATES_KEY,
+    Requirement,
+    condition_of,
+)
 from replication.addons.decide.sizing import Sizing, describe_assumptions, size_cluster
 from replication.addons.decide.trials import (
     CRASH,
@@ -80,8 +87,7 @@ ROWS = (
 _DESIGNS_NOTE = (
     "Each linked value leads to a run. A design has the settings that your requirements allow, "
     "such as local reads if reads may be stale. A check mark means that the design guarantees the "
-    "property and that no known figure contradicts it. With leases or last-write-wins, fresh "
-    "reads assume accurate clocks. The order of the columns is not a ranking."
+    "property and that no known figure contradicts it. The order of the columns is not a ranking."
 )
 _SHORTER_TIMEOUTS = (
     "Other products miss your outage limit only with their default timeout. A shorter one meets "
@@ -245,7 +251,11 @@ def _requirement_mark(advice: Advice, need: Requirement, design: Candidate) -> S
     if need.key == UPDATES_KEY and design.has_leader:
         return Span("with conditional writes")
     reason = option.unchecked_reason(need.key) if option.product else "no known product"
-    return Span(f"not checked: {reason}") if reason else Span("✔", "held")
+    if reason:
+        return Span(f"not checked: {reason}")
+    disks = f"on {describe_disks(advice, [design])}" if need.key == LOSS_KEY else ""
+    detail = ", ".join(filter(None, [disks, condition_of(need.key, design)]))
+    return Span(f"✔ {detail}".rstrip(), "held")
 
 
 def _sizing_table(advice: Advice) -> Table:

@@ -48,6 +48,7 @@ class Product:
     when_grown: str = ""
     config_machines: int = 0
     read_quorum: int = 1
+    write_copies: int = 0
     mode: str = ""
     fresh_reads: str = ""
     stale_reads: str = ""

@@ -79,6 +79,14 @@ class Requirement:
     met_by: Mapping[Candidate, bool]
 
 
+def condition_of(key: str, design: Candidate) -> str:
+    """Return the condition on which ``design`` meets the requirement ``key``; "" for none."""
+    if key == UPDATES_KEY and design.has_leader:
+        return "if every update is a conditional write"
+    needs_clocks = {LOSS_KEY: design.orders_by_clocks, FRESH_KEY: design.relies_on_clocks}
+    return "if the clocks are accurate" if needs_clocks.get(key) else ""
+
+
 def rank_options(needs: Needs, candidate: Candidate, trials: Sequence[Trial]) -> list[Option]:
     """Return the options of a design, starting with those that best meet the requirements.
 

@@ -181,3 +181,14 @@ def test_design_that_is_as_fast_with_one_seed_is_not_slower(
     monkeypatch.setitem(MEASURED, "consensus", (1_500, 30, 30))
     trials[etcd] = [*trials[etcd], *fake_trials(etcd), *fake_trials(etcd)]
     assert etcd in advise(needs, trials, lambda *_: None).recommended
+
+
+def test_durability_is_met_only_with_its_disks_and_its_condition() -> None:
+    advice = advice_of(Needs(may_lose_writes=False, may_read_stale=False, can_merge=False))
+    assert any(design.orders_by_clocks for design in advice.recommended)
+    met, *_ = describe_requirements(advice)
+    qualifiers = met.partition("destroyed (")[2].partition(")")[0]
+    assert "on 2 disks" in qualifiers
+    assert "Cassandra and ScyllaDB: if the clocks are accurate" in qualifiers
+    assert "needs a conditional write" in " ".join(screen(advice).split())
+    assert "✔ on 2 disks, if the clocks are accurate" in render_page(advice)

@@ -55,6 +55,7 @@ _CONDITIONS = {
     "atomic update": (),
     "CRDT": (),
 }
+_ORDERED_BY_PAXOS = ("compare-and-set", "last-write-wins")  # the method, and the conflict strategy
 _REASONS = {
     "in a failover": Reason.FAILOVER,
     "with last-write-wins": Reason.LAST_WRITE_WINS,
@@ -210,6 +211,11 @@ def recover_guarantees(side: SideFindings, setup: Mapping[str, str]) -> None:
 
     if "durable-if" in setup:
         own = side.guarantees
+        uses_paxos = (setup["method"], setup.get("conflicts")) == _ORDERED_BY_PAXOS
+        if uses_paxos and Reason.UNRECORDED in own.updates.reasons:
+            # No check enforced it, but the suite stated that Paxos orders and keeps these writes.
+            unrecorded = Guarantee((Condition.UNRECORDED,))
+            own = replace(own, durability=unrecorded, updates=unrecorded)
         side.guarantees = Guarantees(
             recover(own.durability, setup["durable-if"], setup["not-durable"]),
             recover(own.updates, setup["method"], setup["method"]),

@@ -14,6 +14,7 @@ from replication.history import Operation
 from replication.promises import Election, Promises
 
 _LEADER_HINT = re.compile(r"; try (\S+)")
+_UNSYNCED_LOSSES = ("A power loss discards acknowledged writes", "A killed node can lose")
 
 
 def migrate_operation(operation: Operation) -> None:
@@ -47,10 +48,20 @@ def migrate_header(record: dict[str, Any]) -> None:
             "one_order"
         )
         promises["last_write_wins"] = has_timestamps or record.get("backend") == "cassandra"
+    if isinstance(promises, dict) and isinstance(settings, dict):
+        promises.setdefault("ordered_cas", _orders_cas(record.get("backend"), settings, promises))
     election = promises.get("election") if isinstance(promises, dict) else None
     if isinstance(election, dict) and isinstance(settings, dict) and "split_at" in settings:
         first_keys = {"", *(key.strip() for key in str(settings["split_at"]).split(","))}
         election.setdefault("first_keys", sorted(first_keys))
+
+
+def _orders_cas(backend: object, settings: dict[str, Any], promises: dict[str, Any]) -> bool:
+    """Return whether a store ran Paxos for compare-and-sets, whose state no fault could lose."""
+    sentence = str(promises.get("sentence"))
+    if any(phrase in sentence for phrase in _UNSYNCED_LOSSES):
+        return False
+    return backend == "cassandra" or settings.get("ring_changes") == "joint"
 
 
 def _promises_of_format_1(record: dict[str, Any]) -> Promises:

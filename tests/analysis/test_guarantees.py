@@ -211,3 +211,14 @@ def test_the_phrases_of_an_earlier_suite_become_conditions_and_reasons() -> None
     assert side.guarantees == Guarantees(
         Guarantee((DISKS,)), Guarantee(reasons=(Reason.UNCONDITIONAL_PUTS,)), Guarantee()
     )
+
+
+def test_compare_and_set_in_an_earlier_suite_is_not_blamed_for_last_write_wins() -> None:
+    side: SideFindings = read_findings(LATEST / "run").sides["leaderless"]
+    unrecorded = Guarantee(reasons=(Reason.UNRECORDED,))
+    side.guarantees = Guarantees(unrecorded, unrecorded, Guarantee())
+    setup = {"durable-if": "unless disks are lost", "not-durable": "with last-write-wins"}
+    setup |= {"fresh-if": "", "not-fresh": "", "conflicts": "last-write-wins"}
+    recover_guarantees(side, setup | {"method": "compare-and-set"})
+    assert side.guarantees.durability == Guarantee((DISKS,))
+    assert side.guarantees.updates == Guarantee((Condition.ONLY_COMPARE_AND_SET,))

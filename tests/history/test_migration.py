@@ -77,3 +77,21 @@ def test_the_ranges_of_an_earlier_sharded_run_come_from_its_settings() -> None:
     header = {"format": 4, "promises": {"election": {}}, "settings": {"split_at": "n, g"}}
     migrate_header(header)
     assert header["promises"]["election"]["first_keys"] == ["", "g", "n"]
+
+
+@pytest.mark.parametrize(
+    ("backend", "settings", "sentence", "is_ordered"),
+    [
+        ("dynamo", {"ring_changes": "joint"}, "", True),
+        ("dynamo", {"ring_changes": "eager"}, "", False),
+        ("cassandra", {}, "", True),
+        ("cassandra", {}, "A killed node can lose its latest writes.", False),
+        ("raft", {}, "", False),
+    ],
+)
+def test_an_earlier_history_says_whether_paxos_ordered_its_compare_and_sets(
+    backend: str, settings: dict[str, str], sentence: str, is_ordered: bool
+) -> None:
+    promises: dict[str, object] = {"sentence": sentence}
+    migrate_header({"format": 4, "backend": backend, "promises": promises, "settings": settings})
+    assert promises["ordered_cas"] is is_ordered

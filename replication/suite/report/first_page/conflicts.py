@@ -265,7 +265,7 @@ def _safety(method: WriteMethod) -> Line:
     """Return the answer of the guarantees. Counts only add to it, if they seem to contradict it."""
     guarantee = method.guarantee
     if guarantee is None:
-        return [Span("Unknown without a run.")]
+        return [Span("Not recorded by these runs." if method.sides else "Unknown without a run.")]
     answer = Span(upper_first(guarantee.answer), _ANSWER_STYLES[guarantee.answer])
     rest = f", {guarantee.detail}" if guarantee.detail else ""
     if guarantee.reasons and {*guarantee.reasons} <= _REASONS_IN_MECHANISMS:

@@ -160,10 +160,15 @@ class WriteMethod:
 
     @property
     def guarantee(self) -> Guarantee | None:
-        """Whether no acknowledged write is lost; None without a run. Blind puts may overwrite."""
+        """Whether no acknowledged write is lost. Blind puts may overwrite.
+
+        It is None without a run, or if stored runs neither recorded the answer nor lost anything.
+        """
         parts = [side.guarantees.durability for side in self.sides]
         parts += (side.guarantees.updates for side in self.sides if side.updates)
-        return weakest(parts) if parts else None
+        whole = weakest(parts)
+        is_unrecorded = whole.reasons == (Reason.UNRECORDED,) and not self.has_lost
+        return whole if parts and not is_unrecorded else None
 
     @property
     def is_safe(self) -> bool:

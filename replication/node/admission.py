@@ -57,7 +57,7 @@ class RequestQueue(Generic[_T]):
         # The end and the length of each recent pause. An idle time looks like one too, but no
         # operation has waited in it.
         self._pauses: deque[tuple[int, int]] = deque(maxlen=PAUSES_MAX)
-        self._last_turn: tuple[int, int] | None = None  # its start, and the CPU time until then
+        self._last_turn = 0, 0  # its start, and the CPU time until then
         self._allowance_end_ns = 0
 
     def __len__(self) -> int:
@@ -100,7 +100,7 @@ class RequestQueue(Generic[_T]):
 
     def _record_pause(self, now_ns: int, cpu_ns: int) -> None:
         """Remember for how long the node did not run since its last turn began."""
-        last_ns, last_cpu_ns = self._last_turn or (now_ns, cpu_ns)
+        last_ns, last_cpu_ns = self._last_turn
         self._last_turn = now_ns, cpu_ns
         paused_ns = now_ns - last_ns - int((cpu_ns - last_cpu_ns) / self.cpu_share)
         if paused_ns >= PAUSE_NS_MIN:

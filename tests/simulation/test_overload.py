@@ -65,7 +65,9 @@ def test_an_operation_that_is_longer_than_the_budget_is_started():
 def test_an_operation_is_refused_if_it_waited_too_long(share, waited_ns, timeout_ns, is_admitted):
     queue = RequestQueue(share)
     queue.add("operation", 0, timeout_ns)
-    assert take_turn(queue, waited_ns)[0] == ["operation"] * is_admitted
+    assert (
+        take_turn(queue, waited_ns, cpu_ns=int(waited_ns * share))[0] == ["operation"] * is_admitted
+    )
 
 
 @pytest.mark.parametrize("share", [1, 0.1])
@@ -75,7 +77,6 @@ def test_a_wait_is_a_reason_to_refuse_only_if_the_node_was_busy(
     share, paused_ms, timeout_ms, was_busy
 ):
     queue, now_ns = RequestQueue(share), paused_ms * MILLISECOND_NS
-    take_turn(queue, 0)
     queue.add("expired", 0, now_ns)
     queue.add("in time", 0, timeout_ms * MILLISECOND_NS)
     admitted, _ = take_turn(queue, now_ns, cpu_ns=int(now_ns * share) * was_busy)

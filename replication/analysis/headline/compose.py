@@ -160,7 +160,8 @@ def _missing_evidence(side: SideFindings) -> Iterator[str]:
     if side.problems:
         return
     if not side.operations.get("ok"):
-        yield "acknowledged no operations"
+        has_warm_up = side.measure_start_ns > side.load_start_ns
+        yield "acknowledged no operations" + " after the warm-up" * has_warm_up
     elif side.interrupted:
         yield "did not finish, so the run is inconclusive"
     elif side.unserved:

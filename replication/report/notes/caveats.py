@@ -4,6 +4,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.headline.compose import timing_warnings
+from replication.analysis.metrics.nodes.capacity import SATURATION
 from replication.history import CPU_SHARE_MAX, SEND_LAG_NS_P99_MAX, WAITED_SHARE_MAX, MachineReport
 from replication.report.sections.checks import has_own_section
 from replication.wording.amounts import (
@@ -17,11 +18,13 @@ from replication.wording.notes import Note, Priority
 from replication.wording.phrases import join_names, pluralize
 
 LOAD = "load"  # the kind of note on a machine or a load generator that could not keep up
+SATURATED = "saturated"  # the kind of note on a cluster that could not keep up
 LAG_SHARE_MAX = 0.1  # fraction of a latency below which the driver's lag changes no conclusion
 UNSENT_SHARE_MAX = 0.01
 QUEUED_SHARE_MAX = 0.01  # fewer waiting requests do not reach the 99th percentile
 _QUEUEING_NAMES_MAX = 4
 _QUEUE_EFFECT = "Latencies and failures include that wait."
+_SATURATION_ADVICE = "More clients would not help; lower the rate, or give the nodes more CPU."
 NO_SCHEDSTAT_NOTE = (
     "CPU contention could not be measured: this kernel does not report how long processes wait "
     "for a core (/proc/PID/schedstat)."
@@ -35,6 +38,9 @@ def machine_notes(runs: Sequence[RunFindings]) -> Iterator[Note]:
         yield Note("self-reported-power-loss", warning)
     if len(runs) > 1:
         yield from (Note(LOAD, warning) for warning in timing_warnings(sides))
+        if saturated := [*dict.fromkeys(side.title for side in sides if is_saturated(side))]:
+            names = join_names(saturated, _QUEUEING_NAMES_MAX)
+            yield Note(SATURATED, f"The cluster was saturated with {names}. {_SATURATION_ADVICE}")
         if warning := queueing_warning((side.title, side) for side in sides):
             yield Note("busy-clients", warning)
         return
@@ -175,6 +181,12 @@ def _driver_notes(side: SideFindings) -> Iterator[Note]:
             f"{CPU_SHARE_MAX:.0%}): {verdict}."
         )
         yield _side_note(LOAD, side, message, is_warning=significant)
+    if is_saturated(side):
+        message = (
+            "The cluster is saturated: it cannot keep up with the rate, and its busiest node used "
+            f"{format_percentage(driver.node_utilisation)} of its CPU. {_SATURATION_ADVICE}"
+        )
+        yield _side_note(SATURATED, side, message)
     if not side.machine.too_busy:  # otherwise more clients would not help
         yield from _client_notes(side)
     unsent = driver.planned - driver.sent
@@ -185,6 +197,11 @@ def _driver_notes(side: SideFindings) -> Iterator[Note]:
         )
         are_many = unsent > UNSENT_SHARE_MAX * driver.planned
         yield _side_note(LOAD, side, message, is_warning=are_many)
+
+
+def is_saturated(side: SideFindings) -> bool:
+    """Return whether requests queued up or were shed because the nodes had no CPU time left."""
+    return (side.driver.node_utilisation or 0) >= SATURATION
 
 
 def is_client_bound(side: SideFindings) -> bool:
@@ -210,14 +227,14 @@ def _client_notes(side: SideFindings) -> Iterator[Note]:
     """Yield a note if requests waited in the load generator because their client was busy."""
     driver = side.driver
     if driver.queued:
-        advice = "Set workload.initial_clients instead of workload.clients."
-        if driver.extra_clients:
-            advice = "No more clients could be added: lower the rate or the timeout."
         message = (
             f"{format_count(driver.queued)} of {pluralize(driver.planned, 'request')} waited up to "
-            f"{format_duration_ns(driver.queued_ns_max)} for a busy client. "
-            f"{_QUEUE_EFFECT} {advice}"
+            f"{format_duration_ns(driver.queued_ns_max)} for a busy client. {_QUEUE_EFFECT}"
         )
+        if driver.extra_clients and not is_saturated(side):
+            message += " No more clients could be added: lower the rate or the timeout."
+        elif not is_saturated(side):
+            message += " Set workload.initial_clients instead of workload.clients."
         yield _side_note("busy-clients", side, message, is_warning=is_client_bound(side))
 
 

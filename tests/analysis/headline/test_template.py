@@ -169,8 +169,16 @@ def test_a_run_without_enough_evidence_is_called_inconclusive(doubt: dict[str, o
 def test_a_side_that_acknowledged_nothing_is_reported() -> None:
     def silence(side: SideFindings) -> None:
         side.operations = {"ok": 0, "fail": 9, "unknown": 0}
+        side.measure_start_ns = side.load_start_ns
+
+    def silence_after_warm_up(side: SideFindings) -> None:
+        silence(side)
+        side.measure_start_ns = side.load_start_ns + 1
 
     assert "acknowledged no operations." in build_headline(OUTAGE, sides(silence))
+    assert "no operations after the warm-up." in build_headline(
+        OUTAGE, sides(silence_after_warm_up)
+    )
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,7 @@ A request has one final outcome. It has *failed* if its client got an error or a
 *given up* if its last attempt was refused because of a conflict. Otherwise it has succeeded, and it
 is *slow* if that took longer than the run's threshold. Its latency lasts from when its first
 operation was due until its last one ended, without the think time that the client would need on any
-cluster. It is measured if it began after the warm-up, and ``served_requests`` gives its phase.
+cluster. It is measured if it was sent after the warm-up, and ``served_requests`` gives its phase.
 
 For example, a client reads a key, has its compare-and-set refused, reads the key again and then
 succeeds. These four operations are one write that succeeded after a retry.
@@ -90,7 +90,10 @@ def application_requests(view: View) -> ApplicationRequests:
     latency_ns = np.where(complete_ns == NEVER, cut_off_ns, complete_ns) - start_ns
     succeeded, answered = columns.ok[decisive], view.cached(answered_mask)[decisive]
     write, measured = columns.write[decisive], columns.measured[first]
-    times = RequestTimes(due_ns, complete_ns, latency_ns, answered, write, measured, decisive)
+    # The backlog of the warm-up is placed in the phases by when it was sent.
+    is_backlog = measured & (columns.intended[first] < view.history.measure_start_ns)
+    placed_ns = np.where(is_backlog, np.maximum(due_ns, columns.invoke[first]), due_ns)
+    times = RequestTimes(placed_ns, complete_ns, latency_ns, answered, write, measured, decisive)
     phase_ns, served = place_in_phases(view, times)
     return ApplicationRequests(
         request_of=request_of,

@@ -154,8 +154,9 @@ def throughput_per_s(view: View, *, only_writes: bool = False) -> float:
         parts = (np.clip(ended, *edges) - np.clip(begun, *edges)) / (ended - begun)
         return math.fsum(parts.tolist()) * 1e9 / duration_ns
     inside = ok & (ended > history.measure_start_ns) & (ended <= history.load_end_ns)
-    intended = requests.due_ns
-    offered = counted & (intended >= history.measure_start_ns) & (intended < history.load_end_ns)
+    # A request that had to wait for its client is measured although it was due in the warm-up.
+    offered = counted & (requests.measured | (requests.due_ns >= history.measure_start_ns))
+    offered &= requests.due_ns < history.load_end_ns
     return int(min(np.count_nonzero(inside), np.count_nonzero(offered))) * 1e9 / duration_ns
 
 

@@ -20,13 +20,17 @@ from pathlib import Path
 from typing import IO
 
 from replication.errors import ConfigError
+from replication.lab.grading.file_names import ARCHIVES, DOCUMENTS
+from replication.lab.grading.save_times import SaveTime, read_save_time
 
 ARCHIVE_BYTES_MAX = 50_000_000
 UNPACKED_BYTES_MAX = 200_000_000  # of all archives of one submission together
 ENTRIES_MAX = 30_000  # likewise; a zipped virtual environment has about 10,000
 DEPTH_MAX = 3  # of archives within archives
-ARCHIVES = (".zip", ".tar", ".tgz", ".tar.gz", ".tar.bz2", ".tar.xz")
+# Zips that are not a student's archive.
+_OTHER_ZIPS = (*DOCUMENTS, ".whl", ".jar", ".egg", ".npz")
 _CHUNK_BYTES = 4096  # zipfile decompresses this much LZMA at once, to at most about 30 MB
+_ZIP_SIGNATURE = b"PK\x03\x04"
 _ZIP_ENTRY_SIGNATURE = b"PK\x01\x02"  # of an entry in the central directory
 _ZIP_ENCRYPTED = 1  # bit of an entry's flags
 _DECOMPRESSORS: dict[bytes, Callable[[IO[bytes]], io.BufferedIOBase]] = {
@@ -49,7 +53,7 @@ class SubmittedFile:
     size: int  # in bytes; ``read`` returns no more than this
     read: Callable[[], bytes]
     skip_reason: str = ""  # why an archive was not opened
-    saved: tuple[int, ...] | None = None  # the date and time, if the file is in a zip
+    saved: SaveTime | None = None  # if the file is in a zip
 
     @property
     def name(self) -> str:
@@ -63,11 +67,21 @@ def list_files(submission: Path) -> Iterator[SubmittedFile]:
     Raises ConfigError if the submission is corrupt or unreadable, or exceeds a limit.
     """
     reader = _ArchiveReader(submission.name)
-    for path in _regular_files(submission):
+    for path in regular_files(submission):
         name = path.relative_to(submission.parent).as_posix()
         with _reading(name):
             size = path.stat().st_size
-        yield from reader.expand(SubmittedFile(name, size, partial(_read_file, path, name)), 0)
+            is_zip = submission in (path, path.parent) and _is_renamed_zip(path)
+        file = SubmittedFile(name, size, partial(_read_file, path, name))
+        yield from reader.expand(file, 0, is_zip=is_zip)
+
+
+def _is_renamed_zip(path: Path) -> bool:
+    """Return whether a file begins like a zip, although its name does not say what it is."""
+    if path.name.lower().endswith((*ARCHIVES, *_OTHER_ZIPS)):
+        return False
+    with path.open("rb") as file:
+        return file.read(len(_ZIP_SIGNATURE)) == _ZIP_SIGNATURE
 
 
 def format_limit(size: int) -> str:
@@ -75,7 +89,7 @@ def format_limit(size: int) -> str:
     return f"{size / 1e6:g} MB"
 
 
-def _regular_files(submission: Path) -> Iterator[Path]:
+def regular_files(submission: Path) -> Iterator[Path]:
     """Yield the regular files. Links are not followed: they could lead to another submission."""
     if submission.is_file():
         yield submission
@@ -117,12 +131,14 @@ class _ArchiveReader:
         self._submission = submission
         self._bytes = self._entries = 0
 
-    def expand(self, file: SubmittedFile, depth: int) -> Iterator[SubmittedFile]:
+    def expand(
+        self, file: SubmittedFile, depth: int, *, is_zip: bool = False
+    ) -> Iterator[SubmittedFile]:
         """Yield the files inside ``file`` if it is an archive, and otherwise ``file`` itself."""
         name = file.name.lower()
         if name.startswith("._"):  # metadata that macOS adds for each file
             return
-        if not name.endswith(ARCHIVES):
+        if not (is_zip or name.endswith(ARCHIVES)):
             yield file
         elif file.size > ARCHIVE_BYTES_MAX:
             limit = format_limit(ARCHIVE_BYTES_MAX)
@@ -132,7 +148,7 @@ class _ArchiveReader:
             reason = f"{file.path} is nested deeper than the limit of {DEPTH_MAX} archives"
             yield SubmittedFile(file.path, file.size, file.read, reason)
         else:
-            entries = self._zip_entries if name.endswith(".zip") else self._tar_entries
+            entries = self._zip_entries if is_zip or name.endswith(".zip") else self._tar_entries
             for entry in entries(file.path, file.read()):
                 yield from self.expand(entry, depth + 1)
 
@@ -161,7 +177,7 @@ class _ArchiveReader:
                 if not entry.filename.endswith("/"):
                     read = partial(_read_zip_entry, path, archive, entry)
                     name = f"{path}/{entry.filename}"
-                    yield SubmittedFile(name, entry.file_size, read, saved=entry.date_time)
+                    yield SubmittedFile(name, entry.file_size, read, saved=read_save_time(entry))
 
     def _tar_entries(self, path: str, data: bytes) -> Iterator[SubmittedFile]:
         with _unpacking(path), tarfile.open(fileobj=self._decompress(data), mode="r:") as archive:

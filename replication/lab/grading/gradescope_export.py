@@ -4,6 +4,7 @@ The export has a folder ``submission_NUMBER`` for each student or group. Its met
 folder's name to a record, whose keys are Ruby symbols.
 """
 
+import re
 from pathlib import Path
 
 import msgspec
@@ -15,6 +16,8 @@ from replication.plan.files import read_text
 
 METADATA = "submission_metadata.yml"
 _METADATA_BYTES_MAX = 1 << 30  # it has the autograder's output for every attempt of every student
+# An export may have this marker between two records, without the "---" that YAML requires after it.
+_DOCUMENT_END = re.compile(r"(?<![^\r\n])\.\.\.[ \t]*(?![^\r\n])")
 
 
 class _Submitter(msgspec.Struct, rename=lambda name: f":{name}"):
@@ -32,13 +35,21 @@ def read_submitters(path: Path) -> dict[str, Person]:
 
     The members of a group count as one person, who has the ids of all of them.
     """
+    text = _DOCUMENT_END.sub("---", read_text(path, _METADATA_BYTES_MAX))
     try:
         # This loader builds no objects, and keeps an id such as 007 as text.
-        tables = yaml.load(read_text(path, _METADATA_BYTES_MAX), yaml.CBaseLoader)
-        records = msgspec.convert(tables, dict[str, _Record])
+        tables = [*filter(None, yaml.load_all(text, yaml.CBaseLoader))]
+        documents = msgspec.convert(tables, list[dict[str, _Record]])
     except (yaml.YAMLError, msgspec.ValidationError) as error:
         problem = " ".join(str(error).split())
         raise ConfigError([f"{path} is invalid ({problem}); export it again"]) from None
+    records: dict[str, _Record] = {}
+    for document in documents:
+        for folder, record in document.items():
+            if records.setdefault(folder, record) != record:
+                raise ConfigError([f"{path} lists {folder} twice, with different submitters"])
+    if not records:
+        raise ConfigError([f"{path} lists no submission; export it again"])
     people = {}
     for folder, record in records.items():
         if group := record.submitters:

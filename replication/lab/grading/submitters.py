@@ -1,14 +1,21 @@
 """Finds out who submitted each file and folder of a class, and which rows the class gets."""
 
 import re
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
 
 from replication.errors import ConfigError
 from replication.lab.definition.catalogue import Task
 from replication.lab.definition.courses import Course
-from replication.lab.grading.archives import ARCHIVES
+from replication.lab.grading.file_names import (
+    ARCHIVES,
+    comparable,
+    find_mentioned,
+    plain_stem,
+    possible_ids,
+    task_in_name,
+)
 from replication.lab.grading.grade_sheets import GradeSheet
 from replication.lab.grading.gradescope_export import METADATA, read_submitters
 from replication.lab.grading.platforms import (
@@ -18,23 +25,42 @@ from replication.lab.grading.platforms import (
     parse_person,
     uploaded_name,
 )
-from replication.lab.grading.unpacking import Listing, list_lab_files, read_hand_ins, safe_file_name
-from replication.lab.grading.versions import HandIn, split_download_number
+from replication.lab.grading.unpacking import (
+    OS_METADATA_NAMES,
+    Listing,
+    list_lab_files,
+    read_hand_ins,
+    safe_file_name,
+)
+from replication.lab.grading.versions import HandIn
 from replication.util.ownership import is_real_folder
 
-_OS_METADATA_NAMES = ("__MACOSX", "Thumbs.db", "desktop.ini")
 _MOODLE_PREFIX = re.compile(r".*?_assignsubmission_file_")
-_COPY_NUMBER = re.compile(r" ?\([0-9]+\)\Z")
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False)
 class Submitter:
-    """A person, or else a file or folder that names no person, with all that they submitted."""
+    """One person with all that they submitted, as far as a platform or the files' names show."""
 
     person: Person | None = None
-    # The names and ids that the platform or the lecturer gave them, normalized.
+    # The names and ids that the platform or the grade sheet has for the person, normalized.
     identities: set[str] = field(default_factory=set)
     listings: list[Listing] = field(default_factory=list)
+
+    def file_names(self) -> list[str]:
+        """Return the names of the submitted files and folders and of their direct contents.
+
+        The prefix that a platform has added is removed.
+        """
+        paths = [listing.path for listing in self.listings]
+        paths += [file for path in paths if is_real_folder(path) for file in path.glob("*")]
+        if self.person is None:
+            return [path.name for path in paths]
+        return [_MOODLE_PREFIX.sub("", uploaded_name(path.name)) for path in paths]
+
+    def tasks_in_names(self, course: Course) -> set[Task]:
+        """Return the assignments that the files are named after, which unreadable ones show too."""
+        return {task for name in self.file_names() if (task := task_in_name(name, course))}
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,7 +81,7 @@ def find_entries(folder: Path, ignored: Collection[Path]) -> list[Path]:
     entries = []
     for path in sorted(folder.iterdir()):
         is_ignored = any(other.is_relative_to(folder.resolve() / path.name) for other in others)
-        if not (is_ignored or path.name.startswith(".") or path.name in _OS_METADATA_NAMES):
+        if not (is_ignored or path.name.startswith(".") or path.name in OS_METADATA_NAMES):
             entries.append(path)
     if not entries:
         raise ConfigError([f"{folder} has no submissions, expected zips or folders"])
@@ -74,12 +100,12 @@ def find_submissions(
     for submitter in _find_submitters(entries, course, sheet):
         hand_ins = read_hand_ins(submitter.listings, course)
         person, paths = submitter.person, [listing.path for listing in submitter.listings]
-        is_assumed = (
-            person and person.platform == "Canvas" and not (sheet and sheet.find_row(person))
+        is_assumed = person is None or (
+            person.platform == "Canvas" and not (sheet and sheet.find_row(person))
         )
         for lab, hand_in in hand_ins.items():
             path = _main_path(hand_in, paths)
-            if is_assumed and len(paths) > 1:
+            if is_assumed and len(paths) > 1 and not hand_in.problem:
                 others = ", ".join(other.name for other in paths if other != path)
                 hand_in.notes.append(f"submitted together with {others}")
             name = _stem(path)
@@ -91,23 +117,12 @@ def find_submissions(
     return submissions
 
 
-def task_in_download_name(submission: Submission, course: Course) -> Task | None:
-    """Return the assignment that the submitter's zips are named after, if there is only one.
-
-    A download is named "ID-LAB.zip", so its name helps even if the file is unreadable.
-    """
-    paths = [listing.path for listing in submission.submitter.listings]
-    paths += [file for path in paths if is_real_folder(path) for file in path.glob("*.zip")]
-    tasks = set()
-    for path in paths:
-        name = path.name
-        if submission.submitter.person is not None:
-            name = _MOODLE_PREFIX.sub("", uploaded_name(name))
-        name = split_download_number(name)[0]
-        for lab in course.labs:
-            if (student := name.removesuffix(f"-{lab.name}.zip")) != name:
-                tasks.add(Task(lab.name, student))
-    return tasks.pop() if len(tasks) == 1 and not submission.hand_in.is_unrelated else None
+def index_students(listings: Iterable[Listing]) -> dict[str, str]:
+    """Return the ids in the locks of a class, by their ``comparable`` forms in file names."""
+    students = sorted({student for listing in listings for student in listing.students})
+    plain = {comparable(student): student for student in students}
+    in_downloads = {comparable(safe_file_name(each)): plain[comparable(each)] for each in students}
+    return in_downloads | plain
 
 
 def _stem(path: Path) -> str:
@@ -147,16 +162,17 @@ def _find_submitters(
         for name in people.keys() - listings.keys():
             problem = f"it is listed in {METADATA}, but is missing from the export"
             listings[name] = Listing(Path(name), problem=problem)
-    submitters: dict[Person | Path | str, Submitter] = {}
+    students = index_students(listings.values())
+    submitters: dict[Person | tuple[str, str], Submitter] = {}
     for name, listing in listings.items():
         if (person := people.get(name)) is not None:
             submitter = submitters.setdefault(person, Submitter(person))
             names = [*person.identities, *(sheet.identities(person) if sheet else ())]
+            submitter.identities |= {*map(normalize_name, names)} - {""}
+        elif student := _student_in_name(listing, students, course):
+            submitter = submitters.setdefault(("id", student), Submitter())
         else:
-            student = _student_in_name(listing)
-            submitter = submitters.setdefault(student or listing.path, Submitter())
-            names = [_COPY_NUMBER.sub("", _stem(listing.path))]
-        submitter.identities |= {*map(normalize_name, names)} - {""}
+            submitter = submitters.setdefault(("name", plain_stem(name)), Submitter())
         submitter.listings.append(listing)
     return [*submitters.values()]
 
@@ -171,11 +187,13 @@ def _identify_class(listings: Mapping[str, Listing], sheet: GradeSheet | None) -
     return identify_people(tasks, sheet.platform if sheet else None) | listed
 
 
-def _student_in_name(listing: Listing) -> str:
-    """Return the student id of a lock if the file is named "ID" or "ID-LAB", or else ""."""
-    name = _COPY_NUMBER.sub("", _stem(listing.path))
-    download = split_download_number(listing.path.name)[0]
-    for task in filter(None, (file.task for file in listing.files)):
-        if name == task.student or download == f"{task.student}-{task.lab}.zip":
-            return task.student
-    return ""
+def _student_in_name(listing: Listing, students: Mapping[str, str], course: Course) -> str:
+    """Return the one of ``students`` after whom a file is named, as "ID" or "ID-LAB", or else "".
+
+    A document cannot change a mark, so it suffices that its name mentions one student.
+    """
+    for text in map(comparable, possible_ids(listing.path.name, course)):
+        if text in students:
+            return students[text]
+    mentioned = find_mentioned(listing.path.name, students, course) if listing.is_unrelated else ()
+    return students[min(mentioned)] if len(mentioned) == 1 else ""

@@ -12,7 +12,9 @@ from dataclasses import dataclass, field
 from replication.errors import ConfigError
 from replication.lab.definition.catalogue import ANSWERS, LOCK, Lab, Task
 from replication.lab.definition.courses import Course
+from replication.lab.grading.file_names import ARCHIVES
 from replication.lab.grading.platforms import uploaded_name
+from replication.lab.grading.save_times import SaveTime
 from replication.wording.phrases import join_names
 
 CLASS_ADVICE = "if it is a whole class, unzip it and grade the folder of its submissions"
@@ -27,7 +29,7 @@ class LabFile:
     name: str  # that the lab expects
     path: str  # begins with the submission's name, and includes the archives that contain it
     data: bytes | None  # None if the file is too large
-    saved: tuple[int, ...] | None = None  # the date and time that its zip records
+    saved: SaveTime | None = None  # the time that its zip records
     task: Task | None = None  # that it states, if it is a lock or has a copy of one
     has_starter_classes: bool = False
 
@@ -38,6 +40,13 @@ class LabFile:
     @property
     def depth(self) -> int:
         return self.path.count("/")
+
+    @property
+    def container(self) -> str:
+        """The path of its innermost archive, or else of the submitted file or folder."""
+        parts = self.path.split("/")
+        archives = [at for at, part in enumerate(parts) if part.lower().endswith(ARCHIVES)]
+        return "/".join(parts[: 1 + max(archives, default=0)])
 
     @property
     def is_renamed(self) -> bool:
@@ -100,7 +109,8 @@ def _labs_of(
         # The folder of an experiment has copies of the solutions to other labs.
         if labs or any(lab is None or lab.is_experiment for _, lab in beside):
             return labs
-    if file.depth > min(other.depth for other in files) and not file.has_starter_classes:
+    depth_min = min(other.depth for other in files if other.container == file.container)
+    if file.depth > depth_min and not file.has_starter_classes:
         return set()
     if file.name == ANSWERS:
         names = {other.name for other in files if other.folder == file.folder} - {ANSWERS}
@@ -136,7 +146,7 @@ def _without_backups(
         if file.folder == other.folder:
             return bool(file.folder) and file.is_renamed and not other.is_renamed
         if file.folder not in locked:
-            return file.depth > other.depth
+            return file.container == other.container and file.depth > other.depth
         # A student's working folder contains the zip of `lab submit`, which may be out of date.
         return other.folder in downloads and file.folder.startswith(f"{other.folder}/")
 
@@ -148,14 +158,24 @@ def _without_backups(
 def _newest(versions: list[LabFile], downloads: set[str]) -> list[LabFile]:
     """Return the versions that are not known to be older than another one.
 
-    The time in a zip decides if each version is in a zip next to its lock, as in a download. The
-    numbers in the names of repeated downloads decide otherwise. The times of files on the grader's
-    disk are not used, because they only show when the files were copied there.
+    The times in the zips decide if each version is in a zip next to its lock, as in a download.
+    Where they cannot, the numbers in the names of repeated downloads decide, unless the local times
+    contradict them. The times of files on the grader's disk only show when they were copied there.
     """
-    times = [file.saved for file in versions if file.saved and file.folder in downloads]
-    if len(times) == len(versions):
-        versions = [file for file in versions if file.saved == max(times)]
-    numbered = [split_download_number(uploaded_name(file.path)) for file in versions]
+    times = {file: file.saved for file in versions if file.saved and file.folder in downloads}
+    if all(file in times for file in versions):
+        versions = [
+            file
+            for file in versions
+            if not any(map(times[file].is_certainly_before, times.values()))
+        ]
+    paths = [uploaded_name(file.path) for file in versions]
+    # Next to "s-7-2.zip", the 7 in "s-7.zip" is part of an id, and not a download's number.
+    originals = {split_download_number(path)[0] for path in paths}
+    numbered = [(path, 0) if path in originals else split_download_number(path) for path in paths]
     if len({path for path, _ in numbered}) > 1:
         return versions
-    return [file for file, each in zip(versions, numbered, strict=True) if each == max(numbered)]
+    last = [file for file, each in zip(versions, numbered, strict=True) if each == max(numbered)]
+    latest = max((times[file].local for file in versions if file in times), default=None)
+    is_contradicted = any(times[file].local != latest for file in last if file in times)
+    return versions if is_contradicted else last

@@ -15,6 +15,7 @@ import pytest
 
 from replication.lab.definition.catalogue import LOCK, Task, read_task
 from replication.lab.definition.courses import find_lab
+from replication.lab.grading.save_times import read_save_time
 from tests.support.harness.lab_site import LabSite, open_site
 from tests.support.harness.small_suite import invoke
 from tests.support.labs import read_solution, skip_hidden_seeds
@@ -384,9 +385,11 @@ def test_a_download_without_python_is_graded(
     site.page.wait_for_selector("#python[data-state=failed]")
     with ZipFile(site.download(tmp_path / "submissions")) as archive:
         assert archive.namelist() == [LOCK, QUORUMS.file]
+        saved = read_save_time(archive.getinfo(QUORUMS.file))
+    assert abs(saved.utc_s - saved.local.timestamp()) <= 60, "both fields give the same time"
     monkeypatch.chdir(tmp_path)
     skip_hidden_seeds(monkeypatch)
-    result = invoke("lab", "grade", "submissions", "--workers", 1)
+    result = invoke("lab", "grade", "submissions", "--workers", 1, "--unconfined")
     assert result.exit_code == 0, result.output
     [grade] = csv.DictReader(Path("grades/grades.csv").read_text("utf-8-sig").splitlines())
     assert grade["points"] == "10"

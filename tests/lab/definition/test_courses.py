@@ -155,7 +155,7 @@ def test_private_part_runs_only_with_the_lecturers_folder(course: Path) -> None:
     assert checked.output.startswith("7 of 7 points; grading decides another 3")
     assert (checked.exit_code, PRIVATE_REASON in checked.output) == (0, True)
 
-    graded = invoke("lab", "grade", "class", "--course", "mine", "--workers", "1")
+    graded = invoke("lab", "grade", "class", "--course", "mine", "--workers", "1", "--unconfined")
     assert "7  ada: n" in graded.output
     *_, private = json.loads(Path("grades/ada/results.json").read_text())["tests"]
     assert (private["score"], private["visibility"]) == (0, "after_published")

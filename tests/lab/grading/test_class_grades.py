@@ -130,7 +130,8 @@ def test_bad_submission_does_not_affect_the_others(
 ) -> None:
     submissions, out = tmp_path / "submissions", tmp_path / "grades"
     write_submission(submissions / "ada", "ada", QUORUMS.starter.read_text())
-    write_submission(submissions / "bob", "ada", SOLUTION)
+    write_submission(submissions / "bob", "bea", SOLUTION)
+    write_submission(submissions / "bea", "bea", SOLUTION)
     write_submission(submissions / "carl", "carl", None)
     (submissions / "dora.zip").write_text("no zip")
     with zipfile.ZipFile(submissions / "eve.zip", "w") as archive:
@@ -138,7 +139,7 @@ def test_bad_submission_does_not_affect_the_others(
         archive.writestr("lab/quorum.py", "import os\n")
     grades = {row.name: row for row in grade(submissions, out, workers=1)}
     assert "writes acknowledged: 0 %, but must be 100 %" in grades["ada"].words.replace("\xa0", " ")
-    assert grades["bob"].words == "its lab.lock belongs to ada, who also submitted"
+    assert grades["bob"].words.startswith("not graded: it shares the student id bea with bea;")
     assert grades["carl"].words == "quorum.py is missing"
     assert grades["dora"].words == "not graded: dora.zip is corrupt and cannot be unpacked"
     assert "import os" in grades["eve"].words
@@ -373,7 +374,7 @@ def test_different_ids_get_different_file_names() -> None:
 
 
 def test_submission_cannot_take_the_name_of_a_file_of_the_grader(tmp_path: Path) -> None:
-    for name in ("grades.csv.zip", "seeds.key.zip", "a.zip", "a.tar", "a-zip.py", "a-zip"):
+    for name in ("grades.csv.zip", "seeds.key.zip", "A.zip", "a.tar", "a-tar.py", "A-tar"):
         (tmp_path / name).write_text("?")
     for _ in range(2):  # the second call finds the output folder among the submissions
         rows = [*grade(tmp_path, tmp_path / "grades", workers=1)]

@@ -81,7 +81,8 @@ def test_no_edit_of_one_field_raises_a_grade(course, cheat, tmp_path):
     copied = hand_in(course, original / "bob", "bob")
     answer = {"below": "1h"} if cheat == "guess" else copied
     hand_in(course, original / "mia", "bob" if cheat == "copied hand-in" else "mia", answer)
-    assert points(course, original) == {"bob": 1, "mia": 0}
+    expected = {"bob": None, "mia": None} if cheat == "copied hand-in" else {"bob": 1, "mia": 0}
+    assert points(course, original) == expected
     for field, lines in EDITS.items():
         for number, line in enumerate(lines):
             edited = copytree(original, tmp_path / f"{field}-{number}")
@@ -90,7 +91,8 @@ def test_no_edit_of_one_field_raises_a_grade(course, cheat, tmp_path):
             assert count == 1
             lock.write_text(text)
             found = points(course, edited)
-            assert (found.pop("bob"), any(found.values())) == (1, False), line or field
+            bob = None if 'student = "bob"' in text else 1  # held back if Mia has his id
+            assert (found.pop("bob"), any(found.values())) == (bob, False), line or field
 
 
 @pytest.mark.long

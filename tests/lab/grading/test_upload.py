@@ -180,22 +180,18 @@ def test_ordinary_names_hide_neither_a_copy_nor_a_student(names):
 
 
 @pytest.mark.parametrize(
-    ("student", "names", "points"),
+    ("student", "names"),
     [
-        ("s1", ("s1.zip", "s12.zip"), ("10", "0")),
-        ("s1", ("Ada.zip", "s12.zip"), ("", "")),
-        ("ada", ("lovelaceada.zip", "turing.zip"), ("", "")),
-        ("ada", ("Ada Smith.zip", "Augusta King.zip"), ("", "")),
-        ("ada", ("ada-05-quorums.zip", "adam-05-quorums.zip"), ("10", "0")),
-        ("ada", ("Lovelace.zip", "ada-05-quorums.zip"), ("", "")),
-        ("81", ("rossi_81_1_a.zip", "silva_82_2_a.zip"), ("10", "0")),
-        ("71", ("A_71_assignsubmission_file_a.zip", "B_72_assignsubmission_file_a.zip"), ("", "")),
-        ("li", ("Li_1_assignsubmission_file_a.zip", "Li_2_assignsubmission_file_a.zip"), ("", "")),
+        ("s1", ("s1.zip", "s12.zip")),
+        ("ada", ("Ada Smith.zip", "Augusta King.zip")),
+        ("ada", ("ada-05-quorums.zip", "adam-05-quorums.zip")),
+        ("81", ("rossi_81_1_a.zip", "silva_82_2_a.zip")),
+        ("li", ("Li_1_assignsubmission_file_a.zip", "Li_2_assignsubmission_file_a.zip")),
     ],
 )
-def test_owner_of_a_lock_has_its_id_as_a_whole_name(student, names, points):
+def test_no_name_decides_between_two_people_with_one_lock(student, names):
     grade_class(dict.fromkeys(names, solution(student, 4)))
-    assert summarize("points") == [(each,) for each in points]
+    assert summarize("points") == [("",), ("",)]
 
 
 def test_lock_of_a_later_release_is_not_graded():
@@ -246,15 +242,17 @@ def test_canvas_id_counts_only_with_the_name_of_its_person(name, is_entered):
 
 
 @pytest.mark.parametrize(
-    ("student", "entered"), [("ada", ["", ""]), ("silva", ["0", "10"]), ("007", ["10", "0"])]
+    ("student", "entered"), [("rossi", ["10", "0"]), ("silva", ["", ""]), ("008", ["", ""])]
 )
-def test_a_shared_lock_is_uploaded_only_if_the_sheet_shows_its_owner(student, entered):
-    names = (f"{prefix}_{student}-05-quorums.zip" for prefix in ("rossiåse_81_1", "silvarui_82_2"))
-    files = dict.fromkeys(names, solution(student, 4)) | {"s.csv": CANVAS}
+def test_a_lock_with_the_id_that_the_sheet_has_for_another_person_is_not_uploaded(student, entered):
+    files = {
+        "rossiåse_81_1_a.zip": solution(student, 4),
+        "silvarui_82_2_a.pdf": "",
+        "s.csv": CANVAS,
+    }
     result = grade_class(files, "--grade-sheet", "class/s.csv", "--column", "501")
     assert [row["Lab 5 (501)"] for row in read_table("grades/upload.csv")[1:]] == entered
     assert result.exit_code == (0 if any(entered) else 4)
-    assert summarize("student", "maximum") == [(student.replace("007", "'007"), "10")] * 2
 
 
 def test_similar_names_of_different_students_stay_separate():
@@ -267,7 +265,7 @@ def test_similar_names_of_different_students_stay_separate():
 
 
 OLD, NEW = solution("ada", 1), solution("ada", 4)
-LATER = solution("ada", 4, day=2)
+LATER = solution("ada", 4, day=3)
 ADA = {"lab.lock": lock("ada"), "quorum.py": "# 4"}
 DOWNLOAD = "ada-05-quorums"
 
@@ -309,10 +307,11 @@ def test_repeated_downloads_in_a_flat_folder_are_one_submission():
     assert summarize("student", "points") == [("ada", "10"), ("bob", "2"), ("cy", "10")]
 
 
-def test_rows_of_a_duplicate_say_which_is_newer():
+def test_rows_of_a_duplicate_name_each_other():
     grade_class({"lab.zip": LATER, "lab (1).zip": OLD})
     assert summarize("student", "points", "maximum") == [("ada", "", "10")] * 2
-    assert all("lab was saved last" in why for (why,) in summarize("why"))
+    [first], [second] = summarize("why")
+    assert ("with lab (1);" in first, "with lab;" in second) == (True, True)
 
 
 @pytest.mark.parametrize(
@@ -381,22 +380,28 @@ submission_4:
 """
 
 
-@pytest.mark.parametrize("parent", ["", "assignment_4711_export/"])
-def test_an_export_of_gradescope_names_its_submitters(parent):
-    files = {f"{parent}submission_metadata.yml": GRADESCOPE}
+@pytest.mark.parametrize(
+    ("parent", "marker"),
+    [("", ""), ("assignment_4711_export/", "...\n"), ("", "...\r\n---\r\n"), ("", "---\n")],
+)
+def test_an_export_of_gradescope_names_its_submitters(parent, marker):
+    metadata = GRADESCOPE.replace("\nsubmission_", f"\n{marker}submission_") + marker
+    files = {f"{parent}submission_metadata.yml": metadata}
     for number, student in enumerate(("007", "bob", "007"), 1):
         files[f"{parent}submission_{number}/lab.lock"] = lock(student)
         files[f"{parent}submission_{number}/quorum.py"] = "# 4"
     assert grade_class(files).exit_code == 4
     assert summarize("submission", "platform id", "points") == [
-        ("Augusta King submission_1", "'007", "10"),
+        ("Augusta King submission_1", "'007", ""),
         ("Bob Jones, Dee Lee submission_2", "bob@example.org, 9", "10"),
-        ("Cy Young submission_3", "cy", "0"),
+        ("Cy Young submission_3", "cy", ""),
         ("Eve Absent submission_4", "submission_4", ""),
     ]
 
 
-@pytest.mark.parametrize("text", ["", "a: [", "submission_1: 3"])
+@pytest.mark.parametrize(
+    "text", ["", "a: [", "submission_1: 3", f"{GRADESCOPE}...\nsubmission_1:\n  :submitters: []"]
+)
 def test_invalid_metadata_of_gradescope_is_refused(text):
     result = grade_class({"submission_metadata.yml": text, "submission_1/a.zip": NEW})
     assert (result.exit_code, "submission_metadata.yml" in result.stderr) == (2, True)
@@ -636,9 +641,8 @@ def draw_class(rng, platform):
             holders.append(key)
         moodle_row = f"Participant {person_id},{first} {last},,10"
         rows.append(moodle_row if platform == "Moodle" else f'"{last}, {first}",{person_id},DS,')
-    # Only the names of downloads show who owns the shared lock.
-    is_held_back = len(holders) > 1 and not all(key.endswith("-quorums") for key in holders)
-    points |= dict.fromkeys(holders, "") if is_held_back else dict.fromkeys(holders[1:], "0")
+    is_held_back = len(holders) > 1
+    points |= dict.fromkeys(holders, "") if is_held_back else {}
     header = "Student,ID,Section,Grade (7)\nPoints Possible,,,10"
     if platform == "Moodle":
         header = "Identifier,Full name,Grade,Maximum grade"

@@ -54,8 +54,13 @@ def _add_catch_up(report: ConvergenceReport, catch_up: CatchUp) -> None:
     if not catch_up.counts_all_keys:
         report.differing_at_heal = report.differing_at_heal or None
         report.lower_bounds += ["differing_at_heal"] if report.differing_at_heal else []
-    first_ns = report.watched[0][0] if report.watched else NEVER
-    report.watched[:0] = [point for point in catch_up.keys_behind if point[0] < first_ns]
+    # A catch-up can begin and end between two comparisons, so its own counts replace theirs.
+    before = [point for point in report.watched if point[0] < report.heal_ns]
+    after = [point for point in report.watched if point[0] > catch_up.end_ns]
+    if catch_up.keys_behind and catch_up.is_complete:
+        report.watched = [*before, *catch_up.keys_behind, *after]
+    else:
+        report.watched = sorted([*report.watched, *catch_up.keys_behind[:1]])
 
 
 def _add_bounds(report: ConvergenceReport, view: View, samples: Sequence[ContentsSample]) -> None:

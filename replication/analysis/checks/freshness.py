@@ -48,9 +48,12 @@ def check_freshness(view: View) -> Finding:
         on_key = _reads_missing_siblings if promises.keeps_siblings else _reads_missing_latest_write
         missed += on_key(view, writes, reads)
     missed.sort(key=lambda pair: by_invocation(pair[0]))
+    summary = f"{len(missed):,} of {phrases.pluralize(judged, 'read')} missed an acknowledged write"
+    if not promises.one_order:
+        summary += " whose quorum had to overlap theirs"
     finding = build_finding(
         CHECK,
-        f"{len(missed):,} of {phrases.pluralize(judged, 'read')} missed an acknowledged write",
+        summary,
         coverage(view, reads=True, checked=judged),
         (_stale_read_witness(view, *pair) for pair in missed),
         len(missed),
@@ -59,6 +62,11 @@ def check_freshness(view: View) -> Finding:
     )
     if not judged and not promises.one_order:
         finding.coverage.notes.append("no read quorum was large enough to overlap a write quorum")
+    if any(op.fallbacks for op in view.operations if op.outcome is Outcome.OK):
+        finding.coverage.notes.append(
+            "a fallback node does not count for a quorum, so the check leaves out the reads and "
+            "writes that had too few other replicas"
+        )
     if finding.promised and not covers_workload(view):
         finding.guaranteed = False
         if promises.n_per_region:

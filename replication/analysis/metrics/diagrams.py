@@ -53,22 +53,35 @@ def _operation_mark(view: View, operation: Operation) -> OperationMark:
     )
 
 
-def space_time_diagram(view: View, key: str, at_ns: int, reason: str) -> SpaceTimeDiagram | None:
-    """Return the space-time diagram of one key around the anomaly at ``at_ns``."""
+def _operations_around(operations: list[Operation], at_ns: int, parts: int) -> list[Operation]:
+    """Return the operations around a moment, which gets one of ``parts`` of a diagram."""
+    before = [op for op in operations if (op.complete_ns or 0) < at_ns][-KEY_BEFORE_MAX // parts :]
+    rest = [op for op in operations if (op.complete_ns or at_ns) >= at_ns]
+    shown = [*before, *rest[: KEY_OPERATIONS_MAX // parts - len(before)]]
+    return [op for op in shown if abs(op.invoke_ns - at_ns) <= SPAN_NS_MAX]
+
+
+def space_time_diagram(
+    view: View, key: str, moments_ns: Sequence[int], reason: str
+) -> SpaceTimeDiagram | None:
+    """Return the space-time diagram of one key around each moment of an anomaly."""
     operations = [
         op
         for op in view.by_key[key]
         if op.phase is not Phase.FINAL and op.outcome is not Outcome.FAIL
     ]
-    before = [op for op in operations if (op.complete_ns or 0) < at_ns][-KEY_BEFORE_MAX:]
-    rest = [op for op in operations if (op.complete_ns or at_ns) >= at_ns]
-    shown = [*before, *rest[: KEY_OPERATIONS_MAX - len(before)]]
-    shown = [op for op in shown if abs(op.invoke_ns - at_ns) <= SPAN_NS_MAX]
-    if not shown:
+    by_index: dict[int, Operation] = {}
+    spans_ns = []
+    for at_ns in moments_ns:
+        if around := _operations_around(operations, at_ns, len(moments_ns)):
+            by_index.update((op.index, op) for op in around)
+            start_ns = min(op.invoke_ns for op in around)
+            end_ns = max(at_ns, *(op.complete_ns or op.invoke_ns for op in around))
+            spans_ns.append((start_ns, end_ns + max((end_ns - start_ns) // 40, 100_000)))
+    if not spans_ns:
         return None
-    start_ns = min(op.invoke_ns for op in shown)
-    end_ns = max(at_ns, *(op.complete_ns or op.invoke_ns for op in shown))
-    end_ns += max((end_ns - start_ns) // 40, 100_000)
+    shown = [*by_index.values()]
+    end_ns = max(until_ns for _, until_ns in spans_ns)
     marks = [
         NodeMark(
             event.time_ns,
@@ -80,13 +93,14 @@ def space_time_diagram(view: View, key: str, at_ns: int, reason: str) -> SpaceTi
         for event in view.events
         if event.name in _KEY_KINDS
         and event.fields.get("key") == key
-        and start_ns <= event.time_ns <= end_ns
+        and any(from_ns <= event.time_ns <= until_ns for from_ns, until_ns in spans_ns)
     ]
     hidden = len(operations) - len(shown)
     left_out = [f"{phrases.pluralize(hidden, 'operation')} on this key"] if hidden else []
     if len(marks) > KEY_MARKS_MAX:
         left_out.append(phrases.pluralize(len(marks) - KEY_MARKS_MAX, "node event"))
-        marks = marks[:KEY_MARKS_MAX]
+        marks.sort(key=lambda mark: min(abs(mark.at_ns - at_ns) for at_ns in moments_ns))
+        marks = sorted(marks[:KEY_MARKS_MAX], key=lambda mark: mark.at_ns)
     drawn = [_operation_mark(view, op) for op in shown]
     named = [*(mark.versions for mark in drawn), *(mark.versions for mark in marks)]
     names = {

@@ -7,8 +7,7 @@ from replication.analysis.checks.disruptions import data_losing_faults
 from replication.analysis.checks.loss_causes import LossCause
 from replication.analysis.checks.lost_writes import find_lost_writes
 from replication.analysis.checks.overwrites import last_read_times_ns
-from replication.analysis.metrics.availability.application_requests import application_requests
-from replication.analysis.metrics.availability.failover import RECOVERY_WINDOW_NS, find_recovery
+from replication.analysis.metrics.availability.failover import recovery_step
 from replication.analysis.metrics.availability.outages import load_outages
 from replication.analysis.metrics.data.losses import classify_losses
 from replication.analysis.records.impacts import FaultImpact
@@ -32,7 +31,6 @@ def fault_impacts(view: View, failovers: Sequence[Failover]) -> list[FaultImpact
         impact = FaultImpact(window.fault.number)
         _record_outages(view, window, impact)
         _record_recovery(view, window, by_fault.get(impact.fault), impact)
-        _extend_recovery(view, window, impact)
         if view.cached(versions_identify_writes):
             impact.lost_writes = lost[impact.fault]
             if not view.cached(find_lost_writes).is_complete:
@@ -54,35 +52,13 @@ def _record_outages(view: View, window: FaultWindow, impact: FaultImpact) -> Non
 def _record_recovery(
     view: View, window: FaultWindow, failover: Failover | None, impact: FaultImpact
 ) -> None:
-    recovery = find_recovery(view, window, window.start_ns)
-    observed_ns = view.history.load_end_ns - window.start_ns - RECOVERY_WINDOW_NS
-    if recovery.at_ns == window.start_ns and not impact.write_outage_ns:
-        impact.recovery_ns = 0
-    elif failover is not None:
+    if failover is None:
+        step = recovery_step(view, window)
+    else:
         [step] = [step for step in failover.steps if step.name == StepName.RECOVERED]
-        impact.recovery_ns = step.after_fault_ns
-        if step.lower_bounds:
-            impact.lower_bounds.append("recovery_ns")
-    elif recovery.at_ns is not None:
-        impact.recovery_ns = recovery.at_ns - window.start_ns
-    elif recovery.is_pending and observed_ns > 0:
-        impact.recovery_ns = observed_ns
+    impact.recovery_ns = step.after_fault_ns
+    if step.lower_bounds:
         impact.lower_bounds.append("recovery_ns")
-
-
-def _extend_recovery(view: View, window: FaultWindow, impact: FaultImpact) -> None:
-    """Let a recovery last until the fault's last failed request.
-
-    If only a few clients are affected, the rate of all requests can seem normal by chance.
-    """
-    requests = view.cached(application_requests)
-    failed_ns = requests.phase_ns[~requests.served & (requests.phase_ns < window.end_ns)]
-    last_ns = int(failed_ns.max(initial=0))
-    if impact.recovery_ns is None or last_ns - window.start_ns <= impact.recovery_ns:
-        return
-    impact.recovery_ns = last_ns - window.start_ns
-    if last_ns + RECOVERY_WINDOW_NS > view.history.load_end_ns:
-        impact.lower_bounds = sorted({*impact.lower_bounds, "recovery_ns"})
 
 
 def _losing_fault(

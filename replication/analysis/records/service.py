@@ -216,7 +216,9 @@ class FailoverStep:
 
     name: str  # failover step: "detected", "elected", "first acknowledged write", "back to 95 %"
     at_ns: int | None  # time of the step, in ns since the run began; None: not observed
-    after_fault_ns: int | None  # time from the fault to the step, in ns; None: not observed
+    # The time from the fault to the step, in ns; None: not observed. That of the detection leaves
+    # out the time in which no peer of the leader ran.
+    after_fault_ns: int | None
     detail: str = ""  # evidence for the step, as text
     lower_bounds: list[str] = field(default_factory=list)  # durations that the run's end cut off
 

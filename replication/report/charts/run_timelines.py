@@ -242,4 +242,9 @@ def divergence_chart(run: RunFindings) -> Chart | None:
             marks.append(plot.label(x, y, (at, y.scale.high), "converged", "converged"))
         title = f"{side.title}: {title}"
         html += plot.draw_plot(x, y, marks, title=title, height=_DIVERGENCE_HEIGHT)
-    return Chart("", html)
+    caption = ""
+    if any(fault.takes_down for side in run.sides.values() for fault in side.faults):
+        caption = (
+            "A node that is down is not compared, so the keys it missed count from its return."
+        )
+    return Chart("", html, caption=caption)

@@ -7,6 +7,7 @@ text, for renderers that cannot draw.
 
 from collections.abc import Iterable, Sequence
 from string import ascii_uppercase
+from textwrap import shorten
 
 from replication.analysis.findings import SideFindings
 from replication.analysis.records.diagrams import NodeMark, OperationMark, SpaceTimeDiagram
@@ -154,7 +155,7 @@ class _DiagramLayout:
                 tooltip = f"fault {fault.number}: {fault.words}"
                 height = self.lanes_bottom - TOP
                 yield svg.rect(start, TOP, end - start, height, "fault-band", tooltip)
-                label = formats.truncate_text(tooltip, 60)
+                label = shorten(tooltip, 60, placeholder=" …")
                 fits = start + svg.text_width(label) < WIDTH - RIGHT
                 at, anchor = (start, "fault-text") if fits else (end, "fault-text end")
                 yield svg.text(label, at, TOP - 2, anchor)

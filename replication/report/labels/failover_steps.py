@@ -13,6 +13,15 @@ def observed_steps(failover: Failover) -> dict[str, FailoverStep]:
     return {step.name: step for step in failover.steps if step.at_ns is not None}
 
 
+def downtime_before_detection_ns(side: SideFindings, failover: Failover) -> int:
+    """Return for how long no node ran that could have detected the leader's failure."""
+    detected = observed_steps(failover).get(StepName.DETECTED)
+    for fault in side.faults:
+        if detected and fault.number == failover.fault and fault.injected_ns is not None:
+            return (detected.at_ns or 0) - fault.injected_ns - (detected.after_fault_ns or 0)
+    return 0
+
+
 def successor(side: SideFindings, failover: Failover) -> str | None:
     """Return the node that replaced the leader; None if none did, or the same one was elected."""
     elected = observed_steps(failover).get(StepName.ELECTED)

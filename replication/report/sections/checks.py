@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 from markupsafe import Markup
 
+from replication.analysis.checks import freshness
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.withheld import NOT_MODELLED, withheld_reason
 from replication.checker.findings import Coverage, Finding, Verdict, Witness
@@ -74,9 +75,20 @@ def _verdict_cell(side: SideFindings, check: str) -> Cell:
     if finding is None:
         return NOT_MODELLED if withheld_reason(side, check) else "not applicable"
     if finding.verdict is not Verdict.VIOLATED:
-        return _mark(finding, f", {finding.coverage.judged:,} checked")
+        checked = f", {finding.coverage.judged:,} checked"
+        if unchecked := _describe_unchecked_reads(side, finding):
+            checked += f"; {unchecked}"
+        return _mark(finding, checked)
     amount = max(finding.violations, len(finding.witnesses))
     return _mark(finding, f", {pluralize(amount, 'violation')}" if amount else "")
+
+
+def _describe_unchecked_reads(side: SideFindings, finding: Finding) -> str:
+    """Return the stale reads of the summary if the check of strong reads found none, or ""."""
+    stale = side.staleness.stale
+    if finding.check != freshness.CHECK.name or finding.verdict is Verdict.VIOLATED or not stale:
+        return ""
+    return f"it does not cover the {pluralize(stale, 'stale read')}"
 
 
 def _mark(finding: Finding, detail: str = "") -> Span:
@@ -113,7 +125,12 @@ def coverage_table(run: RunFindings) -> Table:
     rows: list[list[Cell]] = [
         [
             f"{side.title}: {finding.title}",
-            [_mark(finding), finding.summary],
+            [
+                _mark(finding),
+                "; ".join(
+                    filter(None, (finding.summary, _describe_unchecked_reads(side, finding)))
+                ),
+            ],
             Span(describe_coverage(finding.coverage), "note"),
             f"{finding.seconds:.2f} s",
         ]

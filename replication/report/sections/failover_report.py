@@ -13,7 +13,11 @@ from replication.report.charts.svg import LinearScale
 from replication.report.documents.model import Cell, Chart, Table
 from replication.report.documents.series import Series
 from replication.report.documents.tables import source_note
-from replication.report.labels.failover_steps import observed_steps, successor
+from replication.report.labels.failover_steps import (
+    downtime_before_detection_ns,
+    observed_steps,
+    successor,
+)
 from replication.wording.amounts import SECOND_NS, format_duration_ns
 
 # The step that ends each phase of a failover, and the name of the phase.
@@ -47,22 +51,28 @@ def steps_chart(title: str, side: SideFindings, failover: Failover, caption: str
     """Return the steps of a failover that elected a leader, above the requests of that time."""
     observed = observed_steps(failover)
     steps = [observed[name] for name in _PHASES if name in observed]
-    ends_ns = [*accumulate((step.after_fault_ns or 0 for step in steps), max)]
     # A database does not report when it detected the failure.
-    names = _PHASES | {steps[0].name: _FIRST_PHASES[steps[0].name]}
+    labels = [_FIRST_PHASES[steps[0].name], *(_PHASES[step.name] for step in steps[1:])]
+    times_ns = [step.after_fault_ns or 0 for step in steps]
+    if down_ns := downtime_before_detection_ns(side, failover):
+        labels.insert(0, "No other node running")
+        times_ns[:1] = down_ns, down_ns + times_ns[0]
+    ends_ns = [*accumulate(times_ns, max)]
     bars = [
         plot.Bar(
-            names[step.name],
+            label,
             side.family,
             end_ns,
             format_duration_ns(end_ns - start_ns),
             start=start_ns,
         )
-        for step, start_ns, end_ns in zip(steps, [0, *ends_ns], ends_ns, strict=False)
+        for label, start_ns, end_ns in zip(labels, [0, *ends_ns], ends_ns, strict=False)
         if end_ns > start_ns
     ]
     length_ns = max(ends_ns[-1], 1) * _MARGIN
-    fault_s = series_timelines.seconds(side, (steps[0].at_ns or 0) - ends_ns[0])
+    fault_s = series_timelines.seconds(
+        side, (steps[0].at_ns or 0) - down_ns - (steps[0].after_fault_ns or 0)
+    )
     x = plot.Axis(LinearScale(fault_s, fault_s + length_ns / SECOND_NS, 0, 100))
     requests = plot.frame(x, None, request_marks(side, x), 80)
     html = plot.draw_bars(bars, length_ns) + plot.bar_row("Requests in this time", requests, "")

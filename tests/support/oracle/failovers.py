@@ -2,13 +2,14 @@
 
 from collections import defaultdict
 from dataclasses import dataclass, replace
-from itertools import product
+from itertools import pairwise, product
 from math import inf
 
 from tests.support.oracle.cores import Role
 from tests.support.oracle.faults import Fault
 from tests.support.oracle.quorums import reachable_nodes
-from tests.support.oracle.run import Run, end_ns, is_ok, latency_ns
+from tests.support.oracle.requests import healthy_latencies_ns
+from tests.support.oracle.run import Run, end_ns, is_ok, is_served, latency_ns
 from tests.support.oracle.truth import (
     ABSENT,
     MS,
@@ -128,7 +129,7 @@ def failover_truths(run: Run) -> Truths:
     for fault in run.faults:
         failover = _find_failover(run, fault)
         of_fault = _leader_steps(run, failover) if failover else _other_steps(run, fault)
-        of_fault["recovered"] = _recovery(run, fault, of_fault["first-write"])
+        of_fault["recovered"] = _recovery(run, fault, failover, of_fault["first-write"])
         is_certain = has_failover_report(fault) and fault is not run.member_change
         is_certain = is_certain and not _is_disturbed(run, fault, failover)
         for name, truth in of_fault.items():
@@ -171,6 +172,22 @@ def _step(run: Run, fault: Fault, low_ns: float, high_ns: float | None = None) -
     return truth if truth.bound_max is None else _optional(truth)
 
 
+def _time_without_peers_ns(run: Run, leader: str, start_ns: float, end_ns: float) -> float:
+    """Return for how long all nodes but the leader were down or paused, or 0 if it has no end."""
+    peers = [record for node, record in run.nodes.items() if node != leader]
+    edges_ns = {start_ns, end_ns}
+    for peer in peers:
+        changes = (*peer.role.changes(), *peer.is_paused.changes())
+        edges_ns.update(time_ns for time_ns, _, _ in changes if start_ns < time_ns < end_ns)
+    total_ns = 0.0
+    for from_ns, until_ns in pairwise(sorted(edges_ns)) if end_ns < inf else ():
+        if all(
+            peer.role.at(from_ns).name == "down" or peer.is_paused.at(from_ns) for peer in peers
+        ):
+            total_ns += until_ns - from_ns
+    return total_ns
+
+
 def _leader_steps(run: Run, failover: Failover) -> Truths:
     fault, old, new = failover.fault, failover.old, failover.new
     # A node that was a candidate already starts its next election without a change of its role.
@@ -199,11 +216,13 @@ def _leader_steps(run: Run, failover: Failover) -> Truths:
         for node in pause.paused - {old.node}
     ]
     earliest_ns = [roles.first(fault.start_ns, suspects) for roles in others]
-    detected = _step(
-        run,
-        fault,
-        min((t for t in earliest_ns + resumed_ns if t >= fault.start_ns), default=inf),
-        min(began_ns, default=inf),
+    first_ns = min((t for t in earliest_ns + resumed_ns if t >= fault.start_ns), default=inf)
+    detected = _step(run, fault, first_ns, min(began_ns, default=inf))
+    detected = replace(
+        detected,
+        low=detected.low - _time_without_peers_ns(run, old.node, fault.start_ns, first_ns),
+        high=detected.high
+        - _time_without_peers_ns(run, old.node, fault.start_ns, min(began_ns, default=inf)),
     )
     if new is None:
         steps = dict.fromkeys(STEPS, _step(run, fault, inf))
@@ -267,15 +286,26 @@ def _first_write(run: Run, fault: Fault) -> Truth:
     return _step(run, fault, min(later, default=inf))
 
 
-def _recovery(run: Run, fault: Fault, first_write: Truth) -> Truth:
-    """Return a time from the first write until every request was served in time again.
+def _recovery(run: Run, fault: Fault, failover: Failover | None, first_write: Truth) -> Truth:
+    """Return a time from the last failed request until every request was served in time again.
 
+    If a write waited for an election, the recovery cannot precede the first write either.
     The throughput of a closed loop varies by more than 5 %, so its recovery has no upper limit.
     """
     bad = [op for op in run.measured if not is_ok(op) or latency_ns(op) > NOTICEABLE_NS]
     last_ns = max([fault.start_ns + first_write.high, *(op.intended_ns for op in bad)])
     high_ns = inf if run.history.closed_loop else last_ns + NOTICEABLE_NS - fault.start_ns
-    truth = duration(first_write.low, high_ns, run.end_ns - RECOVERY_WINDOW_NS - fault.start_ns)
+    failed = [op for op in run.measured if not is_served(op) and op.transaction is None]
+    due_ns = [op.intended_ns for op in failed if op.intended_ns < fault.healing_ns]
+    low_ns = max([fault.start_ns, *due_ns]) - fault.start_ns
+    if failover and failover.new:
+        slow_ns = max(healthy_latencies_ns(run, True)) + NOTICEABLE_NS
+        writes = (op for op in bad if op.kind.is_write and latency_ns(op) > slow_ns)
+        if any(
+            fault.start_ns <= op.intended_ns < failover.new.start_ns < end_ns(op) for op in writes
+        ):
+            low_ns = max(low_ns, first_write.low)
+    truth = duration(low_ns, high_ns, run.end_ns - RECOVERY_WINDOW_NS - fault.start_ns)
     has_baseline = fault.start_ns - run.history.load_start_ns >= RECOVERY_WINDOW_NS and run.healthy
     is_observed = has_baseline and run.end_ns - fault.start_ns > RECOVERY_WINDOW_NS
     return truth if is_observed and not first_write.may_be_absent else _optional(truth)

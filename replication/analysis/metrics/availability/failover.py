@@ -5,13 +5,15 @@ causes a leader change. A report gives the time of each step below. A leaderless
 elections, so its report has fewer steps.
 
 - *detected*: another node suspects the leader or starts an election, pre-votes included. In a
-  leaderless cluster, an unaffected node suspects an affected one.
+  leaderless cluster, an unaffected node suspects an affected one. Its duration leaves out the time
+  in which none of the leader's peers ran.
 - *elected*: a node becomes leader in a higher term than the leader at the time of the fault.
 - *clients redirected*: a client sends the first operation that the new leader serves.
 - *first acknowledged write*: the first write completes in the new term. Without an election, this
   step is the first acknowledgement of a write invoked after the fault, because a response that was
   already in flight does not prove recovery.
-- *back to 95 %*: the service is back to 95 % of its level before the fault (``find_recovery``).
+- *back to 95 %*: the service is back to 95 % of its level before the fault (``find_recovery``),
+  and no later request of the fault fails. It takes no time if the service never fell below that.
 
 A further fault on a leader that is isolated or paused leaves the election to the first fault.
 
@@ -35,21 +37,24 @@ from that moment.
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import pairwise
 from math import exp
 
 import numpy as np
 from numpy.typing import NDArray
 
-from replication.analysis.checks.roles import RoleChange, role_history
+from replication.analysis.checks.roles import DOWN, RoleChange, role_history
 from replication.analysis.checks.truncations import truncated_acknowledged_writes
 from replication.analysis.metrics.availability.application_requests import application_requests
 from replication.analysis.metrics.availability.key_ranges import requests_to_lost_ranges
 from replication.analysis.metrics.availability.latency import nearest_rank
 from replication.analysis.metrics.availability.leadership import (
+    PAUSED,
     affected_nodes,
     count_elections,
     disables_nodes,
     is_active_at,
+    role_periods,
 )
 from replication.analysis.metrics.availability.outages import load_outages
 from replication.analysis.metrics.availability.request_outcomes import (
@@ -304,7 +309,34 @@ def _build_failover_report(view: View, case: _FaultContext, elected: RoleChange 
             followers = [node for node in view.history.nodes if node not in affected]
             report.prediction = predict_failover(view, case.at_ns, followers, fault.deafens)
     _mark_cut_off_steps(view, case, report, recovery)
+    if case.leader is not None and (detected is None or detected.node != case.leader):
+        _deduct_downtime(view, case, report)
+    _correct_recovery(view, case.window, report.steps[-1])
     return report
+
+
+def _deduct_downtime(view: View, case: _FaultContext, report: Failover) -> None:
+    """Take the time in which no peer of the leader ran out of the time to detect its failure."""
+    step = report.steps[0]
+    if step.after_fault_ns is None:
+        return
+    start_ns, end_ns = case.at_ns, case.at_ns + step.after_fault_ns
+    running = [
+        period
+        for period in view.cached(role_periods)
+        if period.node != case.leader and period.role not in (DOWN, PAUSED)
+    ]
+    edges_ns = {start_ns, end_ns}
+    for period in running:
+        edges_ns.update(ns for ns in (period.start_ns, period.end_ns) if start_ns < ns < end_ns)
+    down_ns = 0
+    for from_ns, until_ns in pairwise(sorted(edges_ns)):
+        if not any(period.start_ns <= from_ns < period.end_ns for period in running):
+            down_ns += until_ns - from_ns
+    if down_ns:
+        step.after_fault_ns -= down_ns
+        down = phrases.format_duration_ns(down_ns)
+        step.detail += f"; this leaves out {down} in which no other node ran"
 
 
 def _took_only_the_majority(view: View, case: _FaultContext, elected: RoleChange | None) -> bool:
@@ -534,6 +566,43 @@ BASELINE_NS_MIN = 500_000_000
 RECOVERY_WINDOW_NS = 500_000_000
 STEP_NS = 50_000_000
 RECOVERED_FRACTION = 0.95
+
+
+def recovery_step(view: View, window: FaultWindow) -> FailoverStep:
+    """Return the recovery from a fault that has no failover report."""
+    recovery = find_recovery(view, window, window.start_ns)
+    step = FailoverStep(StepName.RECOVERED.value, recovery.at_ns, None, recovery.evidence)
+    observed_ns = view.history.load_end_ns - window.start_ns - RECOVERY_WINDOW_NS
+    if recovery.at_ns is not None:
+        step.after_fault_ns = recovery.at_ns - window.start_ns
+    elif recovery.is_pending and observed_ns > 0:
+        step.after_fault_ns, step.lower_bounds = observed_ns, ["after_fault_ns"]
+    _correct_recovery(view, window, step)
+    return step
+
+
+def _correct_recovery(view: View, window: FaultWindow, step: FailoverStep) -> None:
+    """Let a recovery take no time if none was needed, and last until the last failed request.
+
+    If only a few clients are affected, the rate of all requests can seem normal by chance.
+    """
+    start_ns = window.start_ns
+    writes = view.cached(load_outages).get("writes")
+    has_outage = writes is not None and writes.overlapping(start_ns, window.end_ns).longest_ns
+    if not has_outage and find_recovery(view, window, start_ns).at_ns == start_ns:
+        step.at_ns, step.after_fault_ns, step.lower_bounds = start_ns, 0, []
+        step.detail = "not needed, because the service never fell below that level"
+    requests = view.cached(application_requests)
+    failed_ns = requests.phase_ns[~requests.served & (requests.phase_ns < window.end_ns)]
+    last_ns = int(failed_ns.max(initial=0))
+    if step.after_fault_ns is None or last_ns - start_ns <= step.after_fault_ns:
+        return
+    step.after_fault_ns = last_ns - start_ns
+    if step.lower_bounds or last_ns + RECOVERY_WINDOW_NS > view.history.load_end_ns:
+        step.at_ns, step.lower_bounds = None, ["after_fault_ns"]
+        step.detail = _NOT_RECOVERED
+    else:
+        step.at_ns, step.detail = last_ns, "the fault's last unserved request was due then"
 
 
 def find_recovery(view: View, window: FaultWindow, from_ns: int | None) -> Recovery:

@@ -15,6 +15,7 @@ from typing import Any
 
 from replication.analysis.checks import conflicts, convergence, elements
 from replication.analysis.checks.lineage import (
+    Lineage,
     SiblingSet,
     describe_resolution,
     effective_write_ids,
@@ -402,27 +403,45 @@ def _anomaly_counts(stats: ConflictingKey) -> tuple[int, ...]:
     )
 
 
-def _most_notable_anomaly(view: View, key: str, vanished: list[Operation]) -> tuple[int, str]:
-    """Return the time of a key's most notable anomaly, and a caption that describes it."""
+def _most_notable_anomaly(view: View, key: str, vanished: list[Operation]) -> tuple[list[int], str]:
+    """Return the moments of a key's most notable anomaly, and a caption that describes it."""
     for event in view.cached(undone_deletes):
         if event.fields["key"] == key:
-            return event.time_ns, "a deleted version reappeared here"
+            return [event.time_ns], "a deleted version reappeared here"
     for write in vanished:
         if write.key == key:
-            return write.invoke_ns, f"{write.write_id} was acknowledged here and then lost"
+            moments_ns = [write.invoke_ns, *_first_read_after_loss_ns(view, write)]
+            return moments_ns, f"{write.write_id} was acknowledged here and then lost"
     for read, _ in view.cached(stale_reads):
         if read.key == key:
-            return read.invoke_ns, f"{read.client} made a stale read here"
+            return [read.invoke_ns], f"{read.client} made a stale read here"
     key_episodes = [other for other in view.cached(find_sibling_sets).sets if other.key == key]
     if key_episodes:
         versions = max(key_episodes, key=lambda episode: episode.size_max).versions
         begins = [write.invoke_ns for write in view.source_writes(versions.values())]
         at_ns = min(begins, default=view.history.load_start_ns)
-        return at_ns, "the key had the most siblings here"
+        return [at_ns], "the key had the most siblings here"
     paired = view.cached(concurrent_pairs_by_key).get(key)
     if paired is not None:
-        return paired.first[0][0].invoke_ns, "the key had two concurrent writes here"
-    return view.by_key[key][0].invoke_ns, "the key's replicas differed at the end"
+        return [paired.first[0][0].invoke_ns], "the key had two concurrent writes here"
+    return [view.by_key[key][0].invoke_ns], "the key's replicas differed at the end"
+
+
+def _first_read_after_loss_ns(view: View, write: Operation) -> list[int]:
+    """Return when the next read began after the last that saw a write or one based on it, if any.
+
+    During a partition, that can be long after the write was acknowledged.
+    """
+    lineage, lost_ns = view.cached(Lineage), []
+    was_seen = False
+    for read in view.by_key[write.key]:
+        if read.kind.is_write or read.outcome is not Outcome.OK or read.invoke_ns < write.invoke_ns:
+            continue
+        is_seen = any(lineage.descends_from(version.write_id, write) for version in read.seen)
+        if was_seen and not is_seen:
+            lost_ns = [read.invoke_ns]
+        was_seen = is_seen
+    return lost_ns
 
 
 def _count_read_repairs(view: View) -> int:

@@ -54,8 +54,8 @@ def counter(read, final):
         (1, 3, ["1", "0", "0", "0"]),
         (2, 2, ["none seen", "1", "1", "0"]),
         (1, 2, ["at least 1", "1", "1", "0"]),
-        (5, 5, ["0", "0", "0", "2"]),
-        (4, 3, ["0", "0", "0", "1"]),
+        (5, 5, ["0", "none seen", "none seen", "2"]),
+        (4, 3, ["0", "none seen", "none seen", "1"]),
     ],
 )
 def test_a_counter_is_stale_lost_or_too_high(read, final, expected):
@@ -67,10 +67,11 @@ def test_the_age_of_a_stale_counter_is_that_of_its_first_missing_increment():
     assert metric_value(analyse(counter(1, 3).history), "stale-age-max") == 30 - 11
 
 
-def test_an_increment_that_timed_out_is_no_duplicate_and_may_hide_a_loss():
-    script = counter(4, 4)
+@pytest.mark.parametrize(("final", "expected"), [(3, ["0", "none seen"]), (4, ["none seen", "0"])])
+def test_an_increment_that_timed_out_may_hide_a_loss_or_a_duplicate(final, expected):
+    script = counter(final, final)
     script.write("c3", "k", 25, None, value="1", update="count", outcome=Outcome.UNKNOWN)
-    assert shown(script, "duplicated-increments", "lost-writes") == ["0", "none seen"]
+    assert shown(script, "duplicated-increments", "lost-writes") == expected
 
 
 @pytest.mark.parametrize(

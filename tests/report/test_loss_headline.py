@@ -1,6 +1,5 @@
 """Whatever loses acknowledged writes, the first lines of every format give their number and why."""
 
-import json
 import re
 from dataclasses import replace
 from pathlib import Path
@@ -78,7 +77,7 @@ def outputs(runs: list[RunFindings]) -> dict[str, str]:
         "full": blocks_to_markdown(all_results(run)),
         "full markdown": markdown(runs, full=True),
         "html": re.sub(r"<[^>]*>", " ", page[page.index("<h1") :]),
-        "json": json.loads(findings_to_json(run))["answer"],
+        "json": findings_to_json(run),
         "junit": junit.attrib["value"],
     }
 

@@ -361,11 +361,8 @@ def _busy_note(postponed: Sequence[Case]) -> Note:
     """Return the warning for a suite whose ``postponed`` cases could not be measured."""
     sentences = ["This machine was too busy for valid measurements."]
     if any(case.simulate for case in postponed):
-        sentences.append("The figures that are marked as simulated stand in for them.")
+        sentences.append("A table that lacks a measurement is wholly simulated, or has gaps.")
     if any(case.saturates for case in postponed):
         sentences.append("A throughput that was not measured is left out.")
-    sentences.append(
-        "Run `replication compare --resume` when the machine is idle, or use "
-        "`replication simulate`, which does not depend on its load."
-    )
+    sentences.append("Finish the report when the machine is idle.")
     return Note(TOO_BUSY, " ".join(sentences))

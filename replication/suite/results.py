@@ -2,7 +2,7 @@
 
 import json
 from collections import Counter
-from collections.abc import Sequence, Set
+from collections.abc import Mapping, Sequence, Set
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any, Literal
@@ -25,11 +25,13 @@ from replication.suite.case_fault import CaseFault, planned_fault, recorded_faul
 from replication.suite.definition.references import Reference
 from replication.suite.definition.schema import Suite
 from replication.suite.definition.setup_facts import describe_setup
+from replication.suite.earlier_formats import upgrade_to_format_8
 from replication.suite.planner.cases import NEEDLESS, Case
 from replication.suite.planner.resume_inputs import digest_inputs
 from replication.suite.user_setup.request import Request
 from replication.suite.user_setup.setup_file import SetupFile
 from replication.suite.user_setup.setup_overrides import added_settings, replaced_settings
+from replication.util.portability import shell_join
 from replication.wording.notes import Note
 from replication.wording.phrases import pluralize
 
@@ -64,6 +66,7 @@ class StoredCase:
     refusal: str = ""  # see ``Case.refusal``
     settings: list[str] = field(default_factory=list)  # see ``setup_phrases``
     fault: CaseFault | None = None  # None: it has no fault, or was not planned
+    is_needless: bool = False  # it has nothing to show for the setup, so no report misses it
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,6 +98,7 @@ class Results:
     series: dict[str, Series] = field(init=False)
     findings: dict[str, list[RunFindings]] = field(default_factory=dict, init=False)  # by case
     pages: dict[str, str] = field(default_factory=dict, init=False)  # by ``Run.href``
+    folder: Path | None = field(default=None, init=False)  # None until ``find_pages``
 
     def __post_init__(self) -> None:
         self.series = {
@@ -115,6 +119,11 @@ class Results:
     def command(self) -> str:
         """The command line that repeats the suite."""
         return self.request.command
+
+    def resume_command(self, *options: str) -> str:
+        """Return the command line that continues this report, whichever report ran last."""
+        assert self.folder is not None, "the results have been read or written"
+        return shell_join([*self.command.split()[:2], "--resume", str(self.folder), *options])
 
     @property
     def verdict(self) -> Verdict:
@@ -147,7 +156,8 @@ class Results:
         return [run.side for run in self.runs().values() if not run.side.simulated]
 
     def find_pages(self, folder: Path) -> None:
-        """Note the path of each run's page, if it has one in the suite's ``folder``."""
+        """Note the suite's ``folder``, and the path of each run's page if it has one there."""
+        self.folder = folder
         paths = {
             run.href: f"{RUNS}/{name}/{run_directory.PAGE}" for name, run in self.runs().items()
         }
@@ -166,7 +176,7 @@ class Results:
         """Return the series that case ids select, and the useful ones of experiment names."""
         selected = []
         for case_id in self.suite.case_ids(selectors):
-            if case_id in selectors or self.cases[case_id].unavailable not in NEEDLESS:
+            if case_id in selectors or not self.cases[case_id].is_needless:
                 selected.append(self.series[case_id])
         return selected
 
@@ -264,6 +274,7 @@ def start_results(suite: Suite, request: Request, cases: Sequence[Case]) -> Resu
             designs=case.designs,
             fixed_system=case.fixed_system,
             refusal=case.refusal,
+            is_needless=case.unavailable in NEEDLESS,
             setup=describe_setup(case.scenario.plan, case.family) if case.scenario else {},
         )
         for case in cases
@@ -315,6 +326,7 @@ def read_results(folder: Path) -> Results:
     try:
         record = json.loads(path.read_text(encoding="utf-8"))
         check_format(str(path), record.get("format"), FORMAT)
+        places = upgrade_to_format_8(record) if record["format"] < 8 else {}
         isolating = {key for key, case in record["cases"].items() if case.pop("isolates", False)}
         stored = {case_id: _read_case(case) for case_id, case in record["cases"].items()}
         names = {case_id: case.runs for case_id, case in stored.items()}
@@ -344,7 +356,7 @@ def read_results(folder: Path) -> Results:
                     recover_guarantees(side, stored[case_id].setup)
                 results.add_run(case_id, role, name, findings, position)
     if record["format"] < 7:
-        _add_recorded_faults(results, isolating)
+        _add_recorded_faults(results, isolating, places)
     results.find_pages(folder)
     return results
 
@@ -356,11 +368,11 @@ def _read_case(record: dict[str, Any]) -> StoredCase:
     return StoredCase(**record, fault=fault and CaseFault(**fault))
 
 
-def _add_recorded_faults(results: Results, isolating: Set[str]) -> None:
+def _add_recorded_faults(results: Results, isolating: Set[str], places: Mapping[str, str]) -> None:
     """Give each case of an earlier format the fault that its first run recorded."""
     for case_id, case in results.cases.items():
         for run in results.series[case_id].runs[:1]:
-            role, place = case.setup.get("role", ""), results.suite.variant(case_id).region
+            role, place = case.setup.get("role", ""), places.get(case_id, "")
             case.fault = recorded_fault(
                 run.side.faults, role, place, case.place_noun, isolates=case_id in isolating
             )

@@ -1,8 +1,8 @@
 """Lists the runs of a suite, and orders them so that the main results come first.
 
 Every run has one side. The faults of an experiment's leaderless runs target the same nodes as in
-its first leader-based run of that seed, or in the run of their ``same_node_as``. The two are
-measured at the same time only if their faults have the same ``at``, ``target`` and ``shape``.
+its first leader-based run of that seed. The two are measured at the same time only if their faults
+have the same ``at``, ``target`` and ``shape``.
 
 The variants of an experiment are measured at the same time, as far as they fit (``batch.rounds``).
 Of those with CPU shares or slices, only the two runs of a ratio are, so that changes in the speed
@@ -188,7 +188,7 @@ class Schedule:
             scenario = self._retitled(scenario, case, is_control=key.control)
         verb = "run" if key.real else "simulate"
         command = format_reproduce_command(verb, scenario, sides, str(key.seed))
-        group = experiment.name, case.target_source, self._shared_key(experiment, key)
+        group = experiment.name, key._replace(case_id="")
         run = PlannedRun(
             scenario, key.seed, sides, command, key.real, key=key, group=group, turn=turn
         )
@@ -197,14 +197,6 @@ class Schedule:
         run = place_on_hosts(run, self._request.hosts, self._request.workers)
         self.keys[run] = key
         return run
-
-    def _shared_key(self, experiment: ExperimentTable, key: RunKey) -> RunKey:
-        """Return what a run has in common with the run that chooses the nodes for its faults."""
-        source = self._cases.get(self._cases[key.case_id].target_source)
-        if source and not source.depends_on_seed:
-            seeds = [seed for seed, _ in self._seeds(experiment, source, real=key.real)]
-            key = key if key.seed in seeds else key._replace(seed=seeds[0])
-        return key._replace(case_id="")
 
     def _retitled(self, scenario: Scenario, case: Case, *, is_control: bool) -> Scenario:
         """Name a run after its case, because the suite's changes can make its own title false."""

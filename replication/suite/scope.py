@@ -36,8 +36,7 @@ from replication.util.portability import usable_cores
 # What the sections of each built-in report are about.
 _TOPICS = {
     "comparison": "the textbook's claims, other protocols and clients",
-    "failover": "recovery, high load, a lost majority and other clients",
-    "conflicts": "more workloads and the history of one conflict",
+    "conflicts": "other workloads, such as shopping carts and counters",
 }
 _SCOPE_OPTION = re.compile(rf" --(full|section {MAIN})(?= |$)", re.IGNORECASE)
 
@@ -130,17 +129,14 @@ def _plan_first_page(whole: Suite, request: Request, place: str, topics: str) ->
 def _without_hidden_runs(suite: Suite, cases: Sequence[Case]) -> Iterator[Case]:
     """Yield the cases without the baselines and control runs that only the sections need.
 
-    The built-in first pages have no ratios. Only the failover page compares each fault with its
-    control run, and the others show a control run only if it has a row.
+    The built-in first pages have no ratios, and show a control run only if it has a row.
     """
     assert suite.figure is not None, "the figure has the results of the first page"
     shown = suite.case_ids(suite.figure.selectors)
     for case in cases:
         relative_to = case.relative_to if case.relative_to in shown else ""
-        needs_control = suite.figure.kind == "impact" or case.shows_control
-        yield replace(
-            case, relative_to=relative_to, control=case.control if needs_control else None
-        )
+        control = case.control if case.shows_control else None
+        yield replace(case, relative_to=relative_to, control=control)
 
 
 def _seconds(suite: Suite, request: Request, cases: Sequence[Case]) -> float:

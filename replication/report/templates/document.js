@@ -7,6 +7,10 @@
     target?.scrollIntoView();
   };
   addEventListener("hashchange", unfold);
+  // A link to the current target changes no hash, although the reader may have closed its section.
+  addEventListener("click", (event) => {
+    if (event.target.closest("a")?.getAttribute("href") === location.hash) unfold();
+  });
   if (location.hash) unfold();
 
   // The other reports exist only while this page is in the folder of its run.

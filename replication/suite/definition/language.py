@@ -140,9 +140,7 @@ Rules for times and load
 
 - ``worst-case`` needs one fault. The fault gets its own ``run.timer_seed``, and is measured twice
   if it causes an election. It is simulated only once if the seed cannot change its result, unless
-  the experiment has its own ``seeds``. ``{region}`` skips a zone if another one with at least as
-  many nodes and clients fails too. If Raft's nodes are alike, the figure omits the variants that
-  ``same_node_as`` connects, because the leader's fault costs more.
+  the experiment has its own ``seeds``.
 
 - ``recovery`` needs a first fault with ``for``, a ``bandwidth`` fault as the second, and an open
   loop. The data, the bandwidth and the times grow, so that Raft takes a snapshot while the node is
@@ -165,41 +163,29 @@ These rules need a first fault with a ``target``.
   the region or node with the most clients.
 
 - With ``most-clients``, the target becomes the node with the most clients, and among several the
-  one with the most keys. The rule applies if the nodes differ in their clients or keys. A
-  leader-based variant is skipped if the leader has as many clients.
-
-- With ``most-keys``, which needs a leaderless variant, the target becomes the node with the most
-  keys. The variant is skipped if all nodes have equally many, or if an earlier row of the figure
-  has the same fault.
+  one with the most keys. The rule applies if the nodes differ in their clients or keys.
 
 How the built-in reports follow your setup
 ------------------------------------------
 
-The failover report adapts its faults to your cluster:
+The sections of the failover report adapt their faults to your cluster:
 
 - The leader is in the region and zone with the most clients, unless you choose it, for example with
   ``priority = "Dublin"`` in ``[leader.raft]``.
 
-- A node fault hits the leader, and in Dynamo the node with the most clients. If several nodes have
-  equally many, it hits the one with the most keys.
+- A crash, a pause or a delay hits the leader, and in Dynamo the node with the most clients. If
+  several nodes have equally many, it hits the one with the most keys. Further runs hit the follower
+  nearest to the leader, because writes wait for it.
 
-- Further runs hit other nodes if that can cost more: the follower nearest to the leader, because
-  writes wait for it, the node with the most clients if it does not lead, and the node with the most
-  keys.
-
-- The nodes of each region are killed in turn, while its clients keep sending, and each region is
-  also isolated. The same happens to the leader's zone, and to any zone that has more nodes or
-  clients, or is at another distance.
-
-- With a given seed, all faults get the same requests, but each has its own timers. ``compare``
+- With a given seed, these faults get the same requests, but each has its own timers. ``compare``
   measures a fault twice if it causes an election, and otherwise once. For a wider sample of the
   election timeout, pass ``--seeds 1-10``.
 
 - ``simulate`` runs a fault with five seeds, because the seed decides the election timeouts and
-  which requests are under way when a node fails. One seed is enough for the run without a fault,
-  and for the fault of a minority of Raft's followers that serve no clients, where the seed only
-  moves a latency by a few percent. These runs get five seeds too if they have fewer than 100
-  writes, or if the setup can lose data, read stale data or refuse an update.
+  which requests are under way when a node fails. One seed is enough for the fault of a Raft
+  follower that serves no clients, where the seed only moves a latency by a few percent. That fault
+  gets five seeds too if its run has fewer than 100 writes, or if the setup can lose data, read
+  stale data or refuse an update.
 
 The conflict report places the leader in the same way, and isolates its region, or in a single
 region its zone or the leader itself. If you have put the leader where no clients are, it isolates

@@ -35,11 +35,7 @@ class _ReportValidator:
     def __init__(self, suite: Suite) -> None:
         self._suite = suite
         self._experiments = {experiment.name: experiment for experiment in suite.experiment}
-        self._all_ids = suite.case_ids(list(self._experiments))
-        # The variants for each region get their names only from a setup.
-        self._case_ids = [
-            case_id for case_id in self._all_ids if not suite.variant(case_id).is_for_each_region
-        ]
+        self._case_ids = suite.case_ids(list(self._experiments))
 
     def check_suite(self, here: Problems) -> None:
         suite = self._suite
@@ -164,9 +160,7 @@ class _ReportValidator:
         if not selectors:
             here.add_missing("of", "a list of experiments or variants")
         for selector in selectors:
-            if selector in self._all_ids and selector not in self._case_ids:
-                here.add("of", f'"{selector}" is repeated for each region; name its experiment')
-            elif not self._suite.case_ids([selector]):
+            if not self._suite.case_ids([selector]):
                 hint = did_you_mean(selector, [*self._experiments, *self._case_ids])
                 here.add("of", f'there is no experiment or variant "{selector}"{hint}')
 

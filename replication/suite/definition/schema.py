@@ -12,7 +12,7 @@ from pydantic import BeforeValidator, Field
 
 from replication.analysis.intervals import SAMPLES_MIN
 from replication.plan.schema.tables import CpuShare, Section, schema_field
-from replication.plan.units import format_for_message, toml_value
+from replication.plan.units import format_for_message
 
 Name = Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]+$")]
 Side = Literal["leader", "leaderless"]
@@ -25,7 +25,7 @@ Design = Literal["single-leader", "consensus", "quorum"]
 # ``language.RULES`` describes them, and ``adapted_constants`` has the formulas.
 Adaptation = Literal[
     "failover", "worst-case", "recovery", "election-timeout",
-    "most-clients", "most-keys", "client-region", "contention",
+    "most-clients", "client-region", "contention",
 ]  # fmt: skip
 ChartKind = Literal[
     "bars", "grid", "nodes", "capacity", "throughput", "node-shares",
@@ -39,9 +39,8 @@ _IMPACT_METRICS: dict[Impact, str] = {
     "outage": "write-outage",
     "unserved-isolated": "windows.during_minority_side.writes.ok_share",
 }
-MOST_CLIENTS, MOST_KEYS, WORST_CASE = "most-clients", "most-keys", "worst-case"
+MOST_CLIENTS, WORST_CASE = "most-clients", "worst-case"
 EACH_NODE = "{node}"  # a choice that contains it stands for one choice for each node
-EACH_REGION = "{region}"  # likewise, a variant with it in ``set``
 
 
 def _parse_quorum_size(value: object) -> object:
@@ -144,7 +143,7 @@ class VariantTable(Section):
     set: list[str] = schema_field([], "changes in addition to those of the experiment", ["w=3"])
     needs: NeedsTable = NeedsTable()
     adapt: list[Adaptation] = schema_field(
-        [], "rules in addition to those of the experiment", ["most-keys"]
+        [], "rules in addition to those of the experiment", ["most-clients"]
     )
     requires: str = schema_field(
         "",
@@ -164,32 +163,6 @@ class VariantTable(Section):
         "another variant of the experiment, for the references ratio.METRIC and random-node.METRIC",
         "w2",
     )
-    same_node_as: str = schema_field(
-        "",
-        "the variant whose faulty nodes a leaderless variant reuses, by default the first "
-        "leader-based one; if you set it, the variant runs only if the nodes differ in their "
-        "clients or distances",
-        "follower",
-    )
-    region: str = schema_field(
-        "",
-        "replaces {region} in set; by default each region or zone in turn, as the variants "
-        "NAME-1, NAME-2 and so on",
-        "Dublin",
-    )
-
-    @property
-    def has_region(self) -> bool:
-        return any(EACH_REGION in entry for entry in self.set)
-
-    @property
-    def is_for_each_region(self) -> bool:
-        return self.has_region and not self.region
-
-    @property
-    def settings(self) -> list[str]:
-        """``set``, with the variant's region."""
-        return [entry.replace(EACH_REGION, toml_value(self.region)) for entry in self.set]
 
 
 class ExperimentTable(Section):
@@ -547,8 +520,8 @@ class ChartTable(Section):
     - ``bars`` shows the ``metric`` of each variant as a bar.
     - ``nodes`` shows the ``metric`` by cluster size, with a line for each system.
     - ``grid`` is a table with your own rows and columns.
-    - ``impact`` is the failover report's table, with a row for each kind of failure and two systems
-      side by side, and then a list of every run.
+    - ``impact`` lists each run under its kind of fault, with its failed and slow requests, its
+      outage, its latency, and its lost or stale data.
     - ``remedies`` is the conflict report's table, with a block for each way of writing.
     - ``phases`` shows the phases of one failover, above the requests of that period.
     - ``writes`` shows the outcomes of writes over time, in the run with the worst loss, or else
@@ -585,8 +558,8 @@ class ChartTable(Section):
     default that of the variant, form one block. A row's ``group`` names its run if that has no
     fault. Each system's other blocks are compared with its first.
 
-    If such a chart is the suite's ``figure``, the report begins with a first page like that of the
-    failover or conflict report, with your conclusions above the results.
+    If such a chart is the suite's ``figure``, the report begins with a first page that has the
+    setup, your conclusions and that chart.
     """
 
     kind: ChartKind = schema_field("bars", "what the chart shows")
@@ -755,8 +728,8 @@ class Suite(Section):
     )
     diagram: bool = schema_field(
         False,
-        "whether a diagram of the two designs appears next to the conclusions; a failover "
-        "page has none",
+        "whether a diagram of the two designs appears next to the conclusions; a figure of the "
+        "kind impact has none",
     )
     summary: ChartTable | None = schema_field(
         None,

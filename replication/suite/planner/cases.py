@@ -14,9 +14,6 @@ NEEDS_SEEDS = "it runs only with --seeds"
 REPEATS = "it would repeat another variant"
 NEEDS_SETUP = "it runs only with a setup file"
 OWN_SETUP_ONLY = "it ignores the setup file"
-NO_REGION = "there is no region to isolate, other than a single node"
-ALIKE_NODES = "all nodes are alike, so another variant stands for it"
-NO_SOURCE = "the variant whose node it loses does not run"
 NO_UPDATES = "the workload has no updates"
 NOTHING_TO_FIX = "the setup cannot lose data in the way that this remedy prevents"
 NO_DATA_TYPE = "the store can apply only the updates of counters and sets"
@@ -26,9 +23,6 @@ NEEDLESS = (
     OWN_SETUP_ONLY,
     REPEATS,
     NEEDS_SETUP,
-    NO_REGION,
-    ALIKE_NODES,
-    NO_SOURCE,
     NO_UPDATES,
     NOTHING_TO_FIX,
     NO_DATA_TYPE,
@@ -64,8 +58,6 @@ class Case:
     # If false, its simulations, or those of its control, have only the first of the suite's seeds.
     depends_on_seed: bool = True
     control_depends_on_seed: bool = True
-    # The leader-based case that chooses the nodes for its faults; "": the experiment's first.
-    target_source: str = ""
     shows_control: bool = False  # a main table has a row for its control runs
     is_lengthened: bool = False  # ``adapt`` has made its fault longer
 

@@ -77,7 +77,6 @@ def select_sections(
     sections = [section for section in suite.section if section in chosen]
     needed = {case_id for section in chosen for case_id in cases_named_by(section, suite)}
     needed |= {case.relative_to for case in cases if case.id in needed}
-    needed |= {case.target_source for case in cases if case.id in needed}
     experiments = []
     for experiment in suite.experiment:
         ids = suite.case_ids([experiment.name])

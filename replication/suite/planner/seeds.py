@@ -20,8 +20,7 @@ from replication.suite.planner.remedies import loses_racing_updates
 from replication.suite.user_setup.request import Request
 
 RUNS_MAX = 1_500  # not counting repeats on real processes
-# A failover report has at least three faults that cause an election, and five with zones.
-ELECTION_RUNS = 2
+ELECTION_RUNS = 2  # on real processes
 _TIMER_SEEDS = 9_999
 # With clients in three regions, the mean latency of 100 writes varied by 3 % between seeds, and
 # that of 25 writes by 35 %.
@@ -67,7 +66,7 @@ def count_repetitions(
     return count
 
 
-def timer_overrides(experiment: ExperimentTable, variant: VariantTable) -> list[str]:
+def timer_overrides(experiment: ExperimentTable) -> list[str]:
     """Return the override that gives a fault its own timers, if the experiment asks for that.
 
     With the same timers, all faults of a report would draw the same election timeouts. The
@@ -75,7 +74,7 @@ def timer_overrides(experiment: ExperimentTable, variant: VariantTable) -> list[
     """
     if WORST_CASE not in experiment.adapt:
         return []
-    fault = f"{experiment.name}/{variant.region}".encode(errors="backslashreplace")
+    fault = f"{experiment.name}/".encode()
     return [f"run.timer_seed={1 + crc32(fault) % _TIMER_SEEDS}"]
 
 

@@ -33,7 +33,7 @@ def _fit_remedy(
     """Return a remedy without its own settings if the workload has no use for them."""
     if not (variant.needs.updates and variant.set):
         return variant
-    extended = replace(request, overrides=[*request.overrides, *variant.settings])
+    extended = replace(request, overrides=[*request.overrides, *variant.set])
     if base_plan(experiment, variant, extended, variant.side):
         return variant
     return variant.model_copy(update={"set": []})

@@ -10,12 +10,8 @@ from replication.suite.definition.references import parse_condition
 from replication.suite.definition.schema import ChartTable, ExperimentTable, Suite, VariantTable
 from replication.suite.definition.setup_facts import fill_label
 from replication.suite.planner.base_plan import compile_side, keep_stretch
-from replication.suite.planner.cases import NEEDLESS, NO_SOURCE, REPEATS, Case, first_problem
+from replication.suite.planner.cases import NEEDLESS, REPEATS, Case, first_problem
 from replication.suite.planner.provenance import measured_alike, without_simulated_throughput
-from replication.suite.planner.repeated_isolations import (
-    with_compared_experiments,
-    without_repeated_isolations,
-)
 from replication.suite.planner.seeds import check_run_count
 from replication.suite.planner.setting_fallbacks import fit_experiment
 from replication.suite.planner.variant_needs import majority_overrides, needed_method
@@ -32,7 +28,7 @@ def plan_experiments(suite: Suite, request: Request, place: str, names: Set[str]
     whether that is an error, and what the side's system is called.
     """
     with suppress(ConfigError):
-        cases = plan_cases(suite, request, place, only=with_compared_experiments(suite, names))
+        cases = plan_cases(suite, request, place, only=names)
         running = {case.family for case in cases if case.runs and not case.fixed_system}
         if running.issuperset(request.sides):
             return cases
@@ -105,7 +101,6 @@ def _plan_variants(
             case_id = f"{experiment.name}.{variant.name}"
             label = fill_label(variant.label, {"method": needed_method(variant.needs)})
             case = Case(case_id, Family(variant.side), "", label, fixed_system=fixed)
-            case = replace(case, target_source=_target_source(experiment, variant))
             found: Sequence[str] = ()
             try:
                 stretching = keep_stretch(own_request, suite, experiment, variant)
@@ -115,8 +110,8 @@ def _plan_variants(
                 case = replace(case, unavailable=first_problem(error))
                 found = () if request.changes_settings or request.systems else error.problems
             is_unchecked = case.scenario is None or case.generic
-            # Without the user's setup, there would be no regions or updates.
-            if not found and is_unchecked and not (variant.needs.updates or variant.has_region):
+            # Without the user's setup, there would be no updates.
+            if not found and is_unchecked and not variant.needs.updates:
                 found = _problems_as_written(written, variant)
             problems += (f"{place}{case_id}: {problem}" for problem in found)
             cases.append(case)
@@ -126,15 +121,7 @@ def _plan_variants(
             cases[own] = without_cpu_shares(cases[own], experiment, own_request)
     cases = [without_simulated_throughput(case, request) for case in cases]
     cases = [*_without_redundant_runs(cases, suite, request.sides)]
-    cases = without_repeated_isolations(cases, suite)
     return cases, problems, errors
-
-
-def _target_source(experiment: ExperimentTable, variant: VariantTable) -> str:
-    if variant.same_node_as:
-        return f"{experiment.name}.{variant.same_node_as}"
-    is_source = any(other.same_node_as == variant.name for other in experiment.variants)
-    return f"{experiment.name}.{variant.name}" if is_source else ""
 
 
 def _shown_cases(suite: Suite, chart: ChartTable | None, cases: Sequence[Case]) -> set[str]:
@@ -163,8 +150,6 @@ def _without_redundant_runs(
     """
     # A remedy that the user's setup has already is a repetition, whatever its details.
     of_setup = {experiment.name for experiment in suite.experiment if experiment.needs_setup}
-    # If a model refuses the fault, the other side chooses a node by itself.
-    running = {case.id for case in cases if case.runs or case.refusal}
 
     def setup(case: Case) -> object:
         return case.scenario and replace(case.scenario.plan, scenario={})
@@ -182,8 +167,6 @@ def _without_redundant_runs(
             yield replace(case, simulate=False, measure=False, generic=False)
         elif case.runs and any(repeats(case, other) for other in earlier):
             yield replace(case, simulate=False, measure=False, unavailable=REPEATS)
-        elif case.runs and case.target_source and case.target_source not in running:
-            yield replace(case, simulate=False, measure=False, unavailable=NO_SOURCE)
         elif case.fixed_system and case.runs and chosen and not any(c.runs for c in chosen):
             reason = "there is no run to compare it with"
             yield replace(case, simulate=False, measure=False, unavailable=reason)

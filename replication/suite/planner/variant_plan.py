@@ -6,11 +6,6 @@ from itertools import product
 
 from replication.backends.registry import add_side_to_program_name, load_backend
 from replication.batch.runs import CONTROL_OVERRIDE
-from replication.failover_report.topology import (
-    are_nodes_alike,
-    has_leader_most_clients,
-    node_with_most_keys,
-)
 from replication.history import OperationKind
 from replication.plan.drivers import is_product, lacks_health_checks
 from replication.plan.load import overrides_any
@@ -21,7 +16,6 @@ from replication.plan.unique_keys import UNIQUE_KEYS, fits_unique_keys, lacks_ve
 from replication.protocol import Backend, Family
 from replication.suite.definition.schema import (
     MOST_CLIENTS,
-    MOST_KEYS,
     SIDES,
     ExperimentTable,
     NeedsTable,
@@ -38,11 +32,9 @@ from replication.suite.planner.base_plan import (
     third_party_overrides,
 )
 from replication.suite.planner.cases import (
-    ALIKE_NODES,
     NEEDS_SEEDS,
     NEEDS_SETUP,
     NO_DATA_TYPE,
-    NO_REGION,
     NO_REMOVALS,
     NO_UPDATES,
     Case,
@@ -100,7 +92,7 @@ def plan_variant(
     common = [*experiment.set, *experiment.choices[:1], *chosen]
     users = request.overrides_of(experiment, variant)
     specific = f"{family}.{variant.requires}."
-    portable = [entry for entry in variant.settings if not entry.startswith(specific)]
+    portable = [entry for entry in variant.set if not entry.startswith(specific)]
     scenario = compile_side(source, [*common, *users, *portable], family)
     backend = load_backend(scenario.plan.backends[family].path)
     case = replace(case, system=backend.title)
@@ -116,9 +108,9 @@ def plan_variant(
         if variant.name != next(v.name for v in experiment.variants if v.side == variant.side):
             return replace(case, unavailable=reason)
         case = replace(case, generic=True, unavailable=reason)
-    own = portable if reason else [*overrides_for(needs, backend, promises), *variant.settings]
+    own = portable if reason else [*overrides_for(needs, backend, promises), *variant.set]
     adapted, last = _adapted_settings(experiment, variant, request, scenario.plan)
-    adapted += timer_overrides(experiment, variant)
+    adapted += timer_overrides(experiment)
     if not (is_product(backend) or case.fixed_system):
         adapted = [*adapted, *_system_that_chooses_the_client(request, family)]
     overrides = (*common, *adapted, *users, *own, *last)
@@ -193,22 +185,12 @@ def _needless_reason(experiment: ExperimentTable, variant: VariantTable, request
     """Return why a variant does not apply to this setup; "" if it does."""
     if experiment.needs_setup and request.setup is None:
         return NEEDS_SETUP
-    if variant.is_for_each_region:
-        return NO_REGION
     needs = variant.needs
-    is_further_node = MOST_CLIENTS in variant.adapt and variant.side == "leader"
-    is_remedy = needs.updates or needs.synchronous
-    if not (variant.same_node_as or is_remedy or MOST_KEYS in variant.adapt or is_further_node):
+    if not (needs.updates or needs.synchronous):
         return ""
     plan = base_plan(experiment, variant, request, variant.side)
-    if MOST_KEYS in variant.adapt and not (plan and node_with_most_keys(plan)):
-        return ALIKE_NODES
-    if is_further_node and (plan is None or has_leader_most_clients(plan)):
-        return ALIKE_NODES
     if plan is None:
         return ""
-    if variant.same_node_as and are_nodes_alike(plan):
-        return ALIKE_NODES
     if needs.updates and not getattr(plan.workload, "reads_before_each_write", False):
         return NO_UPDATES
     if needs.update in ("atomic", "crdt") and plan.workload.kind not in ("counter", "set"):
@@ -240,8 +222,7 @@ def _adapted_settings(
 ) -> tuple[list[str], list[str]]:
     """Return the result of ``adapt_experiment`` for a variant with this plan."""
     rules = [*experiment.adapt, *variant.adapt]
-    chooses_node = MOST_KEYS in rules or MOST_CLIENTS in rules
-    if chooses_node or (rules and (request.changes_settings or request.systems)):
+    if MOST_CLIENTS in rules or (rules and (request.changes_settings or request.systems)):
         # Both sides get their times from the same plan.
         for side in dict.fromkeys(["leader", variant.side]):
             if base := base_plan(experiment, variant, request, side):

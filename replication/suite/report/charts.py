@@ -1,7 +1,7 @@
 """Draws the charts that a suite file describes, and lists the metrics that they show."""
 
 import re
-from collections.abc import Iterator, Set
+from collections.abc import Iterator, Sequence, Set
 from dataclasses import replace
 from functools import partial
 
@@ -16,16 +16,15 @@ from replication.report.charts.grid import (
     without_columns,
 )
 from replication.report.charts.products import products_chart
-from replication.report.documents.model import Chart, plain_text
+from replication.report.documents.model import Chart, Table, plain_text
 from replication.report.documents.series import RANDOM_NODE, Series
-from replication.report.documents.tables import metric_label, source_note
+from replication.report.documents.tables import metric_label
 from replication.report.sections.capacity import CAPACITY, capacity_chart
 from replication.report.sections.failover_report import phases_chart
 from replication.report.sections.throughput import node_shares_chart, throughput_chart
 from replication.suite.definition.schema import OWN_SETUP, SIDES, ChartTable, RowTable
 from replication.suite.report.first_page.conflicts import conflict_charts, conflict_metrics
-from replication.suite.report.first_page.failover import FailoverPage
-from replication.suite.report.first_page.fault_cases import skipped_series
+from replication.suite.report.first_page.every_fault import impact_metrics, impact_tables
 from replication.suite.report.grid_cells import impact_cells, text_cells
 from replication.suite.report.statements import fill_text
 from replication.suite.results import Results
@@ -38,7 +37,7 @@ _NOT_RUN_GROUP = "Not run"
 
 def draw_charts(
     chart: ChartTable, results: Results, pending: Set[str] = frozenset(), *, brief: bool = False
-) -> list[Chart]:
+) -> Sequence[Chart | Table]:
     """Return what a chart of any kind draws: several impact tables, and else at most one chart.
 
     ``pending`` has the cases that still wait for a run. A terminal gets a ``brief`` grid.
@@ -46,12 +45,8 @@ def draw_charts(
     if chart.kind == "remedies":
         return conflict_charts(chart, results)
     if chart.kind == "impact":
-        page, notes = FailoverPage.of(chart, results), [plain_label(chart.caption, results)]
-        # A first page has its source and its warnings above the table.
-        if chart is not results.suite.figure:
-            all_series = [each.case.series for each in page.observations if each.run]
-            notes.append(source_note([*all_series, *skipped_series(chart, results)]))
-        return page.charts(plain_label(chart.title, results), notes)
+        title, caption = plain_label(chart.title, results), plain_label(chart.caption, results)
+        return impact_tables(chart, results, title, caption)
     if chart.kind == "grid":
         return [grid_chart(plan_grid(chart, results, pending), brief=brief)]
     return [*filter(None, [_draw_chart(chart, results)])]
@@ -336,7 +331,7 @@ def metrics_shown(chart: ChartTable, results: Results) -> Iterator[tuple[Series,
         case "remedies":
             yield from conflict_metrics(chart, results)
         case "impact":
-            yield from FailoverPage.of(chart, results).metrics()
+            yield from impact_metrics(chart, results)
         case "capacity":
             yield from ((series, CAPACITY) for series in all_series)
         case "availability":

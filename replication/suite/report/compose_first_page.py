@@ -3,11 +3,8 @@
 from dataclasses import replace
 
 from replication.report.documents.model import Block, Facts, Paragraph, Span
-from replication.report.documents.tables import source_note
 from replication.suite.report.charts import draw_charts
 from replication.suite.report.first_page.conflicts import conflict_top
-from replication.suite.report.first_page.failover import FailoverPage
-from replication.suite.report.first_page.fault_cases import skipped_series
 from replication.suite.report.first_page.mechanisms import describe_runs
 from replication.suite.report.first_page.opening import (
     describe_source,
@@ -34,20 +31,7 @@ def first_page_blocks(results: Results, *, brief: bool = False) -> list[Block]:
     assert figure is not None, "the figure has the results of the first page"
     source, setup = describe_source(results), setup_list(results)
     blocks: list[Block] = [Paragraph(source, "small"), setup]
-    below: list[Block] = []
-    if figure.kind == "impact":
-        page = FailoverPage.of(figure, results)
-        models = describe_unverified_models(results)
-        blocks = [page.headline(source, models), setup]
-        # A terminal has no heading, so its first line names the report.
-        if brief:
-            corner = f"{results.suite.title}: worst case"
-            blocks[0] = page.headline("", f"{source} {models}".strip(), corner)
-            blocks[1] = replace(setup, is_attached=True)
-        if skipped := [*skipped_series(figure, results)]:
-            blocks.append(Paragraph(source_note(skipped), "warning"))
-        below.append(page.guarantees())
-    elif figure.kind == "remedies":
+    if figure.kind == "remedies":
         facts = {label.text: text for label, text in setup.entries}
         for name, text in describe_runs(figure, results).items():
             facts[name] = "; ".join(filter(None, [text, facts.get(name)]))
@@ -60,4 +44,4 @@ def first_page_blocks(results: Results, *, brief: bool = False) -> list[Block]:
         blocks.append(Paragraph(_STILL_RUNNING, "warning"))
     blocks += first_page_warnings(results)
     blocks += (Paragraph(line, "conclusion") for line in conclusion_lines(results))
-    return [*blocks, *draw_charts(figure, results, brief=brief), *below]
+    return [*blocks, *draw_charts(figure, results, brief=brief)]

@@ -36,7 +36,7 @@ def _common_setup(results: Results) -> list[Paragraph]:
         return []
     texts = {f"Setup from {setup.source}" if setup else "Setup": _describe_setup(shown, results)}
     if added := _describe_added(shown):
-        texts["Your file doesn't set these, so the report uses"] = f"{added}."
+        texts["Where your file has no setting, the report chose"] = f"{added}."
     if setup and setup.unused:
         texts["The report ignores these parts of your file"] = f"{join_names(setup.unused, None)}."
     if replacements := _describe_replacements(shown, results):
@@ -48,7 +48,8 @@ def departures_from_file(results: Results) -> list[tuple[str, str]]:
     """Return the parts of the setup file that the main results don't have, each after a label."""
     setup, entries = results.request.setup, []
     if setup and setup.unused:
-        entries.append(("Ignored", f"{join_names(setup.unused, None)} of {setup.source}"))
+        unused = join_names(setup.unused, None)
+        entries.append(("Your file", f"the report does not use the {unused} of {setup.source}"))
     if replacements := _describe_replacements(_shown_cases(results), results):
         entries.append(("Replaced", "; ".join(replacements)))
     return entries
@@ -59,7 +60,7 @@ def added_settings_note(results: Results) -> list[Block]:
     added = _describe_added(_shown_cases(results))
     if not (added and results.request.setup):
         return []
-    text = f"{results.request.setup.source} doesn't set these, so the report uses: {added}."
+    text = f"Where {results.request.setup.source} has no setting, the report chose {added}."
     return [Paragraph(text, "small")]
 
 
@@ -154,7 +155,12 @@ def _describe_added(shown: Mapping[str, StoredCase]) -> str:
         cases = [case for case in shown.values() if case.family == side and not case.fixed_system]
         counts = Counter(setting for case in cases for setting in case.added.items())
         settings += [setting for setting, count in counts.items() if 2 * count > len(cases)]
-    return ", ".join(f"{_key_name(path)} = {value}" for path, value in dict.fromkeys(settings))
+    return join_names([_describe_setting(*each) for each in dict.fromkeys(settings)], None)
+
+
+def _describe_setting(path: str, value: str) -> str:
+    setting = f"{_key_name(path)} = {value}"
+    return f"the first leader ({setting})" if _key_name(path) == "priority" else setting
 
 
 def _mostly_replaced(cases: Sequence[StoredCase]) -> list[str]:

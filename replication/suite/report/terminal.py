@@ -30,13 +30,11 @@ from replication.suite.conditions import Truth
 from replication.suite.definition.schema import ChartTable
 from replication.suite.report.charts import draw_charts
 from replication.suite.report.compose import (
-    FULL_REPORT,
     REPRODUCE,
     RUNS_ANCHOR,
-    SEE_ALSO,
     compose,
     conclusion_paragraphs,
-    remainder_blocks,
+    continuation_blocks,
     repeat_blocks,
     section_blocks,
     sections_with_own_setup,
@@ -58,7 +56,6 @@ from replication.suite.report.verdicts import (
     verdict_reason,
 )
 from replication.suite.results import Results, control_id
-from replication.util.portability import shell_join
 from replication.wording.notes import Note
 from replication.wording.phrases import pluralize
 
@@ -97,7 +94,7 @@ class AnswerPrinter:
             }
             pending = {case_id for case_id in pending if _lacks_measurement(case_id, results)}
         if chart.is_impact:
-            # Pictures have no cells that could wait for a run.
+            # These tables have no cells that could wait for a run.
             shown = results.suite.case_ids(chart.selectors)
             if not pending.isdisjoint([*shown, *map(control_id, shown)]):
                 return []
@@ -130,9 +127,9 @@ class AnswerPrinter:
         """Print all that has not been printed yet; with ``full``, every table of the report."""
         results, console = self._results, self.console
         if full:
-            blocks = [b for b in compose(results).blocks if not _is_left_out_of_full(b)]
-            blocks += [*_footer(results, page), *_completing_command(results, page.parent)]
-            print_blocks(blocks, console)
+            footer = [*_footer(results, page)]
+            blocks = [b for b in compose(results).blocks if not (b in footer or _lists_runs(b))]
+            print_blocks([*blocks, *footer], console)
             return
         if has_first_page(results):
             self._print_new(self.tables(results.suite.summary))
@@ -161,7 +158,8 @@ class AnswerPrinter:
 def answer_blocks(results: Results) -> list[Block]:
     """Return the warnings, the conclusions, the main tables and the claims that did not hold."""
     if has_first_page(results):
-        return [*first_page_blocks(results), *_after_first_page(results)]
+        page = [*first_page_blocks(results), *_after_first_page(results)]
+        return [*page, *continuation_blocks(results)]
     notes = suite_notes(results)
     return [
         *_warnings(results, notes),
@@ -182,7 +180,6 @@ def _after_first_page(results: Results) -> Iterator[Block]:
     # A user's suite asks for its claims and its sections.
     if not any((path := find_suite(name)) and is_shipped(path) for name in results.request.sources):
         yield from _claims_and_sections(results)
-    yield from remainder_blocks(results)
 
 
 def _brief_blocks(
@@ -196,9 +193,8 @@ def _lacks_measurement(case_id: str, results: Results) -> bool:
     return case_id not in results.series or not results.series[case_id].measured
 
 
-def _is_left_out_of_full(block: Block) -> bool:
-    is_footer = isinstance(block, Command) and block.label in (REPRODUCE, SEE_ALSO, FULL_REPORT)
-    return is_footer or (isinstance(block, Details) and block.anchor == RUNS_ANCHOR)
+def _lists_runs(block: Block) -> bool:
+    return isinstance(block, Details) and block.anchor == RUNS_ANCHOR
 
 
 def _warnings(results: Results, notes: Sequence[Note]) -> list[Block]:
@@ -295,10 +291,4 @@ def _footer(results: Results, page: Path) -> Iterator[Block]:
     yield Command(str(page), "Report")
     yield Command(results.command, REPRODUCE)
     yield from see_also_commands(results)
-
-
-def _completing_command(results: Results, folder: Path) -> Iterator[Block]:
-    """Yield the command that adds the sections to a report that has only its first page."""
-    if results.remainder:
-        program = results.command.split()[:2]
-        yield Command(shell_join([*program, "--resume", str(folder), "--full"]), FULL_REPORT)
+    yield from continuation_blocks(results)

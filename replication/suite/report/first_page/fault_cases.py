@@ -1,19 +1,28 @@
-"""The cases of a failover table, and the names of their faults."""
+"""The cases of an impact table, and the names of their faults."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
 from replication.analysis.findings import SideFindings
 from replication.plan.faults import TargetRole
+from replication.plan.model import FaultKind
 from replication.report.documents.model import plain_text
 from replication.report.documents.series import Series, comparable
-from replication.suite.case_fault import CaseFault
+from replication.suite.case_fault import ISOLATION, CaseFault
 from replication.suite.definition.schema import ChartTable, RowTable
-from replication.suite.planner.cases import NEEDLESS
 from replication.suite.report.statements import fill_text
 from replication.suite.results import Results, StoredCase
+from replication.wording.amounts import format_exact_duration
 from replication.wording.phrases import join_names
 
+# By the kind and the scope of a fault. Other faults have the name that their setup gives them.
+_FAULT_NAMES = {
+    (FaultKind.KILL.value, "node"): "Node crash",
+    (FaultKind.PAUSE.value, "node"): "Node hang",
+    (FaultKind.DELAY.value, "node"): "Slow node",
+    (FaultKind.KILL.value, "zone"): "Zone loss",
+    (FaultKind.KILL.value, "region"): "Region loss",
+}
 _ROLES = {
     TargetRole.LEADER.value: "the leader",
     TargetRole.FOLLOWER.value: "a follower",
@@ -31,32 +40,50 @@ class FaultCase:
     stored: StoredCase
     series: Series
     fault: CaseFault | None  # None: these runs had no fault
-    design: str  # the heading of its columns: "Dynamo, W=R=1"
+    design: str  # its system: "Dynamo, W=R=1"
     group: str  # the suite's own heading for its rows
 
-    def has_kind(self, kind: str) -> bool:
-        return self.fault is not None and self.fault.kind == kind
+    @property
+    def isolates(self) -> bool:
+        return self.fault is not None and self.fault.kind == ISOLATION
 
-    def name_target(self, findings: SideFindings | None) -> str:
-        """Return what the fault hit in a run: "the leader (n1 in Paris)", "n3" or "Paris".
+    @property
+    def fault_name(self) -> str:
+        """The kind of the fault, such as "Node crash" or "Slow node, by 200 ms"."""
+        if self.fault is None:
+            return "No fault"
+        if self.isolates:
+            return "Network partition"
+        name = self.stored.setup.get("node-fault", self.fault.kind)
+        name = _FAULT_NAMES.get((self.fault.kind, self.fault.scope), name)
+        if self.fault.delay_ns:
+            name += f", by {format_exact_duration(self.fault.delay_ns)}"
+        return name
 
-        Only a system with a single leader has roles. ``findings`` is None for a refused run.
-        """
+    @property
+    def target(self) -> str:
+        """The role or the place that the fault hits. Only a single leader's system has roles."""
         if self.fault is None:
             return ""
-        has_leader = "single-leader" in self.stored.designs
-        role = _ROLES.get(self.fault.role, "") if has_leader else ""
-        nodes = [*dict.fromkeys(n for f in findings.faults for n in f.nodes)] if findings else []
         if self.fault.name and self.fault.scope != "node":
-            held_leader = has_leader and findings and _first_leader(findings) in nodes
-            return self.fault.name + (" (with the leader)" if held_leader else "")
-        target = join_names(nodes, None) or self.fault.name
+            scope, name = self.fault.scope, self.fault.name
+            return name if scope in name.lower() else f"{scope} {name}"
+        return _ROLES.get(self.fault.role, "") if self._has_leader else ""
+
+    @property
+    def _has_leader(self) -> bool:
+        return "single-leader" in self.stored.designs
+
+    def name_nodes(self, findings: SideFindings) -> str:
+        """Return what a run adds to ``target``: "n1 in Paris", or that a place had the leader."""
+        nodes = [*dict.fromkeys(node for fault in findings.faults for node in fault.nodes)]
+        if self.fault and self.fault.name and self.fault.scope != "node":
+            had_leader = self._has_leader and _first_leader(findings) in nodes
+            return "with the leader" if had_leader else ""
+        text = join_names(nodes, None)
         if len(places := {self.stored.placement.get(node, "") for node in nodes}) == 1:
-            target = " in ".join(filter(None, [target, *places]))
-        if role and target:
-            return f"{role} ({target})"
-        is_one_node = self.fault.scope == "node" and target
-        return role or (f"node {target}" if is_one_node else target) or f"a {self.fault.scope}"
+            text = " in ".join(filter(None, [text, *places]))
+        return text
 
 
 def fault_cases(chart: ChartTable, results: Results) -> list[FaultCase]:
@@ -77,7 +104,7 @@ def skipped_series(chart: ChartTable, results: Results) -> Iterator[Series]:
     for case_id in results.suite.case_ids(chart.selectors):
         case, needs = results.cases[case_id], results.suite.variant(case_id).needs
         lacks_design = needs.design and needs.design not in results.main_case(case.family).designs
-        is_needless = case.unavailable in NEEDLESS or case.family not in results.request.sides
+        is_needless = case.is_needless or case.family not in results.request.sides
         has_row = results.series[case_id].runs or case.refusal
         if case.unavailable and not (has_row or lacks_design or is_needless):
             yield results.series[case_id]
@@ -96,11 +123,10 @@ def _fault_case(row: RowTable, results: Results) -> FaultCase:
 
 
 def control_series(series: Series) -> Series:
-    """Return the control runs. On a busy machine, only these may have been simulated."""
-    if series.runs and (alike := series.control_series()).runs:
-        return alike
+    """Return the control runs of both sources, so that ``comparable`` can choose between them."""
     measured = [run for run in series.controls if not run.side.simulated]
-    return replace(series, measured=measured, simulated=[] if measured else series.controls)
+    simulated = [run for run in series.controls if run.side.simulated]
+    return replace(series, measured=measured, simulated=simulated, controls=[], relative_to=None)
 
 
 def _with_distinct_design(case: FaultCase, cases: list[FaultCase]) -> FaultCase:

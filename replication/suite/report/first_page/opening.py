@@ -135,16 +135,26 @@ def _describe_clients(case_ids: Sequence[str], results: Results) -> Iterator[tup
             names = (headings.get(each) or each.partition(".")[0] for each in members)
             label = upper_first(join_names([*dict.fromkeys(names)]))
         yield label, text
-    if is_grid:
-        yield "Routing", f"clients {_usual([results.cases[each] for each in case_ids], 'routing')}"
+    if results.suite.figure.kind != "remedies":
+        yield "Routing", _describe_routing([results.cases[each] for each in case_ids])
+
+
+def _describe_routing(cases: Sequence[StoredCase]) -> str:
+    """Return how the clients choose a node, for each system if the systems differ in that."""
+    routings = {}
+    for system in dict.fromkeys(case.system for case in cases):
+        if routing := _usual([case for case in cases if case.system == system], "routing"):
+            routings[system] = routing
+    if len({*routings.values()}) == 1:
+        return f"clients {routings.popitem()[1]}"
+    return "; ".join(f"the clients of {system} {text}" for system, text in routings.items())
 
 
 def _describe_systems(case_ids: Sequence[str], results: Results) -> Iterator[tuple[str, str]]:
     """Yield each system with the settings that its variants have in common, and how it writes."""
     assert results.suite.figure is not None, "the cases are those of the figure"
-    is_failover, is_impact = results.suite.figure.kind == "impact", results.suite.figure.is_impact
+    is_conflicts = results.suite.figure.kind == "remedies"
     clients = {results.cases[each].setup.get("client") for each in case_ids}
-    routings = {results.cases[each].setup.get("routing") for each in case_ids}
     for side in SIDES:
         own = [each for each in case_ids if results.cases[each].family == side]
         if not own:
@@ -160,23 +170,19 @@ def _describe_systems(case_ids: Sequence[str], results: Results) -> Iterator[tup
             phrases.insert(0, _common_copies(cases))
         shown = (results.series[each] for each in first_page_cases(results))
         sides = [run.side for series in shown if series.family == side for run in series.runs]
-        if is_impact:
+        if results.suite.figure.is_impact:
             phrases = _with_replicas(phrases, cases[0], sides)
         # The conflict page's partition names the leader's place if that has clients.
-        phrases.append(_describe_leader_place(sides, only_if_remote=is_impact and not is_failover))
+        phrases.append(_describe_leader_place(sides, only_if_remote=is_conflicts))
         text = ", ".join(filter(None, phrases))
         if not _common_write(case_ids, results):
             text = "; ".join(filter(None, [text, _common_write(own, results)]))
         basis = cases[0].setup.get("basis", "")
-        if is_failover and len(routings) > 1:
-            text += f"; clients {_usual(cases, 'routing')}"
-        elif is_impact and len(clients) > 1:
+        if is_conflicts and len(clients) > 1:
             text += f"; {_usual(cases, 'client')}"
-        if is_impact and (model := results.model(side)) and not model.is_compared:
+        if is_conflicts and (model := results.model(side)) and not model.is_compared:
             basis = ""  # the top of the page says what such a model rests on
         yield cases[0].system, ". ".join(filter(None, [text, basis]))
-    if is_failover and len(routings) == 1 and (routing := routings.pop()):
-        yield "Routing", f"clients {routing}"
 
 
 def _with_replicas(

@@ -160,7 +160,7 @@ def build_grid(
 
 
 def comparable_rows(rows: Sequence[Row]) -> list[Row]:
-    """Return the rows with series that are, if possible, all measured or all simulated."""
+    """Return the rows with series that are all measured or all simulated."""
     given = [series for row in rows for series in row.series if series]
     shown = dict(zip(map(id, given), comparable(given), strict=True))
     return [replace(row, series=[s and shown[id(s)] for s in row.series]) for row in rows]

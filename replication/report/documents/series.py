@@ -306,11 +306,6 @@ class Series:
         """The runs that reports take their values from: the measured ones, if there are any."""
         return self.measured or self.simulated
 
-    @property
-    def measures_throughput(self) -> bool:
-        """Whether real processes ran a load in steps or slices, which no simulation replaces."""
-        return any(run.side.capacity or run.side.slices for run in self.measured)
-
     def withholds(self, run: Run, metric: str) -> bool:
         """Return whether a metric is a throughput that a measured report must not show.
 
@@ -448,10 +443,19 @@ def needs_simulated_runs(all_series: Iterable[Series]) -> bool:
 
 
 def comparable(all_series: Sequence[Series]) -> list[Series]:
-    """Return the series for one table or chart: if possible all measured, or else all simulated.
+    """Return the series for one table or chart, which never mixes measurements and simulations.
 
-    A measured throughput stays in either case.
+    If a measurement is missing, all series are simulated. If one of them has no simulation either,
+    as with a real database or a measured throughput, those without a measurement become gaps.
     """
-    if needs_simulated_runs(series for series in all_series if not series.measures_throughput):
-        return [replace(s, measured=[]) if s.simulated else s for s in all_series]
-    return [*all_series]
+    if len({bool(series.measured) for series in all_series if series.runs}) < 2:
+        return [*all_series]
+    if needs_simulated_runs(all_series):
+        return [replace(series, measured=[]) for series in all_series]
+    gap = "it has no measurement, unlike the others"
+    return [
+        replace(series, simulated=[], unavailable=gap)
+        if series.simulated and not series.measured
+        else series
+        for series in all_series
+    ]

@@ -131,10 +131,16 @@ def _shown_cases(suite: Suite, chart: ChartTable | None, cases: Sequence[Case]) 
 
 
 def simulated_baselines(suite: Suite, cases: Sequence[Case]) -> set[str]:
-    """Return the measured cases that share an experiment or a condition with a simulated one."""
+    """Return the measured cases that are compared with a case that is only simulated."""
     only_simulated = {case.id for case in cases if case.simulate and not case.measure}
     groups = [{*suite.case_ids([experiment.name])} for experiment in suite.experiment]
     groups += ({r.case_id for r in parse_condition(text).references} for text in suite.conditions)
+    tables = [chart.selectors for chart in suite.main_charts]
+    for section in suite.section:
+        tables += (chart.selectors for chart in section.chart)
+        tables += (result.of for result in section.result)
+        tables += [section.of] if section.report else []
+    groups += ({*suite.case_ids(selectors)} for selectors in tables)
     compared = {case_id for group in groups if group & only_simulated for case_id in group}
     return {case.id for case in cases if case.simulate and case.measure} & compared
 

@@ -68,6 +68,10 @@ def impact_metrics(chart: ChartTable, results: Results) -> Iterator[tuple[Series
                 yield case.series, metric
 
 
+def name_anomaly(metric: str) -> str:
+    return _ANOMALY_NAMES.get(metric) or lower_first(WRONG_DATA[metric])
+
+
 def _request_tables(observations: Sequence[Observation]) -> Iterator[Table]:
     statistic = latency_statistic([each.run.side for each in observations])
     for kind in _KINDS:
@@ -110,7 +114,7 @@ def _explain_requests(headings: Sequence[str], rows: Sequence[_Row]) -> Iterator
 def _anomaly_table(observations: Sequence[Observation], last_note: str) -> Table:
     """Return the runs that had lost or stale data, or failures outside of their faults."""
     metrics = dict.fromkeys(["lost-writes", *anomaly_metrics(observations), "stale-reads"])
-    names = {m: _ANOMALY_NAMES.get(m) or lower_first(WRONG_DATA[m]) for m in metrics}
+    names = {metric: name_anomaly(metric) for metric in metrics}
     rows: list[_Row] = []
     for each in observations:
         figures = {name: each.anomaly(metric) for metric, name in names.items()}

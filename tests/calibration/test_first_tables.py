@@ -1,9 +1,9 @@
 """The oracle grades each cell of the suites' first tables, in the run that the cell shows."""
 
-import re
 import tomllib
 from collections import defaultdict
 from functools import cache
+from itertools import product
 
 import pytest
 
@@ -25,14 +25,13 @@ def shown_metrics(suite):
     """Return the metrics that the first table of a suite shows of each case."""
     text = (ROOT / "scenarios" / f"{suite}.toml").read_text(encoding="utf-8")
     tables = tomllib.loads(text)
+    if suite == "failover":  # its sections begin with these faults
+        variants = product(("crash", "pause", "slow"), ("leader", "follower", "leaderless"))
+        case_ids = [*map(".".join, variants), "partition.leader", "partition.majority"]
+        return {f"{suite}:{case}": IMPACT for case in case_ids}
     figure = tables["figure"]
     if figure["kind"] == "remedies":  # test_conflict_page.py recounts the blocks
         figure = tables["section"][0]["chart"][0]
-    if figure["kind"] == "impact":
-        case_ids = shipped_suite(suite).case_ids(figure["of"])
-        # The default setup has no regions, and all its nodes have equally many keys and clients.
-        plain = [case for case in case_ids if not re.search(r"^region|-|\.clients$", case)]
-        return {f"{suite}:{case}": IMPACT for case in plain}
     metrics, totals = defaultdict(set), set()
     for row in figure["row"]:
         if row.get("draw") == "total":

@@ -15,7 +15,7 @@ from replication.suite.scope import plan_scope, without_scope
 from tests.support.harness.small_suite import invoke
 from tests.support.harness.suites import shipped_suite
 
-REPORTS = ["comparison", "failover", "conflicts"]
+REPORTS = ["comparison", "conflicts"]
 
 
 def plan(name, *titles, full=False, command="simulate"):
@@ -80,9 +80,9 @@ def test_the_printed_command_completes_a_report_without_repeating_its_runs(tmp_p
     folder = (tmp_path / "latest").resolve()
     page = read_results(folder)
     assert (page.missing, page.suite.section) == (0, [])
-    assert f"{page.command} --full" in (folder / "report.md").read_text(encoding="utf-8")
+    assert f"--resume {folder} --full" in (folder / "report.md").read_text(encoding="utf-8")
     assert invoke("simulate", "--resume", folder).stderr == ""
-    last_line = invoke("report", folder, "--full").stdout.splitlines()[-1]
+    last_line = invoke("report", folder).stdout.splitlines()[-1]
     _, *arguments = shlex.split(last_line.partition(": ")[2])
 
     setup.write_text("cluster.nodes = 5")

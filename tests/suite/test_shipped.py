@@ -111,9 +111,6 @@ def test_every_leaderless_variant_has_a_counterpart_with_the_same_copies_and_cli
                 "limits",
                 "five",
                 "repair",
-                "region",
-                "region-loss",
-                "most-keys",
                 "yours",
                 "contended",
             )

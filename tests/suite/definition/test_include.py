@@ -147,12 +147,6 @@ def test_other_keys_change_the_included_table_whatever_merge_says(extended, merg
     assert (variant.scenario, variant.side, variant.label) == ("steady", "leaderless", "W=2")
 
 
-def test_an_inherited_variant_cannot_follow_one_that_changed_its_side(extended):
-    experiment = 'name = "crash"\nvariant = [{ name = "follower", side = "leaderless" }]'
-    with pytest.raises(ConfigError, match=r"leaderless-follower\.same_node_as"):
-        load_extension(extended, experiment, "false", "failover")
-
-
 def test_merge_needs_an_included_suite(suite_file):
     suite_file.write_text(f"merge = false\n{SUITE}")
     with pytest.raises(ConfigError, match="merge"):

@@ -71,15 +71,12 @@ def test_an_error_names_its_place_or_its_cure(suite_file, old, new, message):
 @pytest.mark.parametrize(
     ("old", "new", "problem"),
     [
-        ('same_node_as = "a"', 'same_node_as = "r"', "no other leader-based variant"),
-        ('"a", side = "leader"', '"a", side = "leaderless"', "no other leader-based variant"),
-        ('of = ["e"]', 'of = ["e.r"]', "repeated for each region"),
         ('["e.a"]', '["e.r"]', "no variant"),
         ('["e.a"]', '["e.a", "e.b"]', "expected one variant"),
         ("\ncontrol = true", "", "no control run"),
     ],
 )
-def test_an_impact_table_names_only_variants_that_every_setup_has(tmp_path, old, new, problem):
+def test_an_impact_table_row_names_one_variant_that_exists(tmp_path, old, new, problem):
     text = """
 suite = 1
 figure = { kind = "impact", of = ["e"], row = [{ of = ["e.a"], control = true }] }
@@ -90,8 +87,7 @@ scenario = "single-fault:leader-crash"
 control = true
 variant = [
   { name = "a", side = "leader" },
-  { name = "b", side = "leaderless", same_node_as = "a" },
-  { name = "r", side = "leader", set = ["fault[1].target={region}"] },
+  { name = "b", side = "leaderless" },
 ]
 """
     (tmp_path / "mine.toml").write_text(text.replace(old, new))

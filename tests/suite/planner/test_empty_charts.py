@@ -11,7 +11,7 @@ name = "crash"
 scenario = "crash.toml"
 variant = [
   { name = "first", side = "leader" },
-  { name = "second", side = "leaderless", same_node_as = "first" },
+  { name = "second", side = "leaderless", needs = { design = "single-leader" } },
 ]
 """
 

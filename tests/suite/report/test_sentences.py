@@ -19,7 +19,6 @@ from tests.support.harness.suites import shipped_suite
 
 pytestmark = pytest.mark.long
 SUITES = sorted(shipped_suites())
-UNEQUAL_NODES = 'cluster.regions=["Paris","London"]', "leaderless.dynamo.n=2"
 
 
 def headline_statements(suite):
@@ -52,10 +51,7 @@ def test_a_sentence_appears_if_its_conditions_hold_and_disappears_if_any_one_fai
     suite = shipped_suite(name)
 
     def is_printed(statement, amounts):
-        overrides = UNEQUAL_NODES if "{most-keys." in statement.text else ()
-        results = chosen_results(
-            name, amounts, overrides, default=DEFAULT_AMOUNT, backend=statement.requires
-        )
+        results = chosen_results(name, amounts, default=DEFAULT_AMOUNT, backend=statement.requires)
         return true_statement(statement, results) is not None
 
     for statement in suite.statements:

@@ -1,6 +1,5 @@
 """For drawn setups, a row of the main table is a single run of that setup with its fault."""
 
-from collections import Counter
 from random import Random
 
 import pytest
@@ -10,7 +9,7 @@ from replication.analysis.metrics.lookup import metric_value
 from replication.errors import ConfigError
 from replication.plan.units import toml_value
 from replication.suite.report.first_page.fault_cases import fault_cases
-from tests.support.harness.failover_page import check_page, failover_page
+from tests.support.harness.impact_tables import check_tables
 from tests.support.harness.own_setup import plan_main_table, printed_page, run_main_table
 
 FAULTS = {
@@ -19,7 +18,6 @@ FAULTS = {
     "slow": {"kind": "delay", "delay": "120ms"},
     "isolation": {"kind": "partition", "shape": "isolate"},
     "region": {"kind": "partition", "shape": "isolate"},
-    "region-loss": {"kind": "kill"},
 }
 LEADERS = ("raft", "raft", "primary_backup", "like:etcd", "like:mongodb", "like:postgresql")
 
@@ -60,11 +58,11 @@ def single_run(folder, stored, case, side, *, is_control):
     """Simulate the user's file, with only what the report says it adds, and one fault."""
     [planned] = case.scenario.plan.faults
     target = planned.targets[case.family]
-    if case.family == "leaderless" and not case.experiment.startswith("region") and not is_control:
-        target = side.faults[0].nodes[0]
+    if case.family == "leaderless" and not is_control:
+        target = ",".join(side.faults[0].nodes)
     times = {"at": "500ms", "for": f"{planned.until_ns - planned.at_ns}ns"}
     fault = {
-        **FAULTS[case.id.removeprefix("most-keys.").partition(".")[0]],
+        **FAULTS[case.experiment],
         **times,
         "target": target,
     }
@@ -92,7 +90,7 @@ def test_each_row_is_a_single_run_and_every_leader_fails_over(seed, tmp_path):
         for name in ("lost-writes", "lost-updates", "stale-reads", "write-outage", "read-outage"):
             assert metric_value(run.side, name) == metric_value(single, name), name
     printed_page(results)
-    check_page(results)
+    check_tables(results)
     for name in ("crash", "pause", "isolation"):
         side = singles[f"{name}.leader"]
         assert metric_value(side, "leader-changes") > 0, name
@@ -113,10 +111,7 @@ WORKLOADS = (
 
 
 def draw_regions(rng):
-    """Return a setup, the region of each node, the regions with clients, and Dynamo's quorum.
-
-    Every node has every key, so a quorum is a number of nodes. "local" is a majority of a region.
-    """
+    """Return a setup with several regions."""
     names = rng.sample(["Frankfurt", "Dublin", "London", "Paris"], rng.choice([2, 2, 3]))
     is_local = rng.random() < 0.3
     sizes = [2] * len(names) if is_local else [rng.randint(1, 3) for _ in names]
@@ -130,7 +125,6 @@ def draw_regions(rng):
         "workload.keys.count = 10",
     ]
     if is_local:
-        quorum = "local"
         lines.append("leaderless.dynamo.n = 2")
         lines.append(
             'workload.consistency.leaderless = { get = "local-quorum", put = "local-quorum" }'
@@ -139,41 +133,7 @@ def draw_regions(rng):
         quorum = rng.randint(1, len(regions))
         lines.append(f"leaderless.dynamo = {{ n = {len(regions)}, w = {quorum}, r = {quorum} }}")
         lines.append(rng.choice(WORKLOADS))
-    return "\n".join(lines), regions, {regions[home] for home in homes}, quorum
-
-
-def survival_by_quorums(lost, regions, with_clients, quorum):
-    """Return which requests are served without a region: "all", "some" or "none"."""
-    if quorum != "local":
-        remaining = len(regions) - Counter(regions)[lost]
-        return "all" if remaining >= quorum else "none"
-    if lost not in with_clients:
-        return "all"
-    return "some" if with_clients - {lost} else "none"
-
-
-def survival_in_strip(observation):
-    """Return which writes the last quarter of a run's strip shows as served."""
-    last = observation.over_time[-4:]
-    failed = sum(interval.failed for interval in last)
-    if not any(interval.prompt or interval.slow or interval.given_up for interval in last):
-        return "none"
-    return "some" if failed else "all"
-
-
-@pytest.mark.long
-@pytest.mark.core_cases("1", "2")
-@pytest.mark.parametrize("seed", range(1, 25))
-def test_a_design_survives_the_loss_of_a_region_if_a_quorum_remains(seed, tmp_path):
-    text, regions, with_clients, quorum = draw_regions(Random(seed))
-    results, _ = run_main_table(tmp_path, "failover", text, ["region-loss"], seed=seed)
-    found, expected = {}, {}
-    for each in failover_page(results).observations:
-        found[each.case.series.family, each.case.fault.name] = survival_in_strip(each)
-    for side, needed in (("leader", len(regions) // 2 + 1), ("leaderless", quorum)):
-        for lost in regions:
-            expected[side, lost] = survival_by_quorums(lost, regions, with_clients, needed)
-    assert found == expected, text
+    return "\n".join(lines)
 
 
 def draw_defaults(rng):
@@ -194,14 +154,14 @@ def draw_defaults(rng):
 def test_a_file_that_runs_alone_on_both_sides_has_both_in_each_report(seed, tmp_path):
     rng, path = Random(seed), tmp_path / "alone.toml"
     while True:
-        path.write_text(text := draw_defaults(rng) if seed % 4 else draw_regions(rng)[0])
+        path.write_text(text := draw_defaults(rng) if seed % 4 else draw_regions(rng))
         try:
             api.load_scenario(path)
             break
         except ConfigError:
             continue
     for name, experiments in (
-        ("failover", FAULTS.keys() - {"region", "region-loss"}),
+        ("failover", FAULTS.keys() - {"region"}),
         ("conflicts", ["yours"]),
     ):
         _, cases = plan_main_table(tmp_path, name, text)

@@ -9,6 +9,7 @@ import pytest
 
 from replication.checker.findings import Verdict
 from replication.report.documents.model import plain_text
+from replication.suite.definition.schema import ChartTable
 from replication.suite.execute import Execution
 from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.report.charts import plan_grid
@@ -17,7 +18,7 @@ from replication.suite.report.first_page.fault_cases import fault_cases
 from replication.suite.results import start_results
 from replication.suite.schedule import Schedule
 from replication.suite.user_setup.request import Request
-from tests.support.harness.failover_page import check_page, failover_page, top
+from tests.support.harness.impact_tables import check_tables
 from tests.support.harness.small_suite import findings_only
 from tests.support.harness.suites import shipped_suite
 
@@ -32,7 +33,7 @@ DEFAULT_REGIONS = ["us-east", "us-west", "eu-west"]
 NODE_COUNTS = 3, 5
 # These experiments take most of the time. They are planned, but not run.
 NOT_RUN = {"load", "half", "recovery", "severity", "slowed", "removal", "counter"}
-ISOLATING = {"partition", "isolation", "isolated", "return", "cart"}  # their titles say "one node"
+ISOLATING = {"partition", "isolated", "return", "cart"}  # their titles say "one node"
 
 
 @dataclass(frozen=True)
@@ -79,12 +80,16 @@ def test_a_report_agrees_with_its_runs(name, options, tmp_path):
     assert results.verdict is not Verdict.VIOLATED
     check_experiments(results, options)
     suite = results.suite
-    for chart in (suite.figure, *(chart for section in suite.section for chart in section.chart)):
+    for chart in (
+        *suite.main_charts,
+        *(chart for section in suite.section for chart in section.chart),
+    ):
         if chart.kind == "grid":
             check_grid(plan_grid(chart, results), options)
         elif chart.kind == "impact":
             for case in fault_cases(chart, results):
                 check_quorums(case.design, case.series, options)
+            check_tables(results, chart)
         elif chart.kind == "remedies":
             continue  # test_conflict_page.py checks its labels and its losses
         else:
@@ -169,14 +174,12 @@ def lost_writes(all_series):
 
 def check_losses(results):
     sentences = [plain_text(each.line) for each in conclusion_paragraphs(results)]
-    shown = results.select(results.suite.figure.selectors)
 
     def is_printed(words):
         return any(words in sentence for sentence in sentences)
 
     if is_printed("had no stale read and lost no write"):
         assert lost_writes(results.select(["partition.leader"])) == 0
-    if results.suite.title == "Failover report":
-        figures = [top(results, name)["lost-writes"][0] for name in failover_page(results).designs]
-        assert all(figure[0].isalpha() for figure in figures) is (lost_writes(shown) == 0)
-        check_page(results)
+    for section in results.suite.section:
+        if section.report == "failover":
+            check_tables(results, ChartTable(kind="impact", of=section.of))

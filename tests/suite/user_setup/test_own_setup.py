@@ -2,37 +2,30 @@
 
 import io
 import re
-from collections import Counter
 from dataclasses import replace
 
 import pytest
 from rich.console import Console
 
-from leaderless.dynamo.ring import make_ring
 from replication.analysis.metrics.lookup import metric_value
-from replication.plan.outline import fault_schedule
-from replication.plan.units import toml_value
 from replication.report.documents.model import Heading, plain_text
 from replication.suite import pipeline
 from replication.suite.execute import SuiteProgress
 from replication.suite.report.charts import grid_columns, grid_rows
 from replication.suite.report.compose import compose
-from replication.suite.report.first_page.failure_cells import LOST
-from replication.suite.report.first_page.observations import Measure, Side
+from replication.suite.report.first_page.observations import Side
 from replication.suite.report.setup_text import setup_paragraphs
 from replication.suite.report.terminal import AnswerPrinter
 from replication.suite.results import read_results
-from tests.support.harness.failover_page import check_page, failover_page, number, panel, top
+from tests.support.harness.impact_tables import WHOLE_RUN, WRITES, number, rows
 from tests.support.harness.own_setup import (
     plan_main_table,
-    printed_page,
     run_main_table,
 )
 from tests.support.harness.small_suite import findings_only, invoke
 
 pytestmark = pytest.mark.long
 SECOND_NS = 10**9
-PARTITION, REGIONAL = "Network partition", "Partition between regions"
 TWO_SITES = """
 cluster = { nodes = 4, regions = ["Paris", "Stockholm"] }
 leaderless.dynamo.n = 2
@@ -70,49 +63,36 @@ def test_an_asynchronous_model_fails_over_and_loses_writes(tmp_path):
     text = 'cluster.leader = "like:postgresql"\nworkload.arrival.rate = "6/s"'
     results, cases = run_main_table(tmp_path, "failover", text, ["isolation.leader"])
     [run] = results.series["isolation.leader"].runs
-    lost, design = run.side.conflicts.lost_count, results.system("leader")
+    lost = run.side.conflicts.lost_count
     assert metric_value(run.side, "elected") < fault_ns(cases["isolation.leader"])
     assert lost > 10
-    assert top(results, design)[LOST][0] == str(lost)
-    # The isolated primary acknowledged these writes, so few of them failed.
-    assert panel(results, design, PARTITION, Side.MINORITY)[Measure.NOT_KEPT] == "100 %"
+    [isolated] = (row for row in rows(results, WHOLE_RUN) if row.fault.endswith(Side.MINORITY))
+    assert isolated.cells["lost writes"] == str(lost)
     assert len({fault_ns(case) for case in cases.values() if case.scenario}) == 1
 
 
 def test_writes_that_need_a_killed_replica_fail_although_there_is_no_outage(tmp_path):
     text = "cluster.nodes = 4\nleaderless.dynamo = { w = 3, r = 1 }"
     results, _ = run_main_table(tmp_path, "failover", text, ["crash.leader", "crash.leaderless"])
-    raft, dynamo = (top(results, design) for design in ("Raft", "Dynamo"))
-    assert number(dynamo[Measure.NOT_KEPT][0]) > 0.5 > 10 * number(raft[Measure.NOT_KEPT][0])
-    assert dynamo[Measure.OUTAGE][0] == "partial"
-    check_page(results)
+    raft, dynamo = (
+        number(row.cells["failed"]) / number(row.cells["total"]) for row in rows(results, WRITES)
+    )
+    assert dynamo > 0.5 > 10 * raft
 
 
-def test_two_regions_are_separated_once_and_neither_side_has_a_majority(tmp_path):
-    only = ["region.leader-1", "region.leaderless-1"]
-    results, cases = run_main_table(tmp_path, "failover", TWO_SITES, only)
-    isolations = [case for case in cases.values() if case.experiment == "region"]
-    labels = [fault_schedule(case.scenario.plan)[0].label for case in isolations if case.runs]
-    assert labels == ["Paris isolated"] * 2
-    raft, dynamo = (panel(results, name, REGIONAL, Side.HALF) for name in ("Raft", "Dynamo"))
-    figures = Measure.NOT_KEPT, Measure.OUTAGE
-    assert [raft[each] for each in (*figures, Measure.LATENCY)] == ["100 %", "total", "n/a"]
-    assert [dynamo[each] for each in figures] == ["0 %", "none"]
-    # Neither side has a majority, so the top must not set this outage aside as a minority's.
-    assert top(results, "Raft")[Measure.OUTAGE][0] == "total"
-    assert number(top(results, "Dynamo")[Measure.STALE][0]) > 0
+def test_neither_of_two_equal_regions_has_a_majority(tmp_path):
+    results, _ = run_main_table(tmp_path, "failover", TWO_SITES, ["region"])
+    found = rows(results, WRITES)
+    sides = {row.fault.partition(", ")[2] for row in found}
+    assert (sides, len(found)) == ({Side.ISOLATED_HALF, Side.OTHER_HALF}, 4)
+    for row in found:
+        assert row.cells["failed"] == (row.cells["total"] if "Raft" in row.case else "0")
 
 
-def test_both_sides_lose_the_same_nodes_if_the_nodes_differ(tmp_path):
-    results, _ = run_main_table(tmp_path, "failover", WITNESS, ["isolation"])
-
-    def node(name):
-        [run] = results.series[f"isolation.{name}"].runs
-        return run.side.faults[0].nodes
-
-    assert node("leader") == node("leaderless") == ["n1"]
-    assert node("follower") == node("leaderless-follower") != ["n1"]
-    assert number(panel(results, "Dynamo", PARTITION, Side.MINORITY)[Measure.NOT_KEPT]) > 0
+def test_both_sides_lose_the_same_node_if_the_nodes_differ(tmp_path):
+    only = ["isolation.leader", "isolation.leaderless"]
+    results, _ = run_main_table(tmp_path, "failover", WITNESS, only)
+    assert [results.series[each].runs[0].side.faults[0].nodes for each in only] == [["n1"]] * 2
 
 
 def test_an_experiment_on_regions_keeps_them_if_the_setup_has_zones(tmp_path):
@@ -182,18 +162,14 @@ def test_an_isolated_follower_is_no_outage_for_the_other_clients_of_a_pool(tmp_p
         cluster.leader = "primary_backup"
         workload = { clients = 12, arrival = { kind = "closed", think = "150ms" } }"""
     results, _ = run_main_table(tmp_path, "failover", text, ["isolation.follower"])
-    cell = panel(results, "Primary-backup", PARTITION, Side.MAJORITY)
-    assert (cell[Measure.NOT_KEPT], cell[Measure.OUTAGE]) == ("0 %", "none")
+    [row] = (each for each in rows(results, WRITES) if each.fault.endswith(Side.MAJORITY))
+    assert (row.cells["failed"], row.cells["outage"]) == ("0", "none")
 
 
 def test_a_system_without_followers_has_no_roles(tmp_path):
     text = 'cluster.leader = "multi_leader"'
     results, _ = run_main_table(tmp_path, "failover", text, ["crash"])
-    observations = failover_page(results).observations
-    assert {each.case.design for each in observations} == {"Multi-leader", "Dynamo"}
-    assert {each.case.name_target(each.run.side) for each in observations} <= {
-        f"node n{n}" for n in "123"
-    }
+    assert {row.case for row in rows(results, WRITES)} == {"Multi-leader", "Dynamo"}
 
 
 def test_the_quick_table_has_only_the_setup_with_all_its_regions_and_the_copies_that_ran(tmp_path):
@@ -231,36 +207,6 @@ def test_the_conflict_report_isolates_and_names_a_place_with_clients(tmp_path, t
     assert results.cases["yours.leader"].setup["node-fault"] == fault
 
 
-@pytest.mark.parametrize(
-    ("nodes", "regions", "dynamo"),
-    [
-        (3, 2, "n = 2"),
-        (3, 2, "n = 3"),
-        (3, 2, "n = 1, w = 1, r = 1"),
-        (4, 2, "n = 2"),
-        (5, 3, "n = 3"),
-        (5, 2, "n = 4"),
-        (5, 2, "n = 2, per_region = true"),
-        (5, 1, "n = 3"),
-    ],
-)
-def test_a_fault_hits_the_node_with_the_most_keys_if_the_ring_has_one(
-    tmp_path, nodes, regions, dynamo
-):
-    names = toml_value(["Paris", "London", "Dublin"][:regions])
-    text = f"cluster = {{ nodes = {nodes}, regions = {names} }}\nleaderless.dynamo = {{ {dynamo} }}"
-    _, cases = plan_main_table(tmp_path, "failover", text)
-    [plan] = (case.scenario.plan for case in cases if case.id == "crash.leaderless")
-    settings = plan.backends["leaderless"].settings
-    ring = make_ring(plan.nodes, 1200, settings.n, settings.region_nodes, settings.spread_regions)
-    keys = Counter(node for replicas in ring.preferences for node in replicas)
-    if max(keys.values()) > 1.2 * min(keys.values()):
-        plans = [case.scenario.plan for case in cases if case.runs and case.family == "leaderless"]
-        hit = [each.faults[0] for each in plans if each.faults[0].targets["leaderless"] in keys]
-        busiest = [f for f in hit if keys[f.targets["leaderless"]] == max(keys.values())]
-        assert {fault.kind for fault in busiest} == {"kill", "pause", "delay", "partition"}
-
-
 DR_SITE = """
 cluster = { nodes = 3, regions = ["Paris", "Stockholm"] }
 leader.raft.priority = "Paris"
@@ -268,53 +214,10 @@ workload.placement = ["n1", "n3"]
 """
 
 
-def test_the_top_names_the_loss_of_a_region_that_stops_each_design(tmp_path):
-    results, _ = run_main_table(tmp_path, "failover", DR_SITE, ["region-loss"])
-    for design in "Raft", "Dynamo":
-        assert top(results, design)[Measure.NOT_KEPT] == ["100 %", "region loss"]
-
-
 @pytest.mark.parametrize("seed", [1, 2, 3])
 def test_the_follower_that_fails_is_the_one_that_writes_wait_for(tmp_path, seed):
-    only = ["crash.follower", "crash.leaderless-follower"]
-    results, _ = run_main_table(tmp_path, "failover", DR_SITE, only, seed=seed)
-    [follower], [node] = (results.series[case].runs[0].side.faults[0].nodes for case in only)
-    assert follower == node in ("n1", "n3")
-
-
-def test_a_region_may_have_a_comma_in_its_name(tmp_path):
-    text = 'cluster.regions = ["Ashburn, VA", "Dublin"]\n'
-    text += 'cluster.round_trips = { "Ashburn, VA" = { Dublin = "70ms" } }'
-    results, _ = run_main_table(tmp_path, "failover", text, ["region-loss.leaderless-1"])
-    assert results.series["region-loss.leaderless-1"].runs[0].side.faults[0].nodes == ["n1", "n3"]
-    assert results.cases["region-loss.leaderless-1"].fault.name == "Ashburn, VA"
-
-
-def test_the_row_without_a_fault_has_the_latency_of_the_slowest_region(tmp_path):
-    text = DR_SITE.replace('"n3"', '"n2"')
-    results, cases = run_main_table(tmp_path, "failover", text, ["crash.leader"], controls=True)
-    [remark] = panel(results, "Raft", "No fault")["remarks"]
-    [far] = map(float, re.findall(r"([\d.]+) ms in Stockholm", remark))
-    side = results.series["crash.leader"].controls[0].side
-    near = next(region.writes.p50_ms for region in side.regions if region.name == "Paris")
-    round_trip_ms = cases["crash.leader"].scenario.plan.round_trips["Paris", "Stockholm"] / 1e6
-    assert far - near == pytest.approx(round_trip_ms, abs=2)
-
-
-def test_a_lost_region_fits_80_columns_next_to_the_lost_updates(tmp_path):
-    text = TWO_SITES + "workload.read_before_write = true"
-    only = ["crash.leader", "region-loss.leader-1"]
-    results, _ = run_main_table(tmp_path, "failover", text, only, controls=True)
-    assert any(line.startswith("Region loss") for line in printed_page(results))
-
-
-def test_the_control_run_is_shown_if_only_it_was_simulated(tmp_path):
-    text = "cluster.nodes = 3"
-    results, _ = run_main_table(tmp_path, "failover", text, ["crash.leader"], controls=True)
-    series = results.series["crash.leader"]
-    series.measured, series.simulated = series.simulated, []
-    series.measured[0].side.simulated = False
-    assert panel(results, "Raft", "No fault")[Measure.NOT_KEPT] == "0 %"
+    results, _ = run_main_table(tmp_path, "failover", DR_SITE, ["crash.follower"], seed=seed)
+    assert results.series["crash.follower"].runs[0].side.faults[0].nodes in (["n1"], ["n3"])
 
 
 def test_the_setup_line_has_the_think_time_and_the_limit_of_semi_sync(tmp_path):

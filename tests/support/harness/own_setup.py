@@ -8,9 +8,10 @@ from replication.batch.options import RunOptions
 from replication.report.documents.aligned_table import lay_out
 from replication.report.documents.model import (
     Chart,
+    Table,
 )
 from replication.report.documents.terminal import blocks_to_text
-from replication.suite.definition.schema import SectionTable
+from replication.suite.definition.schema import ChartTable, RowTable, SectionTable
 from replication.suite.execute import Execution
 from replication.suite.pipeline import make_request
 from replication.suite.planner.section_filter import MAIN, cases_named_by, select_sections
@@ -24,6 +25,33 @@ from tests.support.harness.small_suite import findings_only
 from tests.support.harness.suites import shipped_suite
 
 
+def with_impact_figure(suite):
+    """Return the failover suite with an impact table of its single faults, as a user might write.
+
+    Two more experiments isolate a node and the leader's region.
+    """
+    [pause] = (each for each in suite.experiment if each.name == "pause")
+    experiments = [*suite.experiment]
+    for name, target, variants in (
+        ("isolation", "leader", pause.variants),
+        ("region", "leader-region", [each for each in pause.variants if each.name != "follower"]),
+    ):
+        changes = {
+            "name": name,
+            "scenario": "single-fault:leader-partition",
+            "set": [*pause.set, "fault[1].shape=isolate", f"fault[1].target={target}"],
+            "variant": [
+                each.model_copy(update={"label": f"{each.name} isolated"}) for each in variants
+            ],
+        }
+        experiments.append(pause.model_copy(update=changes))
+    crashes = ["crash.leader", "crash.follower", "crash.leaderless"]
+    controls = [RowTable(of=[f"crash.{side}"], control=True) for side in ("leader", "leaderless")]
+    selectors = [*crashes, "pause", "slow", "isolation", "region"]
+    figure = ChartTable(kind="impact", row=controls, of=selectors)
+    return suite.model_copy(update={"experiment": experiments, "figure": figure})
+
+
 def plan_main_table(folder, name, text, seed=1, seeds=None):
     """Return the results before the first run, and the cases, as with ``--section main``."""
     (folder / "mine.toml").write_text(text, encoding="utf-8")
@@ -31,6 +59,7 @@ def plan_main_table(folder, name, text, seed=1, seeds=None):
     options = replace(options, seeds=seeds) if seeds else replace(options, seed=seed)
     request = make_request(options)
     suite = fit_suite(shipped_suite(name), request)
+    suite = suite if suite.figure else with_impact_figure(suite)
     # Planning the other experiments would take seconds.
     named = cases_named_by(SectionTable(chart=[suite.figure]), suite)
     names = {case_id.partition(".")[0] for case_id in named}
@@ -69,7 +98,8 @@ def printed_table(chart, results, width=80):
 def printed_page(results, width=80):
     """Return the lines of the first page in a terminal, of which no table is split."""
     blocks = first_page_blocks(results, brief=True)
-    tables = [block.data for block in blocks if isinstance(block, Chart)]
+    tables = [block.data if isinstance(block, Chart) else block for block in blocks]
+    tables = [each for each in tables if isinstance(each, Table) and each.content == "numbers"]
     assert all(len(lay_out(table, width)) == 1 for table in tables)
     lines = blocks_to_text(blocks, width).splitlines()
     assert max(map(cell_len, lines)) <= width

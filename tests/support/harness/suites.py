@@ -27,7 +27,6 @@ def part_of_suite(name, selectors):
     for experiment in suite.experiment:
         chosen = [v for v in experiment.variants if f"{experiment.name}.{v.name}" in wanted]
         names = {name for variant in chosen for name in (variant.name, variant.relative_to)}
-        names |= {variant.same_node_as for variant in chosen}
         if variants := [variant for variant in experiment.variants if variant.name in names]:
             experiments.append(experiment.model_copy(update={"variant": variants}))
     no_report = {"section": [], "conclusion": [], "summary": None}

@@ -93,9 +93,9 @@ def fault_cases(chart: ChartTable, results: Results) -> list[FaultCase]:
         [case_id] = row.of
         if results.cases[case_id].setup:
             cases.append(_fault_case(row.with_setup_of(case_id), results))
+    cases = [case for case in cases if case.series.runs or case.series.refusal]
     all_series = comparable([case.series for case in cases])
     cases = [replace(case, series=series) for case, series in zip(cases, all_series, strict=True)]
-    cases = [case for case in cases if case.series.runs or case.series.refusal]
     return [_with_distinct_design(case, cases) for case in cases]
 
 

@@ -8,6 +8,7 @@ from replication.analysis.findings import SideFindings
 from replication.report.documents.model import Facts, Span
 from replication.report.documents.series import Series, comparable
 from replication.suite.definition.schema import SIDES, NeedsTable
+from replication.suite.report.first_page.fault_cases import control_series
 from replication.suite.report.setup_text import departures_from_file
 from replication.suite.results import Results, StoredCase
 from replication.wording.phrases import join_names, pluralize, upper_first
@@ -41,22 +42,19 @@ def describe_source(results: Results) -> str:
         return "No run of this page has finished."
     first = min(runs, key=lambda run: run.started_unix_ns)
     day = datetime.fromtimestamp(first.started_unix_ns / 1e9, UTC)
-    text = _describe_provenance(comparable([results.series[case_id] for case_id in case_ids]))
+    shown = [results.series[case_id] for case_id in case_ids]
+    # A control run that was not measured changes the source of its whole table.
+    for row in results.suite.figure.row if results.suite.figure else ():
+        shown += (control_series(results.series[each]) for each in row.of if row.control)
+    text = _describe_provenance(comparable(shown))
     if version := first.versions.get("replication"):
         text += f" with replication {version}"
     return upper_first(f"{text} on {day.day} {_MONTHS[day.month - 1]} {day.year}.")
 
 
 def _describe_provenance(all_series: Iterable[Series]) -> str:
-    systems: dict[str, dict[str, None]] = {}
-    for series in all_series:
-        for run in series.runs:
-            systems.setdefault(_SOURCES.get(run.provenance, run.provenance), {})[series.system] = (
-                None
-            )
-    if len(systems) == 1:
-        return next(iter(systems))
-    return " and ".join(f"{source} ({', '.join(names)})" for source, names in systems.items())
+    sources = dict.fromkeys(run.provenance for series in all_series for run in series.runs)
+    return " and ".join(_SOURCES.get(source, source) for source in sources)
 
 
 def describe_unverified_models(results: Results) -> str:

@@ -1,4 +1,4 @@
-"""The first pages in a browser that is as narrow as a phone or a tablet."""
+"""The conflict page in a browser that is as narrow as a phone or a tablet."""
 
 import pytest
 
@@ -17,15 +17,11 @@ OVERLAPPING = """spans => spans.filter(span => {
 
 
 @pytest.mark.needs("chromium")
-@pytest.mark.parametrize(
-    ("suite", "variants"),
-    [("failover", ["isolation"]), ("conflicts", ["yours.leader", "yours.leaderless"])],
-)
-def test_every_figure_has_room(tmp_path, suite, variants):
-    results, _ = run_main_table(tmp_path, suite, SETUP, variants)
+def test_every_figure_has_room(tmp_path):
+    results, _ = run_main_table(tmp_path, "conflicts", SETUP, ["yours.leader", "yours.leaderless"])
     with browser_page(390, 800) as page:
         page.set_content(to_html(compose(results)))
-        figures = page.locator(".strips tbody .panel-figures > :is(a, span), .remedies td > a")
+        figures = page.locator(".remedies td > a")
         assert figures.count() >= 3
         for width in 390, 768, 1024, 1200:
             page.set_viewport_size({"width": width, "height": 800})

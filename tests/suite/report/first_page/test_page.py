@@ -12,7 +12,7 @@ from replication.suite.report.compose_first_page import first_page_blocks
 from replication.suite.report.first_page_warnings import first_page_warnings
 from replication.suite.results import read_results
 from replication.version import VERSION
-from tests.support.harness.failover_page import failover_page, top
+from tests.support.harness.impact_tables import WRITES
 from tests.support.harness.own_setup import (
     first_page_text,
     run_main_table,
@@ -46,9 +46,9 @@ def test_the_page_has_its_source_its_distances_and_the_users_names_as_text(tmp_p
         cluster.round_trips = { "<b>Lund" = { Oslo = "9ms" } }
         simulation.network.delay = "2ms"
         workload.arrival.rate = "40/s" """
-    results, _ = run_main_table(tmp_path, "failover", text, ["region-loss.leader-1"])
-    headline, setup, *_ = first_page_blocks(results)
-    assert re.match(rf"Simulated with replication {VERSION} on \d+ \w+ \d{{4}}\.", headline.title)
+    results, _ = run_main_table(tmp_path, "failover", text, ["crash.leader"])
+    source, setup, *_ = first_page_blocks(results)
+    assert re.match(rf"Simulated with replication {VERSION} on \d+ \w+ \d{{4}}\.", source.line)
     assert isinstance(setup, Facts)
     facts = {label.text: value for label, value in setup.entries}
     assert all(
@@ -72,17 +72,6 @@ def test_a_warning_names_systems_and_faults_but_no_experiment(tmp_path):
     assert "crash.leader" not in first_page_text(results)
 
 
-@pytest.mark.long
-def test_an_earlier_releases_findings_have_the_page_without_strips(tmp_path):
-    results, _ = run_main_table(tmp_path, "failover", "cluster.nodes = 3", ["pause.leader"])
-    before = top(results, "Raft")
-    [run] = results.series["pause.leader"].runs
-    for phase in run.side.phases:
-        phase.writes.outcomes.over_time = []
-    assert top(results, "Raft") == before
-    assert "<i class" not in failover_page(results).charts()[0].html
-
-
 def simulate(folder):
     (folder / "suite.toml").write_text(SUITE)
     with findings_only():
@@ -102,12 +91,12 @@ def test_the_page_is_written_before_the_other_experiments_run(tmp_path, monkeypa
     [(finished, early)] = seen
     # A worker may begin another run while one of the page waits for the target of its fault.
     assert "other.leaderless" not in finished
-    assert all(text in early for text in ("still running", "(RPO)", "My own conclusion"))
+    assert all(text in early for text in ("still running", WRITES, "My own conclusion"))
     assert "incomplete" not in early
     final = (tmp_path / "latest" / "report.html").read_text(encoding="utf-8")
     assert "still running" not in final
-    assert result.output.count("(RPO)") == 1
-    assert result.output.index("(RPO)") < result.output.index("The first page is ready")
+    assert result.output.count(WRITES) == 1
+    assert result.output.index(WRITES) < result.output.index("The first page is ready")
 
 
 @pytest.mark.long
@@ -122,7 +111,7 @@ def test_an_interrupted_report_keeps_its_first_page(tmp_path, monkeypatch):
     result = simulate(tmp_path)
     page = (tmp_path / "latest" / "report.html").read_text(encoding="utf-8")
     assert read_results(tmp_path / "latest").missing > 0
-    assert all("(RPO)" in text and "incomplete" in text for text in (page, result.output))
+    assert all(WRITES in text and "incomplete" in text for text in (page, result.output))
     assert "still running" not in page
 
 
@@ -152,7 +141,8 @@ def test_a_warning_about_many_variants_names_only_the_worst(tmp_path):
     text = """
         cluster = { nodes = 3, zones = 3 }
         workload = { arrival.rate = "40/s", clients = 3 }"""
-    only = ["crash.leader", "pause.leader", "slow.leader", "isolation.leader", "region.leader-1"]
+    only = ["crash.leader", "pause.leader", "slow.leader", "isolation.leader"]
+    only.append("isolation.follower")
     results, _ = run_main_table(tmp_path, "failover", text, only)
     page = " ".join(first_page_text(results).split())
     assert re.search(r"busy client in 5 variants, and most in this one: Raft, leader \w+\.", page)

@@ -1,0 +1,110 @@
+"""The sections of the failover report give each fault its own timers, and the seeds it needs."""
+
+import shlex
+from itertools import pairwise
+
+import pytest
+
+from replication.analysis.metrics.lookup import metric_value
+from replication.batch.execute import Batch
+from replication.batch.runs import PlannedRun, load_scenario
+from replication.protocol import Family
+from replication.suite.planner.suite_plan import plan_cases
+from replication.suite.schedule import Schedule
+from replication.suite.user_setup.request import Request
+from tests.support.harness.suites import part_of_suite
+
+ZONES = ("cluster.nodes=5", "cluster.zones=3")
+TWO_REGIONS = ("cluster.nodes=6", 'cluster.regions=["Dublin","Frankfurt"]')
+IN_FRANKFURT = (*TWO_REGIONS, 'workload.placement=["n2","n4","n6"]')
+NODE_FAULTS = "crash", "pause", "slow"
+VARIANTS = "leader", "follower", "leaderless"
+
+
+def plan_faults(overrides):
+    """Return the schedule of the single faults, and its running cases by id."""
+    request = Request("", True, {}, overrides)
+    selectors = [f"{name}.{each}" for name in NODE_FAULTS for each in VARIANTS]
+    suite = part_of_suite("failover", selectors)
+    cases = plan_cases(suite, request)
+    return Schedule(suite, request, cases), {case.id: case for case in cases if case.runs}
+
+
+def target(case):
+    return case.scenario.plan.faults[0].targets[case.family]
+
+
+@pytest.mark.long
+def test_each_node_fault_hits_a_node_with_clients_in_both_designs():
+    _, cases = plan_faults(IN_FRANKFURT)
+    for experiment in NODE_FAULTS:
+        for family in Family:
+            hit = set()
+            for case in cases.values():
+                if (case.experiment, case.family) == (experiment, family):
+                    settings = case.scenario.plan.backends[Family.LEADER].settings
+                    hit.add(settings.priority if target(case) == "leader" else target(case))
+            assert hit & {"n2", "n4", "n6"}, (experiment, family)
+
+
+@pytest.mark.long
+def test_only_elections_are_measured_twice():
+    schedule, _ = plan_faults(ZONES)
+    keys = [*map(schedule.keys.get, schedule.measurements)]
+    assert {key.case_id for key in keys if key.seed > 1} == {"crash.leader", "pause.leader"}
+    assert sum(key.control for key in keys) == 2
+
+
+@pytest.mark.long
+def test_each_fault_has_its_own_timers_and_its_command_reproduces_them():
+    schedule, _ = plan_faults(ZONES)
+    elections = ("crash.leader", "pause.leader")
+    runs = [
+        run
+        for run in schedule.simulations
+        if schedule.keys[run][:4] in [(case_id, False, False, 1) for case_id in elections]
+    ]
+
+    def simulate(run):
+        return Batch(None, 1).execute_one(run).sides["leader"]
+
+    sides = [*map(simulate, runs)]
+    assert len({metric_value(side, "requested-writes") for side in sides}) == 1
+    assert len({round(metric_value(side, "detected") / 5e6) for side in sides}) == len(elections)
+    words = shlex.split(runs[0].reproduce_command)
+    overrides = [value for option, value in pairwise(words) if option == "--set"]
+    again = simulate(PlannedRun(load_scenario(words[2], overrides, ["leader"]), 1, ["leader"]))
+    assert metric_value(again, "write-outage") == metric_value(sides[0], "write-outage")
+
+
+THREE_REGIONS = ("cluster.nodes=5", 'cluster.regions=["us-east","eu-west","us-west"]')
+
+
+def simulated_seeds(overrides):
+    """Return the seeds of the simulations, by case id and whether it is a control."""
+    schedule, _ = plan_faults(overrides)
+    seeds = {}
+    for key in map(schedule.keys.get, schedule.simulations):
+        seeds.setdefault((key.case_id, key.control), []).append(key.seed)
+    return seeds
+
+
+def test_only_controls_and_the_faults_of_idle_followers_are_simulated_once():
+    once = {key for key, seeds in simulated_seeds(THREE_REGIONS).items() if len(seeds) == 1}
+    followers = [f"{fault}.follower" for fault in NODE_FAULTS]
+    controls = {("crash.leader", True), ("crash.leaderless", True)}
+    assert once == controls | {(case_id, False) for case_id in followers}
+
+
+@pytest.mark.parametrize(
+    "override",
+    [
+        "workload.read_before_write=true",
+        "workload.consistency.leader.get=local",
+        "workload.mix={get=0.9,put=0.1}",  # few writes
+        "workload.route=plain",
+        "cluster.nodes=9",  # two followers are equally near
+    ],
+)
+def test_the_fault_of_a_follower_keeps_all_seeds_if_they_can_change_its_result(override):
+    assert simulated_seeds((*THREE_REGIONS, override))["pause.follower", False] == [1, 2, 3, 4, 5]

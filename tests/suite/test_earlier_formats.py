@@ -1,0 +1,54 @@
+"""A stored failover report opens with its figures, although its suite has keys that are gone."""
+
+import json
+import shlex
+
+import pytest
+
+from replication.suite.results import read_results, write_results
+from tests.support.earlier import EARLIER, copy_suite
+from tests.support.harness.impact_tables import WRITES, check_tables, rows
+from tests.support.harness.small_suite import invoke
+
+pytestmark = pytest.mark.long
+# 0.12.0: simulate failover zones.toml --side leader --seed 1, with five nodes in three zones
+SAMPLE = EARLIER / "a8a04d62" / "failover"
+# The outage and the latency that this release printed for each fault.
+PRINTED = {
+    "No fault": ("none", "4.95 ms"),
+    "Node crash": ("338 ms", "42.7 ms"),
+    "Node hang": ("343 ms", "9.43 ms"),
+    "Slow node, by 120 ms": ("none", "247 ms"),
+    "Zone loss": ("395 ms", "54.1 ms"),
+}
+
+
+@pytest.fixture
+def folder(tmp_path):
+    return copy_suite(SAMPLE, tmp_path)
+
+
+def test_a_first_page_of_format_7_has_the_figures_that_it_recorded(folder):
+    stored = (folder / "suite.json").read_text(encoding="utf-8")
+    assert all(key in stored for key in ('"same_node_as"', '"region":', '"most-keys"'))
+    results = read_results(folder)
+    found = rows(results, WRITES)
+    figures = {row.fault: (row.cells["outage"], row.cells["mean latency"]) for row in found}
+    assert PRINTED.items() <= figures.items()
+    assert {row.cells["outage"] for row in found if "majority" in row.fault} == {"346 ms", "440 ms"}
+    assert results.suite.variant("region-loss.leader-1").set == ['fault[1].target="zone-1"']
+    check_tables(results)
+    printed = invoke("report", folder)
+    assert printed.exit_code == 0
+    assert all(outage in printed.stdout for outage, _ in PRINTED.values())
+    assert shlex.split(printed.stdout.splitlines()[-1])[-3:] == ["--resume", str(folder), "--full"]
+
+
+def test_the_variants_that_a_setup_did_not_need_stay_unmentioned_after_an_upgrade(folder):
+    before = read_results(folder)
+    write_results(folder, before)
+    assert json.loads((folder / "suite.json").read_bytes())["format"] > 7
+    after = read_results(folder)
+    assert (after.suite, after.cases) == (before.suite, before.cases)
+    assert after.cases["crash.clients"].is_needless
+    assert "Not run" not in invoke("report", folder).stdout

@@ -364,5 +364,8 @@ def _busy_note(postponed: Sequence[Case]) -> Note:
         sentences.append("A table that lacks a measurement is wholly simulated, or has gaps.")
     if any(case.saturates for case in postponed):
         sentences.append("A throughput that was not measured is left out.")
-    sentences.append("Finish the report when the machine is idle.")
+    sentences.append(
+        "Finish the report when the machine is idle, or use replication simulate, which does not "
+        "depend on its load."
+    )
     return Note(TOO_BUSY, " ".join(sentences))

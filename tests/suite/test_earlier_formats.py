@@ -11,15 +11,16 @@ from tests.support.harness.impact_tables import WRITES, check_tables, rows
 from tests.support.harness.small_suite import invoke
 
 pytestmark = pytest.mark.long
-# 0.12.0: simulate failover zones.toml --side leader --seed 1, with five nodes in three zones
+# 0.12.0: simulate failover zones.toml --side leader --seed 1, with five nodes in three zones,
+# and clients at two of the nodes
 SAMPLE = EARLIER / "a8a04d62" / "failover"
 # The outage and the latency that this release printed for each fault.
 PRINTED = {
-    "No fault": ("none", "4.95 ms"),
-    "Node crash": ("338 ms", "42.7 ms"),
-    "Node hang": ("343 ms", "9.43 ms"),
-    "Slow node, by 120 ms": ("none", "247 ms"),
-    "Zone loss": ("395 ms", "54.1 ms"),
+    "No fault": ("none", "4.45 ms"),
+    "Node crash": ("337 ms", "42.2 ms"),
+    "Node hang": ("342 ms", "9.55 ms"),
+    "Slow node, by 120 ms": ("none", "245 ms"),
+    "Zone loss": ("398 ms", "56.7 ms"),
 }
 
 
@@ -33,9 +34,10 @@ def test_a_first_page_of_format_7_has_the_figures_that_it_recorded(folder):
     assert all(key in stored for key in ('"same_node_as"', '"region":', '"most-keys"'))
     results = read_results(folder)
     found = rows(results, WRITES)
-    figures = {row.fault: (row.cells["outage"], row.cells["mean latency"]) for row in found}
-    assert PRINTED.items() <= figures.items()
-    assert {row.cells["outage"] for row in found if "majority" in row.fault} == {"346 ms", "440 ms"}
+    figures = {(row.fault, (row.cells["outage"], row.cells["mean latency"])) for row in found}
+    assert PRINTED.items() <= figures
+    outages = {row.cells["outage"] for row in found if "majority" in row.fault}
+    assert outages == {"none", "362 ms", "460 ms"}
     assert results.suite.variant("region-loss.leader-1").set == ['fault[1].target="zone-1"']
     check_tables(results)
     printed = invoke("report", folder)

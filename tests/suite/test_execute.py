@@ -75,7 +75,9 @@ def test_a_busy_machine_gives_simulated_counts_until_the_suite_is_resumed(suite_
     result, started = compare(suite_file, monkeypatch, overload)
     assert (result.exit_code, started) == (3, [["Raft"]] * DISTURBED_ATTEMPTS_MAX)
     printed = " ".join(result.stdout.split())
-    assert printed.count("replication compare --resume") == 1
+    folder = (suite_file.parent / "runs/latest").resolve()
+    assert printed.count(f"replication compare --resume {folder}") == 1
+    assert "`" not in printed
     assert "replication simulate" in printed
     assert ("(measured" in printed, "(simulated" in printed) == (False, True)
     figure = latest(suite_file).series["crash.leader"].figure("unserved-writes")
@@ -217,7 +219,9 @@ def test_compare_refuses_to_simulate_a_load_in_slices(suite_file, monkeypatch, k
 
 
 @pytest.mark.long
-def test_a_table_keeps_its_measured_throughput_but_mixes_no_other_figures(suite_file, monkeypatch):
+def test_a_table_with_a_measured_throughput_has_gaps_instead_of_simulations(
+    suite_file, monkeypatch
+):
     later = '[[experiment]]\nname = "crash"\nscenario = "crash.toml"\n'
     suite_file.write_text(PAIR_IN_SLICES + later)
 
@@ -227,5 +231,11 @@ def test_a_table_keeps_its_measured_throughput_but_mixes_no_other_figures(suite_
     compare(suite_file, monkeypatch, load, "--serial")
     series = latest(suite_file).series
     assert len(series["crash.leader"].measured) == 1
-    shown = comparable([series[each] for each in ("size.five", "crash.leader", "crash.leaderless")])
-    assert [each.runs[0].provenance for each in shown] == ["measured", "simulated", "simulated"]
+
+    def sources(*case_ids):
+        shown = comparable([series[each] for each in case_ids])
+        return [each.runs[0].provenance if each.runs else None for each in shown]
+
+    crashes = "crash.leader", "crash.leaderless"
+    assert sources(*crashes) == ["simulated", "simulated"]
+    assert sources("size.five", *crashes) == ["measured", "measured", None]

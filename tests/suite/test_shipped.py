@@ -83,12 +83,21 @@ def claims():
 @pytest.mark.long
 @pytest.mark.needs("linux")
 @pytest.mark.parametrize("name", ["quick", "comparison", "failover", "conflicts"])
-def test_compare_measures_the_main_tables_and_simulates_no_measured_variant(name):
+def test_compare_measures_the_main_tables_and_gives_every_table_one_source(name):
     suite = shipped_suite(name)
     cases = needed(plan_cases(suite, Request("", True, {})))
     shown = suite.case_ids([name for chart in suite.main_charts for name in chart.selectors])
     assert [case.id for case in cases if case.id in shown and not case.measure] == []
-    assert [case.id for case in cases if case.is_simulated_baseline] == []
+    assert [case.id for case in cases if case.id in shown and case.is_simulated_baseline] == []
+    only_simulated = {case.id for case in cases if case.simulate and not case.measure}
+    measured = {case.id for case in cases if case.measure}
+    baselines = set()
+    for section in suite.section:
+        for selectors in (*(c.selectors for c in section.chart), *(r.of for r in section.result)):
+            if only_simulated.intersection(case_ids := suite.case_ids(selectors)):
+                baselines |= measured.intersection(case_ids)
+    # A measured variant is simulated too if, and only if, it shares a table with a simulated one.
+    assert {case.id for case in cases if case.is_simulated_baseline} == baselines
 
 
 @pytest.mark.long

@@ -30,7 +30,7 @@ def copy_suite(sample: Path, runs: Path) -> Path:
     folder = copytree(sample, runs / "20261226T190703Z-tiny-1")
     cases = json.loads((folder / "suite.json").read_bytes())["cases"].values()
     (folder / "runs").mkdir()
-    for name in (name for case in cases for names in case["runs"].values() for name in names):
+    for name in {name for case in cases for names in case["runs"].values() for name in names}:
         source = folder / name if (folder / name).exists() else folder / "run"
         source.rename(folder / "runs" / name)
     return folder

@@ -142,9 +142,7 @@ def test_the_retries_of_a_file_are_for_the_side_that_was_left_out(tmp_path: Path
     assert unused(load_scenario(path, [], ["leaderless"])) == []
 
 
-@pytest.mark.parametrize(
-    "command", ["validate", "show", "simulate", "fuzz", "simulate conflicts"]
-)
+@pytest.mark.parametrize("command", ["validate", "show", "simulate", "fuzz", "simulate conflicts"])
 def test_commands_refuse_a_setting_of_the_file(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, command: str
 ) -> None:

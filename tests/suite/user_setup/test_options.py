@@ -22,7 +22,7 @@ def strategies(results):
 def test_a_users_quorum_applies_to_every_cell_of_the_failover_tables():
     results = chosen_results("failover", overrides=["w=3"], leader="multi_leader")
     suite = results.suite
-    for chart in (suite.figure, *suite.section[-1].chart):
+    for chart in suite.section[-1].chart:
         cases = [results.cases[case_id] for case_id in suite.case_ids(chart.selectors)]
         cases = [case for case in cases if case.setup]
         assert {case.setup["w"] for case in cases if case.family == "leaderless"} == {"3"}

@@ -128,7 +128,11 @@ def check_outage(text, recount, is_write):
     gap_ns = max(end_ns - start_ns for start_ns, end_ns in pairwise(edges_ns))
     assert answers_ns or len(requests) < 5 or text != "none"
     if not is_absent and is_write and not loss_truths(recount.run)["lost-writes"].high:
-        assert 0.6 * gap_ns <= number(text) <= 1.1 * gap_ns + 150 * MS
+        # A lower bound ends with the last write: a client that waits for a read sends no more.
+        proven_ns = gap_ns
+        if text.startswith("≥") and not answers_ns:
+            proven_ns = min(gap_ns, max(each.end_ns for each in requests) - first_ns)
+        assert 0.6 * proven_ns <= number(text) <= 1.1 * gap_ns + 150 * MS
 
 
 def check_requests(cells, recount, is_write, statistic):

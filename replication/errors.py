@@ -37,6 +37,7 @@ but never FAILED_PRECONDITION, ABORTED or INVALID_ARGUMENT (grpc/grpc, doc/statu
 """
 
 import errno
+import re
 from collections.abc import Mapping, Sequence
 from functools import cache
 from inspect import Parameter, signature
@@ -67,6 +68,10 @@ class ConfigError(ReplicationError):
         assert problems, "a ConfigError names at least one problem"
         super().__init__("\n".join(problems))
         self.problems = tuple(problems)
+
+    def without_source(self) -> str:
+        """Return the first problem, without the name of the scenario in front."""
+        return re.sub(r"^\S+: ", "", self.problems[0], count=1)
 
 
 class UnknownName(ConfigError):

@@ -5,11 +5,16 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from replication.plan.load import find_suite
+from replication.plan.load import find_suite, is_shipped
+from replication.plan.setup_tables import split_sources
 from replication.protocol import Family
+from replication.util.portability import shell_join
 
 if TYPE_CHECKING:
     from replication.batch.workers import WorkerSpec
+
+FAILOVER = "failover"
+MAIN = "main"  # for ``--section``: a first page, or a figure with its conclusions
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -41,6 +46,14 @@ class RunOptions:
         return len(self.scenarios) != 1 or bool(find_suite(self.scenarios[0]) or self.resume)
 
     @property
+    def has_failover_page(self) -> bool:
+        """Whether the options name the failover report, and not only its sections."""
+        names = split_sources(self.scenarios)[0]
+        path = find_suite(names[0]) if len(names) == 1 else None
+        titles = [title.casefold() for title in self.sections] or [MAIN]
+        return path is not None and is_shipped(path) and path.stem == FAILOVER and MAIN in titles
+
+    @property
     def real(self) -> bool:
         """Whether the options ask for real processes, rather than for the simulator."""
         return self.command != "simulate"
@@ -61,3 +74,19 @@ class RunOptions:
         """The seeds that ``seed`` or ``seeds`` gives; None if the scenario chooses."""
         assert not isinstance(self.seeds, tuple), "only the fuzzer takes a variation"
         return self.seeds if self.seed is None else [self.seed]
+
+    @property
+    def command_line(self) -> str:
+        """The command that repeats a suite or a report, without the options for its output."""
+        words = ["replication", self.command, *self.scenarios]
+        words += ["--side", self.sides[0]] if len(self.sides) == 1 else []
+        words += (word for side, name in self.systems.items() for word in (f"--{side}", name))
+        overrides = [*self.overrides, *([f"cluster.nodes={self.nodes}"] if self.nodes else [])]
+        words += (word for override in overrides for word in ("--set", override))
+        words += ["--seeds", f"{self.seeds[0]}-{self.seeds[-1]}"] if self.seeds else []
+        words += ["--seed", str(self.seed)] if self.seed is not None else []
+        words += (word for title in self.sections for word in ("--section", title))
+        words += ["--control"] if self.control else []
+        words += ["--hosts", self.hosts] if self.hosts else []
+        words += ["--serial"] if self.serial else []
+        return shell_join(words)

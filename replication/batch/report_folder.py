@@ -5,22 +5,34 @@ its plan.
 """
 
 import gzip
+import json
+import logging
 import shutil
-from collections.abc import Container, Iterator, Sequence
+import sqlite3
+import time
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryFile
+from typing import Any
 
 from replication.analysis.findings import RunFindings
+from replication.batch.dask_cluster import DaskClusterLost
 from replication.batch.execute import Simulation
-from replication.errors import ConfigError
+from replication.checker.findings import Verdict
+from replication.errors import ConfigError, DiskFull, is_disk_full
 from replication.plan.load import PLAN_FILE
+from replication.report.documents.html import to_html
+from replication.report.documents.markdown import compose_markdown
+from replication.report.documents.model import Document
 from replication.report.storage import run_directory
 from replication.report.storage.deletion import Deletion, delete
 from replication.report.storage.run_contents import is_inner_run, read_contents
 from replication.report.storage.run_directory import FINDINGS, LOCK_FILE, PAGE, RUNS
 from replication.report.storage.run_file import write_json
 from replication.util.portability import replace_file, reserve_space, try_lock
+
+log = logging.getLogger(__name__)
 
 _REPORT_BYTES = 3_000_000  # reserved for the report while the runs fill the disk
 CLUSTERS = "clusters"  # the subfolder with the nodes' files of clusters that runs have shared
@@ -38,13 +50,71 @@ def locked(folder: Path) -> Iterator[None]:
         yield
 
 
-@contextmanager
-def space_for_report(folder: Path) -> Iterator[None]:
-    """Reserve disk space during the ``with`` block, so that the report fits afterwards."""
-    with TemporaryFile(dir=folder) as file:
-        with suppress(OSError):  # the report may still fit
-            reserve_space(file, _REPORT_BYTES)
-        yield
+def create_folder(runs: Path | None, name: str, first_seed: int) -> Path:
+    """Create the folder of a new report in ``runs``."""
+    if runs is None:
+        raise ConfigError(["a suite needs a folder for its runs, but runs is None"])
+    run_directory.require_disk_space(runs)
+    return run_directory.create(runs, name, first_seed, time.time_ns())
+
+
+def execute_and_write(
+    folder: Path,
+    execute: Callable[[], None],
+    write: Callable[[], None],
+    errors: list[str],
+    warn: Callable[[str], None],
+    notify: Callable[[str], None],
+) -> bool:
+    """Execute a report's runs, and write it even if they end early. Return whether Ctrl-C did that.
+
+    A full disk adds to ``errors``. ``warn`` gets sentences for the report, and ``notify`` notices.
+    """
+    interrupted = False
+    try:
+        with TemporaryFile(dir=folder) as reserved:
+            with suppress(OSError):  # the report may still fit
+                reserve_space(reserved, _REPORT_BYTES)
+            execute()
+    except KeyboardInterrupt:
+        interrupted = True
+        notify("interrupted; writing the report of the finished runs")
+    except DaskClusterLost as error:
+        warn(f"The suite ended early: {error}.")
+    except (DiskFull, OSError) as error:
+        if isinstance(error, OSError) and not is_disk_full(error):
+            raise
+        errors.append(f"the disk of {folder} is full; the finished runs are kept")
+    try:
+        write()
+    except KeyboardInterrupt:
+        if interrupted:  # a second Ctrl-C ends the command at once
+            raise
+        interrupted = True
+        write()
+    return interrupted
+
+
+def write_document(
+    folder: Path, document: Document, verdict: Verdict, *, full_markdown: bool
+) -> None:
+    """Write a report's verdict, its Markdown, and last its HTML page."""
+    text = json.dumps({"verdict": verdict}, indent=1)
+    run_directory.write_atomically(folder / FINDINGS, text + "\n")
+    markdown = compose_markdown(document, full=full_markdown)
+    run_directory.write_atomically(folder / "report.md", markdown)
+    run_directory.write_page(folder, to_html(document))
+
+
+def label_runs(folder: Path, rows: Iterable[Sequence[Any]]) -> None:
+    """Add each run's case to ``results.db``. A row has the fields of ``SuiteRun``."""
+    from replication.report.storage import results_db  # slow to import
+
+    path = folder / RUNS / run_directory.DATABASE
+    try:
+        results_db.import_suite_runs(path, [results_db.SuiteRun(*row) for row in rows])
+    except (ConfigError, sqlite3.Error) as error:
+        log.warning("could not add the suite's labels to %s: %s", path, error)
 
 
 def save_findings(simulation: Simulation, runs: Path) -> None:

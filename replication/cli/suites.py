@@ -29,6 +29,7 @@ from replication.cli.suite_progress import SuiteDisplay
 from replication.errors import ConfigError
 from replication.plan.load import find_suite, is_shipped
 from replication.report.documents.formats import sanitize_prose
+from replication.report.documents.markdown import compose_markdown
 from replication.report.documents.model import plain_text
 from replication.report.notes.collect import printable_text
 from replication.report.pages.spreadsheet import rows_as_csv
@@ -38,7 +39,7 @@ from replication.suite.pipeline import execute_suite, make_request, metric_rows,
 from replication.suite.planner.cases import NEEDLESS, Case
 from replication.suite.planner.resume_inputs import digest_inputs
 from replication.suite.planner.suite_plan import plan_cases
-from replication.suite.report.compose import compose, compose_markdown
+from replication.suite.report.compose import compose
 from replication.suite.report.notes import suite_notes
 from replication.suite.report.setup_text import setup_paragraphs
 from replication.suite.report.terminal import AnswerPrinter
@@ -73,12 +74,7 @@ def _start(request: Request, options: CommandOptions) -> tuple[Path, Results, li
     chosen = replace(options, leader=leader, leaderless=leaderless)
     (require_installed if request.real else refuse_databases)(chosen, request.sides)
 
-    def check(suite: Suite, request: Request, cases: Sequence[Case]) -> None:
-        if options.nodes:
-            _require_resizable(suite, request, cases)
-        _check_dask_clusters(request, cases, options)
-
-    folder, results, cases = start_suite(options, request, check)
+    folder, results, cases = start_suite(options, request, partial(check_cases, options))
     warn_of_unused_systems(options.systems, {case.family for case in cases if case.scenario})
     if request.changes_settings:
         skipped: dict[str, list[str]] = {}
@@ -90,6 +86,15 @@ def _start(request: Request, options: CommandOptions) -> tuple[Path, Results, li
             verb = "is" if len(ids) == 1 else "are"
             echo(f"warning: {', '.join(ids)} {verb} skipped: {reason}", err=True)
     return folder, results, cases
+
+
+def check_cases(
+    options: CommandOptions, suite: Suite, request: Request, cases: Sequence[Case]
+) -> None:
+    """Raise ConfigError if the planned cases don't fit --nodes, --hosts or --workers."""
+    if options.nodes:
+        _require_resizable(suite, request, cases)
+    _check_dask_clusters(request, cases, options)
 
 
 def _with_workers(request: Request) -> Request:
@@ -206,7 +211,11 @@ def _refuse_scenario_options(options: CommandOptions) -> None:
     if options.nodes and "," in options.nodes:
         lists.append(f"--nodes {options.nodes}")
     if lists:
-        raise click.UsageError(f"{lists[0]}: a list of values needs a single scenario, not a suite")
+        raise click.UsageError(f"{lists[0]}: a list of values needs one scenario, or `failover`")
+    refuse_invalid_seeds(options)
+
+
+def refuse_invalid_seeds(options: CommandOptions) -> None:
     seeds = options.seeds
     if seeds is not None and options.seed is not None:
         raise click.UsageError("--seed and --seeds are mutually exclusive")

@@ -1,19 +1,16 @@
 """Writes the report of a suite into its folder."""
 
-import json
-import logging
-import sqlite3
+from collections.abc import Sequence
 from pathlib import Path
+from typing import Any
 
-from replication.errors import ConfigError
+from replication.batch.report_folder import label_runs, write_document
+from replication.failover_report import outputs
 from replication.report.documents.html import to_html
 from replication.report.storage import run_directory
-from replication.report.storage.run_directory import FINDINGS
 from replication.suite.planner.cases import NO_FAULT_LABEL
-from replication.suite.report.compose import compose, compose_markdown
-from replication.suite.results import RUNS, Results, write_results
-
-log = logging.getLogger(__name__)
+from replication.suite.report.compose import compose
+from replication.suite.results import Results, write_results
 
 
 def write_first_page(folder: Path, results: Results) -> None:
@@ -29,20 +26,17 @@ def write_reports(folder: Path, results: Results) -> None:
             results.set_unavailable(case_id, "the suite ended early")
     results.find_pages(folder)
     document = compose(results)
-    verdict = json.dumps({"verdict": results.verdict}, indent=1)
+    if results.first_page:
+        outputs.write_data(folder, results.first_page)
+        document = outputs.compose(folder, results.first_page, document)
     write_results(folder, results)
-    _label_database_rows(folder, results)
-    run_directory.write_atomically(folder / FINDINGS, verdict + "\n")
-    markdown = compose_markdown(document, full=results.full_markdown)
-    run_directory.write_atomically(folder / "report.md", markdown)
-    run_directory.write_page(folder, to_html(document))
+    label_runs(folder, _database_rows(results))
+    write_document(folder, document, results.verdict, full_markdown=results.full_markdown)
 
 
-def _label_database_rows(folder: Path, results: Results) -> None:
-    """Add each run's case to ``results.db``. A shared control run belongs to its first case."""
-    from replication.report.storage import results_db  # slow to import
-
-    rows: dict[str, results_db.SuiteRun] = {}
+def _database_rows(results: Results) -> list[Sequence[Any]]:
+    """Return the case of each run. A shared control run belongs to its first case."""
+    rows: dict[str, Sequence[Any]] = {}
     for case_id, case in results.cases.items():
         experiment, _, variant = case_id.partition(".")
         facts = (case.setup.get(name) for name in ("nodes", "n", "w", "r"))
@@ -50,9 +44,5 @@ def _label_database_rows(folder: Path, results: Results) -> None:
         for role, names in case.runs.items():
             label = NO_FAULT_LABEL if role == "controls" else case.label
             for name in names:
-                rows.setdefault(name, results_db.SuiteRun(name, experiment, variant, label, *sizes))
-    path = folder / RUNS / run_directory.DATABASE
-    try:
-        results_db.import_suite_runs(path, rows.values())
-    except (ConfigError, sqlite3.Error) as error:
-        log.warning("could not add the suite's labels to %s: %s", path, error)
+                rows.setdefault(name, (name, experiment, variant, label, *sizes))
+    return [*rows.values()]

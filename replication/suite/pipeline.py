@@ -1,35 +1,37 @@
 """The steps from a suite's name to its report, for the command line and for Python."""
 
-import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from replication.analysis.metrics.lookup import metrics_row
-from replication.batch.dask_cluster import DaskClusterLost
-from replication.batch.options import RunOptions
-from replication.batch.report_folder import delete_unfinished_runs, locked, space_for_report
-from replication.errors import ConfigError, DiskFull, is_disk_full
+from replication.batch.options import MAIN, RunOptions
+from replication.batch.report_folder import (
+    create_folder,
+    delete_unfinished_runs,
+    execute_and_write,
+    locked,
+)
+from replication.errors import ConfigError
 from replication.plan.load import find_suite
 from replication.plan.metrics import METRICS
 from replication.plan.resolution.stretch import stretch_notice
 from replication.plan.setup_tables import split_sources
 from replication.protocol import Family
-from replication.report.storage import run_directory
 from replication.suite.definition.load import DEFAULT_SUITE, suite_of_scenarios
 from replication.suite.definition.schema import Suite
 from replication.suite.execute import Execution, SuiteProgress
 from replication.suite.folder import write_reports
 from replication.suite.planner.cases import NEEDLESS, Case
-from replication.suite.planner.section_filter import MAIN
 from replication.suite.planner.unused_overrides import refuse_ineffective_overrides
 from replication.suite.results import Results
 from replication.suite.schedule import Schedule
-from replication.suite.scope import plan_scope, plan_sections
+from replication.suite.scope import Scope, plan_scope, plan_sections
 from replication.suite.user_setup.request import NODES, Request
 from replication.suite.user_setup.setup_file import read_setup_file
-from replication.util.portability import is_linux, shell_join, sigterm_interrupts
+from replication.util.portability import is_linux, sigterm_interrupts
 from replication.wording.notes import Note
 
 HAS_REAL_PROCESSES = is_linux()
@@ -42,21 +44,10 @@ def make_request(options: RunOptions) -> Request:
 
     Raises ConfigError if they name an invalid setup file.
     """
-    sides, systems, seeds = options.sides, options.systems, options.seeds
+    sides, systems = options.sides, options.systems
     overrides = tuple(options.overrides)
     if options.nodes:
         overrides += (NODES + options.nodes,)
-    words = ["replication", options.command, *options.scenarios]
-    words += ["--side", sides[0]] if len(sides) == 1 else []
-    words += (word for side, name in systems.items() for word in (f"--{side}", name))
-    words += (word for override in overrides for word in ("--set", override))
-    words += ["--seeds", f"{seeds[0]}-{seeds[-1]}"] if seeds else []
-    words += ["--seed", str(options.seed)] if options.seed is not None else []
-    for title in options.sections:
-        words += ["--section", title]
-    words += ["--control"] if options.control else []
-    words += ["--hosts", options.hosts] if options.hosts else []
-    words += ["--serial"] if options.serial else []
     sources, setup_source = split_sources(options.scenarios)
     setup = None
     if setup_source:
@@ -66,7 +57,7 @@ def make_request(options: RunOptions) -> Request:
             sides = (Family(setup.side),)
         systems = {side: name for side, name in setup.systems.items() if side in sides} | systems
     return Request(
-        shell_join(words),
+        options.command_line,
         real=options.real and HAS_REAL_PROCESSES,
         systems=systems,
         overrides=overrides,
@@ -80,18 +71,15 @@ def make_request(options: RunOptions) -> Request:
     )
 
 
-def start_suite(
+def plan_suite(
     options: RunOptions, request: Request, check: Callable[[Suite, Request, Sequence[Case]], None]
-) -> tuple[Path, Results, list[Case]]:
-    """Validate a suite, or several scenarios as one, and create its folder in ``options.runs``.
+) -> Scope:
+    """Plan and validate a suite, or several scenarios as one.
 
     ``check`` may refuse the planned cases, by raising ConfigError.
     """
-    names, runs = request.sources, options.runs
-    if runs is None:
-        raise ConfigError(["a suite needs a folder for its runs, but runs is None"])
-    path = find_suite(names[0]) if len(names) == 1 else None
-    if path:
+    names = request.sources
+    if path := find_suite(names[0]) if len(names) == 1 else None:
         scope = plan_scope(path, request, options.sections, full=options.full)
     else:
         scope = plan_sections(suite_of_scenarios(names, options.control), request, options.sections)
@@ -100,12 +88,18 @@ def start_suite(
         raise ConfigError([f"no experiment can run: {cases[0].unavailable}"])
     check(scope.suite, request, cases)
     refuse_ineffective_overrides(request, cases)
-    run_directory.require_disk_space(runs)
+    return scope
+
+
+def start_suite(
+    options: RunOptions, request: Request, check: Callable[[Suite, Request, Sequence[Case]], None]
+) -> tuple[Path, Results, list[Case]]:
+    """Plan a suite as ``plan_suite`` does, and create its folder in ``options.runs``."""
+    scope, names = plan_suite(options, request, check), request.sources
+    path = find_suite(names[0]) if len(names) == 1 else None
     first_seed = request.seeds[0] if request.seeds else 1
-    folder = run_directory.create(
-        runs, path.stem if path else "scenarios", first_seed, time.time_ns()
-    )
-    return folder, scope.start_results(), cases
+    folder = create_folder(options.runs, path.stem if path else "scenarios", first_seed)
+    return folder, scope.start_results(), scope.cases
 
 
 def require_chosen_systems(suite: Suite, request: Request, cases: Sequence[Case]) -> None:
@@ -136,36 +130,25 @@ def execute_suite(
     if notice := stretch_notice(case.scenario.plan.stretch for case in cases if case.scenario):
         notify(notice)
     results.full_markdown |= options.full
-    interrupted = False
     with locked(folder), sigterm_interrupts():
-        if options.resume:
+        if options.resume and not results.first_page:  # that page has deleted them
             delete_unfinished_runs(folder, {*results.finished.values()})
         execution = Execution(Schedule(results.suite, results.request, cases), results, folder)
         execution.resume()
         if notice := _duration_notice(results, cases, execution.progress()):
             notify(notice)
-        try:
-            with space_for_report(folder), progress as on_progress:
+
+        def execute() -> None:
+            with progress as on_progress:
                 execution.run(options.workers, on_progress)
-        except KeyboardInterrupt:
-            interrupted = True
-            notify("interrupted; writing the report of the finished runs")
-        except DaskClusterLost as error:
-            results.notes.append(Note("ended-early", f"The suite ended early: {error}."))
-        except (DiskFull, OSError) as error:
-            if isinstance(error, OSError) and not is_disk_full(error):
-                raise
-            execution.errors.append(f"the disk of {folder} is full; the finished runs are kept")
+
+        def warn(text: str) -> None:
+            results.notes.append(Note("ended-early", text))
+
+        write = partial(write_reports, folder, results)
+        interrupted = execute_and_write(folder, execute, write, execution.errors, warn, notify)
         if results.missing:
-            words = ["replication", options.command, "--resume", str(folder)]
-            notify(f"To finish the suite: {shell_join(words)}")
-        try:
-            write_reports(folder, results)
-        except KeyboardInterrupt:
-            if interrupted:  # a second Ctrl-C ends the command at once
-                raise
-            interrupted = True
-            write_reports(folder, results)
+            notify(f"To finish the suite: {results.resume_command()}")
     return execution.errors, interrupted
 
 

@@ -14,7 +14,11 @@ from replication.analysis.migration import recover_guarantees
 from replication.backends.models import Model, load_models
 from replication.backends.registry import load_backend
 from replication.batch.digests import VERSION_INPUT
+from replication.checker.findings import worst_verdict
 from replication.errors import ConfigError, check_format
+from replication.failover_report.records import Report
+from replication.failover_report.storage import list_cases, run_names, write_report_file
+from replication.failover_report.verdicts import overall_verdict
 from replication.history.outline import PlaceNoun
 from replication.plan.configuration import setup_phrases
 from replication.plan.resolution.stretch import stretch_notice
@@ -36,6 +40,8 @@ from replication.wording.notes import Note
 from replication.wording.phrases import pluralize
 
 FORMAT = run_directory.SUITE_FORMAT
+# In suite.json, this begins the keys that only list the runs of a first page for scripts.
+_FIRST_PAGE = "main:"
 RUNS = "runs"  # the subfolder that holds the individual runs
 Role = Literal["measured", "simulated", "controls"]  # the list of a ``Series`` that a run is in
 
@@ -99,6 +105,8 @@ class Results:
     findings: dict[str, list[RunFindings]] = field(default_factory=dict, init=False)  # by case
     pages: dict[str, str] = field(default_factory=dict, init=False)  # by ``Run.href``
     folder: Path | None = field(default=None, init=False)  # None until ``find_pages``
+    # The page above the sections of the failover report, which has its own file.
+    first_page: Report | None = field(default=None, init=False)
 
     def __post_init__(self) -> None:
         self.series = {
@@ -130,7 +138,8 @@ class Results:
         """The verdict on the systems' own guarantees; a claim that fails is a result."""
         if self.violations():
             return Verdict.VIOLATED
-        return Verdict.UNKNOWN if self.doubts() else Verdict.VALID
+        own = Verdict.UNKNOWN if self.doubts() else Verdict.VALID
+        return worst_verdict([own, overall_verdict(self.first_page)]) if self.first_page else own
 
     def add_run(
         self, case_id: str, role: Role, folder_name: str, findings: RunFindings, position: int
@@ -304,7 +313,7 @@ def start_results(suite: Suite, request: Request, cases: Sequence[Case]) -> Resu
 def write_results(folder: Path, results: Results) -> None:
     """Write ``suite.json``."""
     request = asdict(results.request)
-    record = {
+    record: dict[str, Any] = {
         "format": FORMAT,
         "command": request.pop("command"),
         "request": request,
@@ -317,7 +326,12 @@ def write_results(folder: Path, results: Results) -> None:
         "cases": to_builtins(results.cases),
         "suite": results.suite.model_dump(exclude_defaults=True),
     }
+    if page := results.first_page:
+        record["cases"] |= {_FIRST_PAGE + name: case for name, case in list_cases(page).items()}
+        record["finished"] = results.finished | {_FIRST_PAGE + run: run for run in run_names(page)}
     run_directory.write_atomically(folder / run_directory.SUITE_FILE, indented_json(record))
+    if page:
+        write_report_file(folder, page)
 
 
 def read_results(folder: Path) -> Results:
@@ -327,6 +341,8 @@ def read_results(folder: Path) -> Results:
         record = json.loads(path.read_text(encoding="utf-8"))
         check_format(str(path), record.get("format"), FORMAT)
         places = upgrade_to_format_8(record) if record["format"] < 8 else {}
+        for key in {"cases", "finished"} & record.keys():
+            record[key] = {k: v for k, v in record[key].items() if not k.startswith(_FIRST_PAGE)}
         isolating = {key for key, case in record["cases"].items() if case.pop("isolates", False)}
         stored = {case_id: _read_case(case) for case_id, case in record["cases"].items()}
         names = {case_id: case.runs for case_id, case in stored.items()}

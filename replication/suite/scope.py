@@ -11,6 +11,7 @@ from pathlib import Path
 
 from replication.batch.capacity import Resources, machine_capacity
 from replication.batch.estimate import simulation_seconds
+from replication.batch.options import MAIN
 from replication.batch.rounds import seconds_left
 from replication.errors import ConfigError
 from replication.plan.load import is_shipped
@@ -19,7 +20,6 @@ from replication.suite.definition.schema import Suite
 from replication.suite.planner.cases import Case
 from replication.suite.planner.empty_charts import empty_chart_notes
 from replication.suite.planner.section_filter import (
-    MAIN,
     cases_named_by,
     experiments_of_sections,
     find_sections,

@@ -67,7 +67,7 @@ def _describe_lost_writes(sides: Sequence[SideFindings]) -> Iterator[str]:
             acknowledged = pluralize(total, "acknowledged write")
             count = f"{count_in_sentence(_lost_writes(worst))} of {acknowledged}"
         count = with_frequency(count, sum(_lost_writes(run) > 0 for run in runs), len(runs))
-        yield f"{side.title} lost {count}{_because(worst, ', ')}."
+        yield f"{side.title} lost {count}{describe_causes(worst, ', ')}."
     if rest := affected[_LISTED_MAX:]:
         yield f"{pluralize(len(rest), 'more variant')} lost writes too."
     spared = [side for side in sides if metric_value(side, LOST_WRITES) == 0]
@@ -84,7 +84,7 @@ def explain_lost_writes(sides: Sequence[SideFindings]) -> Iterator[str]:
     """Yield why writes were lost, for a headline whose template has given their number."""
     titles: dict[str, list[str]] = {}
     for side in _sides_with_lost_writes(sides):
-        if cause := _because(max(runs_of(side), key=_lost_writes), " "):
+        if cause := describe_causes(max(runs_of(side), key=_lost_writes), " "):
             titles.setdefault(cause, []).append(side.title)
     for cause, own in titles.items():
         yield f"{join_names(own, _LISTED_MAX)} lost writes{cause}."
@@ -99,7 +99,7 @@ def _sides_with_lost_writes(sides: Sequence[SideFindings]) -> list[SideFindings]
     return sorted(filter(_lost_writes, sides), key=_lost_writes, reverse=True)
 
 
-def _because(run: SideFindings, separator: str) -> str:
+def describe_causes(run: SideFindings, separator: str) -> str:
     """Return the clause with the causes of a run's lost writes; "" if the run shows none."""
     causes = []
     for cause in run.conflicts.losses_by_cause:

@@ -140,6 +140,11 @@ class GeneratedWorkload:
         return kinds
 
     @property
+    def write_fraction(self) -> float:
+        """The fraction of the operations that write. An update is one operation."""
+        return sum(share for kind, share in self.mix if kind.is_write)
+
+    @property
     def reads_before_each_write(self) -> bool:
         """Whether every write follows a read of its key."""
         return self.update is not None or self.read_before_write

@@ -143,3 +143,14 @@ def _span(span: Span, code_bar: str) -> str:
 def _fence(code: str, shortest: str) -> str:
     """Return backticks that can enclose ``code``, even if it has some (CommonMark §6.1)."""
     return _fence(code, shortest + "`") if shortest in code else shortest
+
+
+def without_details(document: Document) -> Document:
+    """Return what a report shows before anything is expanded."""
+    shown = [block for block in document.blocks if not isinstance(block, Details)]
+    return replace(document, blocks=shown)
+
+
+def compose_markdown(document: Document, *, full: bool) -> str:
+    """Return a report as Markdown; its collapsed parts only with ``full``."""
+    return to_markdown(document if full else without_details(document))

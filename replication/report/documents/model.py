@@ -120,16 +120,16 @@ class Table:
     """A table. If it has no rows, it is left out, unless it has a ``note`` on numbers.
 
     Its first column names the rows, and the others hold prose or numbers. A table of "records"
-    lists many similar items instead, so a long one is collapsed or cut short. In one of
-    "results", each cell has a figure and the words that qualify it. A "headline" has a row
-    for each system, whose cells have a figure and below it some notes.
+    lists many similar items instead, so a long one is collapsed or cut short. A "headline" has
+    a row for each system, whose cells have a figure and below it some notes. A table of "cells"
+    has a column for each system, and each of its cells has a line for each fact.
     """
 
     columns: Sequence[Cell]
     rows: Sequence[Sequence[Cell]]
     title: str = ""
     note: Text = ""
-    content: Literal["prose", "numbers", "records", "verdicts", "results", "headline"] = "prose"
+    content: Literal["prose", "numbers", "records", "verdicts", "headline", "cells"] = "prose"
     # For each column after the first: a heading that it shares with its neighbours, or "".
     groups: Sequence[str] = ()
     is_spaced: bool = False  # a terminal leaves a line empty above each outermost heading
@@ -160,7 +160,10 @@ class Chart:
         if self.data is None:
             return None
         note = " ".join(filter(None, [plain_text(self.data.note), self.caption]))
-        return replace(self.data, title=self.title, note=note, content="numbers")
+        content: Literal["cells", "numbers"] = (
+            "cells" if self.data.content == "cells" else "numbers"
+        )
+        return replace(self.data, title=self.title, note=note, content=content)
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 from io import StringIO
 
+import rich.box
 import rich.table
 import rich.text
 from rich.cells import cell_len
@@ -42,13 +43,14 @@ from replication.wording.printable import NO_BREAK_SPACE, escape_unprintable, jo
 WIDTH_MAX = 100  # longer lines are hard to follow across
 BARS = "▁▂▃▄▅▆▇█"
 _FACT_LABEL_WIDTH_MAX = 22  # the text of a longer label does not begin in the common column
+_CELL_LABEL_WIDTH, _CELL_WIDTH_MIN = 18, 27
 _STYLES = {"strong": "bold", "note": "dim", "held": "green", "failed": "red", "unclear": "yellow"}
 _STYLES |= {"lost": "bold red", "overwritten": "magenta", "given-up": "blue"}
 # Rich breaks lines at a no-break space too. This character is unprintable, so no text has it.
 _JOINER = "\ue000"
 _ASCII = str.maketrans(
     {"✔": "+", "✘": "x", "○": "o", "µ": "u", "…": "...", DASH: "-", TIMES_SIGN: "x"}
-    | {"≥": ">", "≤": "<", "─": "-"}
+    | {"≥": ">", "≤": "<", "─": "-", "→": "->"}
     | dict(zip(BARS, "_.:-=+*#", strict=True))
 )
 
@@ -185,6 +187,16 @@ def _print_table(console: Console, table: Table) -> None:
         for position, block in enumerate(lay_out(table, width)):
             for line in [[], *block.lines] if position else block.lines:
                 console.print(_styled(line), soft_wrap=True)
+    elif table.content == "cells":
+        count = max((width - _CELL_LABEL_WIDTH) // _CELL_WIDTH_MIN, 1)
+        for start in range(1, len(table.columns), count):
+            columns, *rows = (
+                [r[0], *r[start : start + count]] for r in (table.columns, *table.rows)
+            )
+            console.print(
+                _table_of_cells(replace(table, columns=columns, rows=rows), width), width=width
+            )
+            console.print()
     else:
         shown = _transposed(table) if table.content == "headline" else table
         console.print(_wrapped_table(shown), width=width)
@@ -203,6 +215,17 @@ def _transposed(table: Table) -> Table:
             text = "; ".join(map(plain_text, notes))
             rows[-1].append([[*figure, Span(f" ({text})" if text else "", "note")]])
     return replace(table, columns=rows[0], rows=rows[1:])
+
+
+def _table_of_cells(table: Table, width: int) -> rich.table.Table:
+    """Return a table whose columns have the same widths as those of every other such table."""
+    printed = _wrapped_table(table)
+    printed.box, printed.show_edge, printed.padding = rich.box.SIMPLE_HEAD, False, (0, 0, 0, 0)
+    label, *columns = printed.columns
+    label.width = _CELL_LABEL_WIDTH
+    for column in columns:
+        column.width = max((width - _CELL_LABEL_WIDTH) // len(columns) - 1, 1)
+    return printed
 
 
 def _wrapped_table(table: Table) -> rich.table.Table:

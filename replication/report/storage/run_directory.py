@@ -41,6 +41,7 @@ UNFINISHED = "unfinished"
 PAGE = "report.html"
 SUITE_FILE = "suite.json"  # only in the folder of a suite, whose runs are in its subfolder "runs"
 SUITE_FORMAT = 8  # of that file
+FAILOVER_FILE = "failover.json"  # next to it: the first page of a failover report
 LOCK_FILE = ".lock"  # locked while a command writes to the folder of a suite
 RUN_FILE = "run.json"
 TRACE = "trace.json"

@@ -1,10 +1,8 @@
 """A case: one variant of an experiment with the user's choices, and the reasons to skip one."""
 
-import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from replication.errors import ConfigError
 from replication.plan.scenario import Scenario
 from replication.protocol import Family
 from replication.suite.definition.schema import Design
@@ -74,8 +72,3 @@ class Case:
         """Whether its load is in steps or slices, so that its subject is a throughput."""
         plan = self.scenario.plan if self.scenario else None
         return plan is not None and (plan.steps is not None or plan.slices is not None)
-
-
-def first_problem(error: ConfigError) -> str:
-    """Return the first problem of an error, without the scenario's name in front."""
-    return re.sub(r"^\S+: ", "", error.problems[0], count=1)

@@ -10,7 +10,7 @@ from replication.plan.validation.model_limits import model_refusal
 from replication.protocol import Family
 from replication.simulation.execute import require_simulatable
 from replication.suite.definition.schema import ExperimentTable, VariantTable
-from replication.suite.planner.cases import Case, first_problem
+from replication.suite.planner.cases import Case
 from replication.suite.user_setup.request import Request
 
 _NOT_MEASURED = "a measured report has no simulated throughput; use `replication simulate`"
@@ -43,7 +43,7 @@ def _refusal(check: Callable[[Plan, Sequence[Family]], None], plan: Plan, family
     try:
         check(plan, [family])
     except ConfigError as error:
-        return first_problem(error)
+        return error.without_source()
     return ""
 
 

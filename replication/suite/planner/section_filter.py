@@ -4,14 +4,13 @@ import re
 from collections.abc import Iterable, Sequence, Set
 from dataclasses import replace
 
+from replication.batch.options import MAIN
 from replication.errors import ConfigError
 from replication.plan.problems import did_you_mean
 from replication.protocol import Family
 from replication.suite.definition.references import parse_condition, references_in
 from replication.suite.definition.schema import ConclusionTable, SectionTable, StatementTable, Suite
 from replication.suite.planner.cases import OWN_SETUP_ONLY, Case
-
-MAIN = "main"  # for ``--section``: the figure with its conclusions
 
 
 def cases_named_by(section: SectionTable, suite: Suite) -> set[str]:

@@ -15,7 +15,6 @@ from replication.plan.workloads.operations import GeneratedWorkload
 from replication.promises import DEFAULT_LEVEL, Promises
 from replication.protocol import Family
 from replication.suite.definition.schema import WORST_CASE, ExperimentTable, Suite, VariantTable
-from replication.suite.definition.setup_facts import write_fraction
 from replication.suite.planner.remedies import loses_racing_updates
 from replication.suite.user_setup.request import Request
 
@@ -106,7 +105,7 @@ def depends_on_seed(experiment: ExperimentTable, plan: Plan, family: Family) -> 
     workload = plan.workload
     if type(workload) is not GeneratedWorkload or _allows_anomalies(plan, family, promises):
         return True
-    if plan.estimated_operations * (write_fraction(workload) or 1) < _REQUESTS_FOR_ONE_SEED_MIN:
+    if plan.estimated_operations * (workload.write_fraction or 1) < _REQUESTS_FOR_ONE_SEED_MIN:
         return True
     if not plan.faults:
         return False

@@ -10,7 +10,7 @@ from replication.suite.definition.references import parse_condition
 from replication.suite.definition.schema import ChartTable, ExperimentTable, Suite, VariantTable
 from replication.suite.definition.setup_facts import fill_label
 from replication.suite.planner.base_plan import compile_side, keep_stretch
-from replication.suite.planner.cases import NEEDLESS, REPEATS, Case, first_problem
+from replication.suite.planner.cases import NEEDLESS, REPEATS, Case
 from replication.suite.planner.provenance import measured_alike, without_simulated_throughput
 from replication.suite.planner.seeds import check_run_count
 from replication.suite.planner.setting_fallbacks import fit_experiment
@@ -53,7 +53,7 @@ def plan_cases(
             error_of_side = errors[of_side[0].id]
             if request.setup:
                 raise ConfigError(
-                    [f"{place}with {request.setup.source}: {first_problem(error_of_side)}"]
+                    [f"{place}with {request.setup.source}: {error_of_side.without_source()}"]
                 )
             raise error_of_side
     if problems:
@@ -107,7 +107,7 @@ def _plan_variants(
                 case = plan_variant(case, experiment, variant, stretching)
             except ConfigError as error:
                 errors[case_id] = error
-                case = replace(case, unavailable=first_problem(error))
+                case = replace(case, unavailable=error.without_source())
                 found = () if request.changes_settings or request.systems else error.problems
             is_unchecked = case.scenario is None or case.generic
             # Without the user's setup, there would be no updates.

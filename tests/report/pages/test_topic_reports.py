@@ -10,7 +10,7 @@ from replication.analysis.headline.impact import impact_sentences
 from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.protocol import Family
 from replication.report.charts.run_requests import requests_chart
-from replication.report.documents.markdown import to_markdown
+from replication.report.documents.markdown import to_markdown, without_details
 from replication.report.documents.model import (
     Bullets,
     Chart,
@@ -27,7 +27,6 @@ from replication.report.pages.sweep_report import sweep_report
 from replication.report.pages.topic_reports import reports_of_run, topic_report_paths
 from replication.report.sections.fault_tables import fault_groups
 from replication.report.storage.run_directory import read_findings
-from replication.suite.report.compose import without_details
 from replication.wording.printable import join_units
 from tests.support.harness.small_suite import invoke
 from tests.support.reports import figures_of, headings_of, rows_of, setup_of

@@ -15,6 +15,7 @@ from rich.console import Console
 from replication.batch.options import RunOptions
 from replication.history import Outcome
 from replication.protocol import Family
+from replication.report.documents.markdown import compose_markdown
 from replication.report.sections.request_rows import GIVEN_UP
 from replication.suite.execute import Execution
 from replication.suite.pipeline import make_request
@@ -26,7 +27,7 @@ from replication.suite.planner.section_filter import (
 )
 from replication.suite.planner.suite_plan import plan_experiments
 from replication.suite.report.charts import plan_grid, planned_rows
-from replication.suite.report.compose import compose, compose_markdown
+from replication.suite.report.compose import compose
 from replication.suite.report.grid_cells import text_cells
 from replication.suite.report.terminal import AnswerPrinter
 from replication.suite.results import start_results

@@ -8,12 +8,13 @@ from itertools import combinations, product
 import pytest
 
 from replication.checker.findings import Verdict
+from replication.report.documents.markdown import compose_markdown
 from replication.report.documents.model import plain_text
 from replication.suite.definition.schema import ChartTable
 from replication.suite.execute import Execution
 from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.report.charts import plan_grid
-from replication.suite.report.compose import compose, compose_markdown, conclusion_paragraphs
+from replication.suite.report.compose import compose, conclusion_paragraphs
 from replication.suite.report.first_page.fault_cases import fault_cases
 from replication.suite.results import start_results
 from replication.suite.schedule import Schedule

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from rich.cells import cell_len
 
-from replication.batch.options import RunOptions
+from replication.batch.options import MAIN, RunOptions
 from replication.report.documents.aligned_table import lay_out
 from replication.report.documents.model import (
     Chart,
@@ -14,7 +14,7 @@ from replication.report.documents.terminal import blocks_to_text
 from replication.suite.definition.schema import ChartTable, RowTable, SectionTable
 from replication.suite.execute import Execution
 from replication.suite.pipeline import make_request
-from replication.suite.planner.section_filter import MAIN, cases_named_by, select_sections
+from replication.suite.planner.section_filter import cases_named_by, select_sections
 from replication.suite.planner.setup_variants import fit_suite
 from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.report.charts import draw_charts

@@ -5,9 +5,10 @@ import re
 import pytest
 
 from replication.report.documents.html import to_html
+from replication.report.documents.markdown import compose_markdown
 from replication.report.documents.model import Facts, plain_text
 from replication.suite import execute
-from replication.suite.report.compose import compose, compose_markdown
+from replication.suite.report.compose import compose
 from replication.suite.report.compose_first_page import first_page_blocks
 from replication.suite.report.first_page_warnings import first_page_warnings
 from replication.suite.results import read_results

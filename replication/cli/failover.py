@@ -1,0 +1,190 @@
+"""The failover report on the command line."""
+
+import json
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import NoReturn
+
+from rich.console import Console
+
+from replication import api
+from replication.backends.registry import load_addon
+from replication.batch.estimate import format_estimate
+from replication.batch.report_folder import locked, replace_findings
+from replication.cli import suites
+from replication.cli.arguments import CommandOptions, refuse_databases, require_installed
+from replication.cli.browser import open_if_requested
+from replication.cli.exit_codes import exit_code
+from replication.cli.options import CSV, JSON, MARKDOWN, TEXT
+from replication.cli.printing import echo
+from replication.cli.progress import StatusArea, cluster_lines
+from replication.cli.stored_runs import analyse_suite
+from replication.cli.suite_progress import SuiteDisplay
+from replication.errors import ConfigError
+from replication.failover_report import exports, outputs, storage
+from replication.failover_report.execute import Status
+from replication.failover_report.figures import observe
+from replication.failover_report.page import Page
+from replication.failover_report.setup import chosen_systems
+from replication.history.files import has_history, read_history
+from replication.report.documents.markdown import compose_markdown
+from replication.report.documents.model import Block, Command, Paragraph, Span
+from replication.report.documents.terminal import print_blocks
+from replication.report.pages.spreadsheet import rows_as_csv
+from replication.report.storage.run_directory import PAGE, RUNS, find_run
+from replication.suite import pipeline
+from replication.suite.failover import FailoverReport
+from replication.suite.report.compose import compose
+from replication.suite.report.terminal import AnswerPrinter
+from replication.wording.phrases import pluralize
+
+
+def run_failover_report(options: CommandOptions) -> NoReturn:
+    """Run or resume the report, write it, print it, and exit."""
+    suites.refuse_invalid_seeds(options)
+    if options.control:
+        raise ConfigError(["--control is for scenarios; the failover report has its own control"])
+    report = None
+    if options.resume:
+        report = FailoverReport.read(find_run(options.runs, options.resume))
+        options = _resumed_options(options, report)
+    systems = chosen_systems(options)
+    if options.hosts:
+        load_addon("hosts.discovery:require_built_in")(systems.values())
+    chosen = replace(options, leader=systems.get("leader"), leaderless=systems.get("leaderless"))
+    (require_installed if options.real else refuse_databases)(chosen, options.sides)
+    check = partial(suites.check_cases, options)
+    if report:
+        report.resume(options, check)
+    else:
+        report = FailoverReport.start(options, check)
+    open_if_requested(report.folder / PAGE)
+    notify = partial(echo, err=True)
+    report.execute_first_page(options, _progress(options.quiet), notify)
+    is_page_printed = False
+    if report.sections and not report.interrupted:
+        if is_page_printed := options.output == TEXT:
+            print_blocks(_first_page(report))
+        if not options.quiet:
+            notify(f"The first page is ready, and the sections are running: {report.folder / PAGE}")
+        display = SuiteDisplay(report.sections, prints_rows=False, quiet=options.quiet)
+        report.execute_sections(options, display, notify)
+    _print(report, options.output, full=options.full, is_page_printed=is_page_printed)
+
+
+def _resumed_options(options: CommandOptions, report: FailoverReport) -> CommandOptions:
+    """Return the options with which a report began, or print it if it is complete."""
+    page, sections = report.page, report.sections
+    stored = storage.with_stored_options(options, page)
+    has_arguments = len(options.command_line.split()) > 2
+    if has_arguments and replace(options, command=stored.command).command_line != page.command:
+        problem = f"{report.folder} was started with other arguments: {page.command}"
+        raise ConfigError([problem, f"Now they are: {options.command_line}"])
+    is_whole = sections is not None and not stored.sections
+    if not (page.missing or (sections and sections.missing) or (options.full and not is_whole)):
+        open_if_requested(report.folder / PAGE)
+        _print(report, options.output, full=options.full)
+    return replace(stored, sections=()) if options.full else stored
+
+
+@contextmanager
+def _progress(quiet: bool) -> Iterator[Callable[[Status], None]]:
+    """Yield the callback that shows the progress. Outside of a terminal, it prints one line."""
+    area, is_announced = StatusArea(quiet), quiet
+
+    def show(status: Status) -> None:
+        nonlocal is_announced
+        text = f"{status.done} of {status.total} runs, about {format_estimate(status.seconds_left)}"
+        text += f" left: {status.activity}"
+        if area.is_due:
+            area.show([[Span(text, "note")], *cluster_lines(status.clusters)])
+        elif not (area.is_visible or is_announced):
+            echo(text, err=True)
+            is_announced = True
+
+    try:
+        yield show
+    finally:
+        area.erase()
+
+
+def print_stored_report(folder: Path, output: str, *, fresh: bool, full: bool) -> NoReturn:
+    """Print a stored report again, and exit. One that was killed gets its pages first."""
+    report = FailoverReport.read(folder)
+    if fresh:
+        if report.sections:
+            analyse_suite(folder, report.sections)
+            report = FailoverReport.read(folder)
+        _analyse_again(report)
+    if fresh or not (folder / PAGE).is_file():
+        with locked(folder):
+            report.write()
+    _print(report, output, full=full)
+
+
+def _analyse_again(report: FailoverReport) -> None:
+    """Count the figures of each run that has kept its history again."""
+    page, unchanged = report.page, 0
+    with locked(report.folder):
+        for case in page.cases:
+            column = page.columns[case.column]
+            for position, run in enumerate(case.runs):
+                folder = report.folder / RUNS / run.folder
+                if not has_history(folder / column.family):
+                    unchanged += 1
+                    continue
+                findings = api.check_run(folder)
+                replace_findings(folder, findings)
+                history = read_history(folder / column.family)
+                case.runs[position] = observe(case, column.limits, findings, history, run.steady_ns)
+                case.runs[position].folder = run.folder
+    if unchanged:
+        note = f"{pluralize(unchanged, 'run')} kept no history, so their figures are unchanged"
+        echo(f"{note}; to repeat them: {page.command}", err=True)
+
+
+def _first_page(report: FailoverReport) -> list[Block]:
+    page = Page(report.page)
+    return [Paragraph([Span(page.title, "strong")]), *page.blocks()]
+
+
+def _print(
+    report: FailoverReport, output: str, *, full: bool, is_page_printed: bool = False
+) -> NoReturn:
+    folder, page = report.folder, report.page
+    sections = report.sections if page.has_sections else None
+    if output in (JSON, CSV):
+        rows = [
+            *exports.metric_rows(folder, page),
+            *(pipeline.metric_rows(sections) if sections else ()),
+        ]
+        if output == JSON:
+            echo(
+                json.dumps(
+                    exports.as_json(Page(page)) | {"verdict": report.verdict, "runs": rows},
+                    indent=1,
+                )
+            )
+        else:
+            sys.stdout.write(rows_as_csv(rows))
+        for warning in Page(page).warnings():
+            echo(f"warning: {warning}", err=True)
+    elif output == MARKDOWN:
+        document = outputs.compose(folder, page, compose(sections) if sections else None)
+        sys.stdout.write(compose_markdown(document, full=full))
+    else:
+        blocks = [] if is_page_printed else _first_page(report)
+        blocks += Page(page).details({})[:-1] if full else ()
+        if sections:
+            print_blocks(blocks)
+            AnswerPrinter(sections, Console()).print_answer(folder / PAGE, full=full)
+        else:
+            ending = Command(str(folder / PAGE), "Report"), *outputs.commands(folder, page)
+            print_blocks([*blocks, *ending])
+    for error in report.errors:
+        echo(f"the run failed: {error}", err=True)
+    raise SystemExit(int(exit_code(report.verdict, report.errors, report.interrupted)))

@@ -1,0 +1,295 @@
+"""Plans the report and executes its runs, until no case needs another one.
+
+The runs of one row are measured at the same time, as far as they fit. If the machine is too busy,
+the remaining measurements are left for ``--resume``, and the whole page is simulated instead.
+"""
+
+import time
+from collections import Counter
+from collections.abc import Callable, Sequence
+from contextlib import closing
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import NamedTuple
+
+from replication.analysis.findings import RunFindings
+from replication.backends.registry import load_addon
+from replication.batch.capacity import Resources, machine_capacity
+from replication.batch.digests import digest_with_software
+from replication.batch.estimate import START_S, Pace, simulation_seconds
+from replication.batch.execute import Batch, Simulation
+from replication.batch.options import RunOptions
+from replication.batch.report_folder import (
+    CLUSTERS,
+    compress_run,
+    delete_cluster_data,
+    delete_node_data,
+    save_findings,
+)
+from replication.batch.rounds import plan_rounds, seconds_left
+from replication.batch.runs import PlannedRun, format_reproduce_command, place_on_hosts
+from replication.batch.saving import Outcome, has_failed, is_evidence
+from replication.errors import ConfigError
+from replication.failover_report import storage
+from replication.failover_report.cases import faults_of
+from replication.failover_report.cells import Row
+from replication.failover_report.figures import observe
+from replication.failover_report.records import Case, Report
+from replication.failover_report.setup import describe_column, read_setups
+from replication.failover_report.timing import Experiment, sampled_rate_per_s
+from replication.history import History
+from replication.history.files import read_history
+from replication.plan.validation.model_limits import model_refusal
+from replication.report.storage.run_directory import RUNS
+from replication.runner.execute import Progress
+from replication.simulation.execute import require_simulatable
+from replication.util.portability import interrupts_postponed, is_linux, usable_cores
+from replication.version import VERSION
+
+
+def plan_report(options: RunOptions) -> tuple[Report, list[Experiment]]:
+    """Return a report without runs, and the experiment of each case. Raises ConfigError."""
+    setups, unused = read_setups(options)
+    experiments, numbers = [], Counter[str]()
+    for column, setup in enumerate(setups):
+        for fault, target in faults_of(setup, setups):
+            name = fault.effect if fault.scope == "node" else f"{fault.scope}-{fault.effect}"
+            name = f"{name}.{setup.family}"
+            numbers[name] += 1
+            name += f"-{numbers[name]}" if numbers[name] > 1 else ""
+            case = Case(name, column, fault, target.name, sampled_rate_per_s(setup))
+            experiments.append(Experiment(case, setup, target, options.seed_numbers or ()))
+    is_measured, warnings = _choose_source(experiments, wants_processes=options.real)
+    for setup in setups:
+        cases = [each.case for each in experiments if each.setup is setup]
+        if all(case.refusal for case in cases):
+            raise ConfigError([f"{setup.backend.title} cannot run: {cases[0].refusal}"])
+    inputs = {"the setup": [(setup.plan.scenario, setup.limits) for setup in setups]}
+    report = Report(
+        options.command_line,
+        storage.resumable_options(options),
+        digest_with_software(inputs, {s.plan.backends[s.family].path: None for s in setups}),
+        VERSION,
+        time.time_ns(),
+        [describe_column(setup, setups) for setup in setups],
+        [experiment.case for experiment in experiments],
+        is_simulated=not is_measured,
+        unused=unused,
+        defaults=[*dict.fromkeys(each for setup in setups for each in setup.defaults)],
+        has_updates=any(setup.plan.update_kinds for setup in setups),
+        has_closed_loop=any(setup.plan.closed_loop for setup in setups),
+        warnings=warnings,
+    )
+    return report, experiments
+
+
+def _choose_source(
+    experiments: Sequence[Experiment], *, wants_processes: bool
+) -> tuple[bool, list[str]]:
+    """Return whether the page is measured, and why it is not. Give each case its refusal."""
+    refusals = [_refusal(each, real=False) for each in experiments]
+    is_measured, warnings = wants_processes and is_linux(), []
+    if is_measured:
+        measured = [_refusal(each, real=True) for each in experiments]
+        reasons = [own for own, other in zip(measured, refusals, strict=True) if own and not other]
+        if reasons and all(map(_can_be_simulated, experiments)):
+            is_measured = False
+            warnings.append(f"The whole page is simulated, because {reasons[0]}.")
+        else:
+            refusals = measured
+    elif wants_processes:
+        warnings.append("The whole page is simulated, because real processes need Linux.")
+    for experiment, refusal in zip(experiments, refusals, strict=True):
+        experiment.case.refusal = refusal
+    return is_measured, warnings
+
+
+def _can_be_simulated(experiment: Experiment) -> bool:
+    backend = experiment.setup.backend
+    return not (backend.engine or backend.hosted or backend.system)
+
+
+def _refusal(experiment: Experiment, *, real: bool) -> str:
+    """Return why a case cannot run on real processes, or in the simulator; "" if it can."""
+    steady_ns, family = experiment.steady_ns(real=real), experiment.setup.family
+    try:
+        plan = experiment.scenario(steady_ns, real=real).plan
+        if refusal := model_refusal(plan, family, on_processes=real):
+            return refusal
+        if real:
+            from replication.cluster.execute import check_prerequisites  # needs Linux
+
+            check_prerequisites(plan, [family])
+        else:
+            require_simulatable(plan, [family])
+    except ConfigError as error:
+        return error.without_source()
+    return ""
+
+
+class Status(NamedTuple):
+    """The progress of an execution."""
+
+    done: int
+    total: int
+    seconds_left: float
+    activity: str
+    clusters: Sequence[tuple[str, Progress]] = ()  # those that run, with their titles
+
+
+class _Job(NamedTuple):
+    experiment: Experiment
+    steady_ns: int
+
+
+@dataclass
+class Execution:
+    """Executes the runs that a report lacks, and stores the report after each."""
+
+    report: Report
+    experiments: Sequence[Experiment]
+    options: RunOptions
+    folder: Path
+    errors: list[str] = field(default_factory=list)
+    _failed: set[str] = field(default_factory=set)  # the ids of the cases with a failed run
+    _done: int = 0
+
+    def run(self, on_status: Callable[[Status], None]) -> None:
+        """Execute all runs. After any exception, the report has those that had finished."""
+        report, real = self.report, not self.report.is_simulated
+        try:
+            self._run_all(on_status, real=real)
+            if report.was_too_busy:
+                report.is_simulated = all(map(_can_be_simulated, self.experiments))
+                report.warnings.append(self._describe_busy_machine())
+                if report.is_simulated:
+                    self._run_all(on_status, real=False)
+        finally:
+            report.missing = sum(len([*e.missing_runs(real=real)]) for e in self.experiments)
+            storage.write_report_file(self.folder, report)
+        if not (self.errors or self.options.keep_runs):
+            delete_cluster_data(self.folder)
+
+    def _describe_busy_machine(self) -> str:
+        result = "the whole page is simulated" if self.report.is_simulated else "some are missing"
+        return f"This machine was too busy for valid measurements, so {result}."
+
+    def _run_all(self, on_status: Callable[[Status], None], *, real: bool) -> None:
+        pace = Pace()
+        while not (real and self.report.was_too_busy) and (jobs := self._plan_runs(real=real)):
+            self._execute(jobs, on_status, pace)
+
+    def _plan_runs(self, *, real: bool) -> dict[PlannedRun, _Job]:
+        """Return the missing runs, first those with a steady state, and row by row."""
+        faults = [*dict.fromkeys(case.fault for case in self.report.cases)]
+        jobs = {}
+        for experiment in self.experiments:
+            case, sides = experiment.case, [experiment.setup.family]
+            for seed, steady_ns in (
+                () if case.id in self._failed else experiment.missing_runs(real=real)
+            ):
+                scenario = experiment.scenario(steady_ns, real=real)
+                title = f"Failover report: {self._name(case)}"
+                scenario = replace(scenario, plan=replace(scenario.plan, title=title))
+                verb = "run" if real else "simulate"
+                command = format_reproduce_command(verb, scenario, sides, str(seed))
+                turn = not steady_ns, seed, faults.index(case.fault) if steady_ns else 0
+                run = PlannedRun(scenario, seed, sides, command, real, key=object(), turn=turn)
+                jobs[run] = _Job(experiment, steady_ns)
+        if real and jobs and (scheduler := self.options.hosts):
+            plans = [(run.scenario.plan, run.families) for run in jobs]
+            workers = load_addon("hosts.discovery:find_hosts")(scheduler, plans)
+            jobs = {place_on_hosts(run, scheduler, workers): job for run, job in jobs.items()}
+        return dict(sorted(jobs.items(), key=lambda each: each[0].turn))  # type: ignore[arg-type, return-value]
+
+    def _name(self, case: Case) -> str:
+        target = f" ({case.target})" if case.target else ""
+        return f"{self.report.columns[case.column].title}, {Row(case.fault).label.lower()}{target}"
+
+    def _execute(
+        self, jobs: dict[PlannedRun, _Job], on_status: Callable[[Status], None], pace: Pace
+    ) -> None:
+        options, waiting = self.options, dict(jobs)
+        batch = Batch(self.folder / RUNS, options.workers, serial=options.serial)
+        batch.clusters, batch.is_wanted = self.folder / CLUSTERS, waiting.__contains__
+        if not options.keep_runs:
+            batch.save, batch.writes_all_pages = save_findings, False
+        simulated: list[Simulation] = []
+        batch.on_simulation = simulated.append
+        capacity = Resources() if options.serial else machine_capacity()
+        rounds = plan_rounds([run for run in jobs if run.real], {}, capacity)
+        cores = usable_cores()
+        cores = min(options.workers or cores, cores) if isinstance(options.workers, int) else cores
+        running: dict[PlannedRun, Progress] = {}
+
+        def planned_s() -> float:
+            return seconds_left(rounds, waiting) + simulation_seconds(waiting, cores)
+
+        def show() -> None:
+            name = self._name(next(iter(waiting.values())).experiment.case) if waiting else ""
+            columns = self.report.columns
+            clusters = [
+                (columns[jobs[r].experiment.case.column].title, p) for r, p in running.items()
+            ]
+            left_s = pace.corrected(planned_s()) + START_S * (not self._done)
+            on_status(Status(self._done, self._done + len(waiting), left_s, name, clusters))
+
+        def on_run_progress(run: PlannedRun, progress: Progress) -> None:
+            running[run] = progress
+            show()
+
+        batch.on_run_progress = on_run_progress
+        show()
+        since_s, left_s = time.monotonic(), planned_s()
+        with closing(batch.attempt([*jobs])) as outcomes:
+            for run, outcome in outcomes:
+                with interrupts_postponed():
+                    running.pop(run, None)
+                    waiting.pop(run, None)
+                    history = (
+                        simulated.pop().histories[jobs[run].experiment.setup.family]
+                        if simulated
+                        else None
+                    )
+                    self._record(jobs[run], outcome, history)
+                    if run.real and self.report.was_too_busy:
+                        waiting.clear()
+                    storage.write_report_file(self.folder, self.report)
+                before_s, left_s = left_s, planned_s()
+                if left_s < before_s:
+                    pace.record(before_s - left_s, time.monotonic() - since_s)
+                    since_s = time.monotonic()
+                show()
+        # A lost machine ends the batch, and its remaining runs must not be tried again.
+        self._failed.update(job.experiment.case.id for job in waiting.values())
+
+    def _record(self, job: _Job, outcome: Outcome, history: History | None) -> None:
+        case = job.experiment.case
+        self._done += 1
+        if not isinstance(outcome, RunFindings):
+            self._fail(case, str(outcome))
+            return
+        [side], folder = outcome.sides.values(), Path(outcome.folder or "")
+        if side.interrupted:
+            return
+        if problem := side.machine.failure or next(iter(side.problems), ""):
+            self._fail(case, f"{problem} ({outcome.again})")
+            return
+        if side.machine.too_busy and not is_evidence(outcome):
+            self.report.was_too_busy = True
+            return
+        history = history or read_history(folder / side.family)
+        run = observe(case, job.experiment.setup.limits, outcome, history, job.steady_ns)
+        case.runs.append(run)
+        # Runs finish in any order.
+        case.runs.sort(key=lambda each: (each.is_simulated, not each.steady_ns, each.seed))
+        if not self.options.keep_runs:
+            if not has_failed(outcome):
+                delete_node_data(folder)
+            compress_run(folder)
+
+    def _fail(self, case: Case, error: str) -> None:
+        self._failed.add(case.id)
+        self.errors.append(f"{case.id}: {error}")
+        cause = error.partition("\n")[0]  # the other lines quote a node's log
+        self.report.warnings.append(f"A run failed ({self._name(case)}): {cause}")

@@ -1,0 +1,345 @@
+"""Turns a setup file and the command line into the columns of the report.
+
+Each variant of the file and each combination of listed values gives a setup. A side that two setups
+have in common gets only one column. Every run is the built-in scenario ``BASE`` with overrides, so
+the command that repeats it works without the user's file.
+"""
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from itertools import product
+from typing import Any
+
+from replication.backends.registry import add_side_to_program_name, load_backend
+from replication.batch.options import RunOptions
+from replication.batch.runs import load_scenario, swept_values
+from replication.batch.sweeps import plan_for_side, with_plain_client
+from replication.errors import ConfigError
+from replication.failover_report.limits import select_limits
+from replication.failover_report.records import Column, Limit
+from replication.failover_report.topology import default_leader
+from replication.plan.configuration import setup_phrases
+from replication.plan.drivers import lacks_health_checks
+from replication.plan.guarantees import effective_quorums
+from replication.plan.load import (
+    apply_abbreviated_overrides,
+    overridden_settings,
+    overrides_any,
+    scenario_tables,
+)
+from replication.plan.outline import describe_routing, describe_write, outline_setup
+from replication.plan.plan import Plan
+from replication.plan.problems import Problems
+from replication.plan.resolution.model_settings import subtable, system_name
+from replication.plan.resolution.plan_parts import UPDATE_BY_WORKLOAD
+from replication.plan.scenario import Scenario
+from replication.plan.schema.parsing import read_document
+from replication.plan.setup_tables import flatten_settings, split_setup, split_sources
+from replication.plan.unique_keys import UNIQUE_KEYS, fits_unique_keys, lacks_version_reports
+from replication.plan.units import toml_value
+from replication.plan.validation.unused_settings import (
+    is_of_running_system,
+    unused_setting_problems,
+    unused_settings,
+    used_settings,
+)
+from replication.plan.workloads.operations import GeneratedWorkload
+from replication.protocol import Backend, Family
+from replication.wording.phrases import join_names, pluralize
+
+BASE = "single-fault:leader-crash"
+SETUPS_MAX = 16
+_RESET = ("expect=[]", "workload={}", "run.stretch=false")
+_NODES, _LAST_WRITE_WINS = "cluster.nodes", "leaderless.dynamo.versions"
+# With one follower left, raftos commits one write per heartbeat.
+_RATE, _DATABASE_RATE, _LIBRARY_RATE = "250/s", "70/s", "4/s"
+
+
+@dataclass(slots=True)
+class Setup:
+    """The cluster and the workload of one column."""
+
+    family: Family
+    scenario: Scenario
+    limits: list[Limit]
+    choices: list[Mapping[str, str]]  # the variants and listed values that lead to it
+    defaults: list[str]  # the overrides for the keys that the user omitted
+    duration_ns: int  # of a run, if the user has set it; otherwise 0
+    unused: list[str] = field(default_factory=list)  # its expectations that limit no harm
+
+    @property
+    def plan(self) -> Plan:
+        return self.scenario.plan
+
+    @property
+    def backend(self) -> Backend:
+        return load_backend(self.plan.backends[self.family].path)
+
+    def compile(self, overrides: Sequence[str]) -> Scenario:
+        """Return the scenario with further overrides; raise ConfigError if it is invalid."""
+        return load_scenario(BASE, [*self.scenario.overrides, *overrides], [self.family])
+
+
+def read_setups(options: RunOptions) -> tuple[list[Setup], list[str]]:
+    """Return the setup of each column, and sentences on what the report does not use.
+
+    Raises ConfigError if a setup is invalid, or if a setting has no effect on any column.
+    """
+    source, values = split_sources(options.scenarios)[1], swept_values(options)
+    for path in values:
+        if overrides_any([f"{path}=0"], ["fault", "run.warmup", "run.control", "run.stretch"]):
+            problem = f"--set {path}: the first page of the failover report chooses its own faults"
+            raise ConfigError([f"{problem} and times; use a scenario, or add --section"])
+    files = _read_variants(source)
+    combinations = [*product(files, *values.values())][: SETUPS_MAX + 1]
+    if len(combinations) > SETUPS_MAX:
+        problem = f"the lists of values and the variants give more than {SETUPS_MAX} setups"
+        raise ConfigError([f"{problem}; choose fewer"])
+    drafts = []
+    for variant, *chosen in combinations:
+        choice = dict(zip(values, chosen, strict=True))
+        overrides = [f"{path}={value}" for path, value in choice.items()]
+        drafts.append((files[variant], overrides, {"": variant, **choice}))
+    systems = {name for tables, overrides, _ in drafts for name in _systems(tables, overrides)}
+    setups: list[Setup] = []
+    for family, (tables, overrides, choice) in product(options.sides, drafts):
+        side = subtable(apply_abbreviated_overrides(tables, overrides)[0], "run").get("side")
+        if side in (None, family) or len(options.sides) == 1 or family in options.systems:
+            try:
+                setup = _compile(tables, overrides, family, options.sides, systems)
+            except ConfigError as error:
+                raise _renamed(error, source) from None
+            _add(setups, replace(setup, choices=[choice]))
+    _require_used_settings(setups, drafts[0][1], options.sides)
+    return setups, [*_describe_unused(source, files, setups)]
+
+
+def chosen_systems(options: RunOptions) -> dict[str, str]:
+    """Return the systems that the file or the command line names for each side, as lists."""
+    files = _read_variants(split_sources(options.scenarios)[1]).values()
+    of_file = {side.value: {system_name(tables, side): None for tables in files} for side in Family}
+    return {side: ",".join(names) for side, names in of_file.items()} | options.systems
+
+
+def _read_variants(source: str) -> dict[str, dict[str, Any]]:
+    """Return the tables of each variant of the setup file by its name, or of the file under ""."""
+    if not source:
+        return {"": {}}
+    tables, problems = scenario_tables(source), Problems(source)
+    document = read_document(tables, problems)
+    problems.raise_if_any()
+    names = [variant.name for variant in document.variant if not variant.apart]
+    if not (names or document.expect or any(split_setup(tables)[0].values())):
+        expected = "expected [cluster], [workload], [[expect]] or a system's settings"
+        raise ConfigError([f"{source} has no setup for a report, {expected}"])
+    return {name: scenario_tables(f"{source}:{name}") for name in names} or {"": tables}
+
+
+def _systems(tables: Mapping[str, Any], overrides: Sequence[str]) -> list[str]:
+    chosen = apply_abbreviated_overrides(tables, overrides)[0]
+    return [add_side_to_program_name(system_name(chosen, family), family) for family in Family]
+
+
+def _compile(
+    tables: dict[str, Any],
+    overrides: Sequence[str],
+    family: Family,
+    sides: Sequence[Family],
+    systems: set[str],
+) -> Setup:
+    """Return one side of a setup. ``systems`` are those of all columns, which share a workload."""
+    settings = dict(flatten_settings(split_setup(tables)[0], ""))
+    settings.pop("run.side", None)
+    changed, problems = apply_abbreviated_overrides(tables, overrides)
+    if problems:
+        raise ConfigError(problems)
+    given = dict(flatten_settings(split_setup(changed)[0], ""))
+    users = [*_as_overrides(settings)]
+    users += (each for each in overrides if not overrides_any([each], ["run.duration", "run.side"]))
+    defaults = _defaults(given, [load_backend(name) for name in sorted(systems)], family)
+    if system_name(changed, Family.LEADERLESS) != "dynamo":
+        defaults.pop(_LAST_WRITE_WINS, None)
+    # These two defaults give way if they make the user's settings invalid.
+    for omitted in ((), (_NODES,), (_LAST_WRITE_WINS,), (_NODES, _LAST_WRITE_WINS)):
+        added = [*_as_overrides({k: v for k, v in defaults.items() if k not in omitted})]
+        emptied = ["cluster={}"] if _NODES in omitted else []
+        try:
+            # Both sides get the same number of nodes, so it has to suit the other side too.
+            for side in (*({*sides} - {family} if _NODES not in omitted else ()), family):
+                scenario = load_scenario(BASE, [*_RESET, *emptied, *added, *users], [side])
+            break
+        except ConfigError:
+            if len(omitted) == 2:
+                raise
+    setup = Setup(family, scenario, [], [], added, duration_ns=0)
+    if lacks_health_checks(systems):
+        setup.scenario = with_plain_client(setup.scenario, [family])
+    further = []
+    has_keys = any(path.startswith("workload.keys.pick") for path in given)
+    if lacks_version_reports(systems) and fits_unique_keys(setup.plan) and not has_keys:
+        further.append(UNIQUE_KEYS)
+    if family is Family.LEADER and (node := default_leader(setup.plan)):
+        further.append(f"leader.{setup.backend.name}.priority={node}")
+    setup.scenario, setup.defaults = setup.compile([*further, "expect=[]"]), [*added, *further]
+    if expectations := changed.get("expect"):
+        planned = setup.compile([f"expect={toml_value(expectations)}"]).plan.expectations
+        setup.limits, setup.unused = select_limits([e for e in planned if e.side is family])
+    if durations := [each for each in overrides if overrides_any([each], ["run.duration"])]:
+        setup.duration_ns = setup.compile(["fault=[]", *durations]).plan.timing.duration_ns
+    return setup
+
+
+def _defaults(
+    given: Mapping[str, Any], backends: Sequence[Backend], family: Family
+) -> dict[str, Any]:
+    """Return the report's values for the settings that are not ``given``, by their paths."""
+    defaults: dict[str, Any] = {_NODES: 3}
+    kind = str(given.get("workload.kind", "register"))
+    if given.get("workload.arrival.kind") != "closed":
+        defaults["workload.arrival.kind"] = "open"
+        if "workload.arrival.rate" not in given:
+            rate = _DATABASE_RATE if any(each.engine for each in backends) else _RATE
+            rate = _LIBRARY_RATE if any(each.hosted for each in backends) else rate
+            defaults |= {"workload.arrival.rate": rate, "workload.arrival.spacing": "constant"}
+    if "workload.clients" not in given:
+        defaults["workload.initial_clients"] = 30
+    if kind == "register":
+        defaults["workload.mix"] = {"get": 0.4, "put": 0.6}
+    if not kind.startswith("ycsb"):
+        defaults["workload.keys.count"] = 60
+    # Each blind put would add a sibling. A model cannot change that, so its clients read first.
+    models = [each.model for each in backends if each.model]
+    has_siblings = any({**m.documented, **m.fitted}.get("versions") == "dvv" for m in models)
+    if has_siblings and not any(path.startswith("workload.") for path in given):
+        defaults["workload.read_before_write"] = True
+    has_updates = kind in UPDATE_BY_WORKLOAD or (defaults | dict(given)).get(
+        "workload.read_before_write"
+    )
+    if family is Family.LEADERLESS and not has_updates:
+        defaults[_LAST_WRITE_WINS] = "lww"
+    for backend in backends:
+        # An attached cluster keeps its own settings.
+        if backend.family is family and backend.engine and backend.engine.site is None:
+            for path, _, value in (each.partition("=") for each in backend.engine.suite_settings):
+                defaults[f"{family}.{backend.name}.{path}"] = value
+    return {path: value for path, value in defaults.items() if path not in given}
+
+
+def _as_overrides(settings: Mapping[str, Any]) -> Iterator[str]:
+    return (f"{path}={toml_value(value)}" for path, value in settings.items())
+
+
+def _renamed(error: ConfigError, source: str) -> ConfigError:
+    """Return an error of ``BASE`` as one of the user's file."""
+    prefix = BASE.replace(":", ".toml:") + ": "
+    problems = (problem.removeprefix(prefix) for problem in error.problems)
+    return ConfigError([f"{source}: {each}" if source else each for each in problems])
+
+
+def _add(setups: list[Setup], new: Setup) -> None:
+    """Add a setup, unless an earlier one has the same cluster and workload."""
+    for setup in setups:
+        is_alike = (setup.family, setup.duration_ns) == (new.family, new.duration_ns)
+        if is_alike and plan_for_side(setup.plan, new.family) == plan_for_side(
+            new.plan, new.family
+        ):
+            setup.choices += new.choices
+            setup.limits = [*dict.fromkeys([*setup.limits, *new.limits])]
+            return
+    setups.append(new)
+
+
+def _require_used_settings(
+    setups: Sequence[Setup], overrides: Sequence[str], sides: Sequence[Family]
+) -> None:
+    """Raise ConfigError for each setting of the user's that no column uses."""
+    used = used_settings(setup.plan for setup in setups)
+    unused = {}
+    for setup in setups:
+        plan = setup.plan
+        of_command = overridden_settings(plan, overrides)
+        changed_systems = {path[:2] for path in of_command}
+        defaults = overridden_settings(plan, setup.defaults)
+        for path, reason in unused_settings(plan).items():
+            if path in used or path[0] in {*Family} - {setup.family}:
+                continue
+            # As in a scenario, the command line may disable a setting of the file.
+            is_of_file = path not in defaults and path[:2] not in changed_systems
+            is_of_file &= path[0] == setup.family and is_of_running_system(plan, path)
+            is_of_file &= not overrides_any(
+                overrides, ["workload.consistency", "workload.replicas"]
+            )
+            if is_of_file or (path in of_command and (path[0] in sides or len(sides) > 1)):
+                unused[path] = reason
+    if unused:
+        raise ConfigError(unused_setting_problems(unused))
+
+
+def _describe_unused(
+    source: str, files: Mapping[str, dict[str, Any]], setups: Sequence[Setup]
+) -> Iterator[str]:
+    parts = {part for tables in files.values() for part in split_setup(tables)[1]}
+    for part in sorted(parts & {"explicit workload", "load in steps", "workload.slices"}):
+        yield f"The report needs a steady load, so it does not use the {part} of {source}."
+    if texts := [*dict.fromkeys(text for setup in setups for text in setup.unused)]:
+        subject = "This expectation limits" if len(texts) == 1 else "These expectations limit"
+        pronoun = "it" if len(texts) == 1 else "them"
+        yield f"{subject} no harm, so the report does not use {pronoun}: {'; '.join(texts)}."
+
+
+def describe_column(setup: Setup, setups: Sequence[Setup]) -> Column:
+    """Return the title and the settings of a setup's column."""
+    plan, family, backend = setup.plan, setup.family, setup.backend
+    promises = backend.promises(plan.backends[family].settings, len(plan.nodes))
+    title, sizes = backend.title, [len(plan.nodes), None, None, None]
+    if promises.n and not promises.one_order:
+        r, w = effective_quorums(plan, family, promises)
+        title += f" W=R={w}" if w == r else f" W={w} R={r}"
+        sizes[1:] = promises.n, w, r
+    outline = outline_setup(plan)
+    clients = [", ".join(outline.clients), f"they {describe_routing(plan, family)}"]
+    homes = {client.home for client in plan.clients}
+    if "placement" in subtable(plan.scenario, "workload") and len(homes) < len(plan.nodes):
+        clients.append(f"they are at {join_names([n for n in plan.nodes if n in homes], None)}")
+    settings = [", ".join(setup_phrases(plan, family, backend))]
+    if (driver := plan.drivers.get(family)) and driver.name:
+        settings.append(f"clients like {driver.name}")
+    if isinstance(plan.workload, GeneratedWorkload) and plan.workload.write_fraction:
+        settings.append(describe_write(plan, family, plan.workload))
+    return Column(
+        family,
+        ", ".join([title, *_distinctions(setup, setups)]),
+        backend.title,
+        size=outline.cluster[0],
+        cluster="; ".join([_describe_places(plan), *outline.cluster[1:]]),
+        clients="; ".join(clients),
+        settings="; ".join(filter(None, settings)),
+        basis=backend.model.basis if backend.model else "",
+        sizes=sizes,
+        limits=setup.limits,
+    )
+
+
+def _distinctions(setup: Setup, setups: Sequence[Setup]) -> Iterator[str]:
+    """Yield the choices that set a column apart from the others of its system."""
+    siblings = [each for each in setups if each.backend.title == setup.backend.title]
+    for path in setup.choices[0]:
+        own = [*dict.fromkeys(choice[path] for choice in setup.choices)]
+        if all(choice[path] in own for each in siblings for choice in each.choices):
+            continue
+        name, value = path.rpartition(".")[2], "/".join(own)
+        if name == "nodes":
+            yield f"{value} nodes"
+        elif name not in ("w", "r"):  # the title has the quorums
+            yield f"{name}={value}" if name else value
+
+
+def _describe_places(plan: Plan) -> str:
+    """Return "2 nodes in Paris, 1 in Rome", or "3 nodes" if they are in one place."""
+    placement = plan.member_placement
+    (place, count), *others = Counter(placement.innermost.values()).items() or [("", 0)]
+    if not others:
+        return pluralize(len(plan.nodes), "node")
+    first = f"{pluralize(count, 'node')} in {place}"
+    return ", ".join([first, *(f"{count} in {place}" for place, count in others)])

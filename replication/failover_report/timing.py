@@ -1,0 +1,247 @@
+"""Sizes the runs of a case, so that no figure depends on the length of the fault.
+
+    warm-up │ no fault │ transition │ steady state │
+                       ▲ the fault begins          ▲ the load and the fault end
+
+The *transition* lasts until the timeouts of the system and of its clients have had their effect.
+The *steady state* is as long as its requests need. The first seed runs all of this, and further
+seeds end soon after the transition, because they only sample the interruption.
+
+The rate of a closed loop is known only afterwards. A run whose steady state had too few requests is
+therefore repeated with a longer one, as is a run whose outage lasted into it.
+"""
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from math import ceil, sqrt
+from zlib import crc32
+
+from replication.batch.runs import CONTROL_OVERRIDE
+from replication.errors import ConfigError
+from replication.failover_report.cases import Target
+from replication.failover_report.failover_time import failover_allowance_ns
+from replication.failover_report.limits import limited_kind, requests_min
+from replication.failover_report.records import Case, Effect, Fault, Run
+from replication.failover_report.setup import Setup
+from replication.plan.load import overrides_any
+from replication.plan.plan import Plan
+from replication.plan.regions import ROUND_TRIPS_PER_OPERATION_MAX
+from replication.plan.scenario import Scenario
+from replication.plan.units import duration_text, rate_text, toml_value
+from replication.plan.workloads.operations import GeneratedWorkload, OpenArrival
+from replication.protocol import MILLISECOND_NS, SECOND_NS
+
+SLOW_NODE_DELAY_NS = 120 * MILLISECOND_NS
+REQUESTS, REQUESTS_OF_KIND = 300, 100  # in the steady state
+ABOVE_PERCENTILE = 3  # requests above a percentile that has a limit, so 300 for a p99
+MEASURED_NS_MAX, SIMULATED_NS_MAX = 9 * SECOND_NS, 300 * SECOND_NS  # of the steady state
+# Below this rate, an outage can end long before the next write shows it.
+WRITES_PER_S_MIN, _SAMPLED_RATE_PER_S_MAX = 20, 1000
+_REQUESTS_TO_ADAPT = 30  # from which clients learn the usual latency, or that a node has failed
+_CLOSED_LOOP_LATENCY_NS = 2 * MILLISECOND_NS
+_STEP_NS, _TAIL_NS = 100 * MILLISECOND_NS, 500 * MILLISECOND_NS
+_TRANSITION_NS_MAX, _SETTLE_NS_MAX = 600 * SECOND_NS, 120 * SECOND_NS
+_ATTEMPTS_MAX = 3  # at a steady state with enough requests
+# The seeds of a fault that causes an election, whose timeouts are random, and of any other fault.
+_SIMULATED_SEEDS, _MEASURED_SEEDS = (5, 2), (2, 1)
+_TIMER_SEEDS = 9_999
+_FAULT_TABLES: Mapping[Effect, Mapping[str, str]] = {
+    Effect.NONE: {"kind": "pause"},  # a control run omits it
+    Effect.CRASH: {"kind": "kill"},
+    Effect.HANG: {"kind": "pause"},
+    Effect.SLOW: {"kind": "delay", "delay": duration_text(SLOW_NODE_DELAY_NS)},
+    Effect.RESTART: {"kind": "restart"},
+    Effect.PARTITION: {"kind": "partition", "shape": "isolate"},
+}
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Experiment:
+    """A case, with what is needed to plan its runs."""
+
+    case: Case
+    setup: Setup
+    target: Target
+    seeds: Sequence[int] = ()  # those that the user chose
+
+    def transition_ns(self, *, real: bool) -> int:
+        plan, family, effect = self.setup.plan, self.setup.family, self.case.fault.effect
+        if effect is Effect.NONE:
+            return 0
+        clients_ns = plan.timing.operation_timeout_ns + SECOND_NS
+        if (driver := plan.drivers.get(family)) and driver.has_health_checks:
+            clients_ns += round(driver.patience_s * SECOND_NS)
+        system_ns = failover_allowance_ns(plan, family)
+        if effect is Effect.RESTART and (engine := self.setup.backend.engine):
+            system_ns += round(engine.package.start_s * SECOND_NS)
+        longest_ns = max(system_ns, clients_ns, self._time_to_adapt_ns(real=real))
+        return _round_up(min(longest_ns, _TRANSITION_NS_MAX))
+
+    def _time_to_adapt_ns(self, *, real: bool) -> int:
+        needed_ns = round(_REQUESTS_TO_ADAPT * SECOND_NS / _rate_per_s(self.setup.plan))
+        return min(needed_ns, (MEASURED_NS_MAX if real else SIMULATED_NS_MAX) // 3)
+
+    def _fault_start_ns(self, *, real: bool) -> int:
+        plan = self.setup.plan
+        start_ns = SECOND_NS if self.setup.backend.engine else SECOND_NS // 2
+        # An update reads first, and some must have ended before the fault.
+        update_ns = 2 * ROUND_TRIPS_PER_OPERATION_MAX * plan.longest_round_trip_ns
+        return _round_up(max(start_ns, self._time_to_adapt_ns(real=real)) + update_ns)
+
+    def _needed_requests(self) -> dict[str, int]:
+        """Return the least number of writes and of reads in the steady state."""
+        needed = {"writes": REQUESTS_OF_KIND, "reads": REQUESTS_OF_KIND}
+        for limit in self.setup.limits:
+            if kind := limited_kind(limit):
+                needed[kind] = max(needed[kind], ABOVE_PERCENTILE * requests_min(limit))
+        return needed
+
+    def _client_fractions(self) -> list[tuple[float, bool]]:
+        """Return the fraction of the clients in each group, and whether the group is judged."""
+        plan, fault = self.setup.plan, self.case.fault
+        homes = Counter(client.home in self.target.nodes for client in plan.clients)
+        if not splits_clients(fault) or len(homes) == 1:
+            return [(1, True)]
+        surplus = 2 * len(self.target.nodes) - len(plan.nodes)
+        surplus *= fault.effect is Effect.PARTITION
+        inside = homes[True] / len(plan.clients)
+        return [(inside, surplus >= 0), (1 - inside, surplus <= 0)]
+
+    def _steady_ns_max(self, *, real: bool) -> int:
+        """Return the cap, which is longer if only a part of the clients is judged."""
+        fraction = min(fraction for fraction, is_judged in self._client_fractions() if is_judged)
+        return _round_up((MEASURED_NS_MAX if real else SIMULATED_NS_MAX) / max(fraction, 0.5))
+
+    def steady_ns(self, *, real: bool) -> int:
+        """Return the length of the steady state for a first attempt. Raises ConfigError."""
+        plan = self.setup.plan
+        if self.setup.duration_ns:
+            before_ns = self._fault_start_ns(real=real) + self.transition_ns(real=real)
+            if self.setup.duration_ns <= before_ns:
+                problem = f"run.duration ends before the steady state of {self.setup.backend.title}"
+                raise ConfigError([f"{problem}, which begins at {duration_text(before_ns)}"])
+            return self.setup.duration_ns - before_ns
+        writes = _write_fraction(plan)
+        shares = {"writes": writes, "reads": 1 - writes}
+        of_kinds = (
+            _with_margin(n) / shares[k] for k, n in self._needed_requests().items() if shares[k]
+        )
+        of_judged = max(REQUESTS, *of_kinds)
+        requests = max(
+            (of_judged if is_judged else _with_margin(REQUESTS_OF_KIND)) / fraction
+            for fraction, is_judged in self._client_fractions()
+        )
+        needed_ns = _round_up(requests * SECOND_NS / _rate_per_s(plan))
+        return min(needed_ns, self._steady_ns_max(real=real))
+
+    def _longer_steady_ns(self, run: Run, *, real: bool) -> int:
+        """Return the steady state that would give a run enough requests; 0 if it has them."""
+        longest_ns = self._steady_ns_max(real=real)
+        if self.setup.duration_ns or run.steady_ns >= longest_ns:
+            return 0
+        needed, missing_ns = self._needed_requests(), 0.0
+        for figures in run.groups:
+            if not (figures.is_judged and (steady := figures.steady)):
+                continue
+            for kind in figures.outages:
+                count = steady.failed[kind].total or 0 if kind in steady.failed else 0
+                if count < needed[kind]:
+                    wanted = max(_with_margin(needed[kind]), REQUESTS / len(figures.outages))
+                    per_request_ns = max(steady.duration_ns, _STEP_NS) / max(count, 1)
+                    missing_ns = max(missing_ns, (wanted - count) * per_request_ns)
+        return min(run.steady_ns + _round_up(missing_ns), longest_ns) if missing_ns else 0
+
+    def missing_runs(self, *, real: bool) -> Iterator[tuple[int, int]]:
+        """Yield the seed and the length of the steady state of each run that is still needed."""
+        if self.case.refusal:
+            return
+        done = [run for run in self.case.runs if run.is_simulated != real]
+        first, *further = self.seeds or range(1, 1 + self._seed_count(real=real))
+        attempts = [run for run in done if run.steady_ns]
+        if not attempts:
+            yield first, self.steady_ns(real=real)
+        elif len(attempts) < _ATTEMPTS_MAX and (
+            longer_ns := self._longer_steady_ns(attempts[-1], real=real)
+        ):
+            yield first, longer_ns
+        sampled = {run.seed for run in done if not run.steady_ns}
+        if self.case.fault.effect is not Effect.NONE:
+            seeds = [first, *further] if self.case.sampled_rate_per_s else further
+            yield from ((seed, 0) for seed in seeds if seed not in sampled)
+
+    def _seed_count(self, *, real: bool) -> int:
+        effect = self.case.fault.effect
+        if effect is Effect.SLOW or self.setup.backend.engine:  # a database is too slow to repeat
+            return 1
+        with_election, without = _MEASURED_SEEDS if real else _SIMULATED_SEEDS
+        return with_election if self.target.has_leader and effect is not Effect.RESTART else without
+
+    def scenario(self, steady_ns: int, *, real: bool) -> Scenario:
+        """Return the scenario of a run; without a steady state, it samples the interruption."""
+        setup, fault = self.setup, self.case.fault
+        start_ns, transition_ns = self._fault_start_ns(real=real), self.transition_ns(real=real)
+        length_ns = transition_ns + (steady_ns or _TAIL_NS)
+        table = {**_FAULT_TABLES[fault.effect], "target": self.target.selector or "n1"}
+        table["at"] = duration_text(start_ns)
+        if fault.effect is not Effect.RESTART:
+            table["for"] = duration_text(length_ns)
+        overrides = [
+            f"run.warmup={duration_text(start_ns * 2 // 5)}",
+            f"run.duration={duration_text(start_ns + length_ns)}",
+            f"fault={toml_value([table])}",
+        ]
+        if fault.effect is Effect.NONE:
+            overrides.append(CONTROL_OVERRIDE)
+        elif not setup.plan.timer_seed:
+            # With the same timers, all faults would draw the same election timeouts.
+            name = f"{fault.effect}/{fault.scope}".encode()
+            overrides.append(f"run.timer_seed={1 + crc32(name) % _TIMER_SEEDS}")
+        if not steady_ns and self.case.sampled_rate_per_s:
+            overrides.append(f"workload.arrival.rate={rate_text(self.case.sampled_rate_per_s)}")
+        if setup.backend.engine and not overrides_any(setup.scenario.overrides, ["run.settle"]):
+            # TCP doubles its time between retransmissions, so a connection may stay silent as long.
+            settle_ns = min(setup.plan.timing.settle_ns + length_ns, _SETTLE_NS_MAX)
+            overrides.append(f"run.settle={duration_text(settle_ns)}")
+        scenario = setup.compile(overrides)
+        return replace(scenario, plan=replace(scenario.plan, question=""))
+
+
+def splits_clients(fault: Fault) -> bool:
+    """Return whether the clients at a fault's target get figures of their own."""
+    return fault.effect is Effect.PARTITION or fault.scope == "region"
+
+
+def sampled_rate_per_s(setup: Setup) -> float:
+    """Return the rate that shows an interruption, if that of the setup is too low; otherwise 0.
+
+    A library such as raftos cannot serve a higher rate.
+    """
+    plan = setup.plan
+    if plan.closed_loop or setup.backend.hosted:
+        return 0
+    needed = min(ceil(WRITES_PER_S_MIN / (_write_fraction(plan) or 1)), _SAMPLED_RATE_PER_S_MAX)
+    return needed if needed > _rate_per_s(plan) else 0
+
+
+def _rate_per_s(plan: Plan) -> float:
+    """Return the rate of an open loop, or an estimate of the highest rate of a closed one."""
+    arrival = getattr(plan.workload, "arrival", None)
+    if isinstance(arrival, OpenArrival):
+        return arrival.rate_per_s
+    latency_ns = _CLOSED_LOOP_LATENCY_NS + plan.longest_round_trip_ns
+    return len(plan.clients) * SECOND_NS / (plan.clients[0].think_ns + latency_ns)
+
+
+def _write_fraction(plan: Plan) -> float:
+    workload = plan.workload
+    return workload.write_fraction if isinstance(workload, GeneratedWorkload) else 0.5
+
+
+def _with_margin(requests: int) -> float:
+    """Return a mean that leaves at least so many ``requests`` if their number is random."""
+    return requests + 3 * sqrt(requests)
+
+
+def _round_up(duration_ns: float) -> int:
+    return ceil(duration_ns / _STEP_NS) * _STEP_NS

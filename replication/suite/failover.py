@@ -1,0 +1,159 @@
+"""Runs the failover report: its first page, and on request the sections of its suite file.
+
+Both parts share one folder and one page. ``replication.failover_report`` has the first.
+"""
+
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from replication.batch.digests import changed_inputs
+from replication.batch.options import FAILOVER, MAIN, RunOptions
+from replication.batch.report_folder import (
+    create_folder,
+    delete_unfinished_runs,
+    execute_and_write,
+    locked,
+)
+from replication.checker.findings import Verdict
+from replication.errors import ConfigError
+from replication.failover_report import outputs, storage
+from replication.failover_report.execute import Execution, Status, plan_report
+from replication.failover_report.records import Report
+from replication.failover_report.timing import Experiment
+from replication.failover_report.verdicts import overall_verdict
+from replication.report.storage.run_directory import FAILOVER_FILE, find_run
+from replication.suite.definition.schema import Suite
+from replication.suite.execute import SuiteProgress
+from replication.suite.folder import write_reports
+from replication.suite.pipeline import execute_suite, make_request, plan_suite
+from replication.suite.planner.cases import Case
+from replication.suite.results import Results, read_results
+from replication.suite.user_setup.request import Request
+from replication.util.portability import sigterm_interrupts
+from replication.wording.phrases import join_names
+
+Check = Callable[[Suite, Request, Sequence[Case]], None]
+
+
+def has_failover_page(options: RunOptions) -> bool:
+    """Return whether ``options`` ask for the first page, or resume a report that has one."""
+    if options.resume:
+        return (find_run(options.runs or Path(), options.resume) / FAILOVER_FILE).is_file()
+    return options.has_failover_page
+
+
+@dataclass
+class FailoverReport:
+    """The folder of a failover report, with its first page and its sections."""
+
+    folder: Path
+    page: Report
+    sections: Results | None = None
+    experiments: Sequence[Experiment] = ()  # of the first page, if it is to be executed
+    cases: Sequence[Case] = ()  # of the sections, likewise
+    errors: list[str] = field(default_factory=list)
+    interrupted: bool = False
+
+    @classmethod
+    def read(cls, folder: Path) -> "FailoverReport":
+        page = storage.read_report(folder)
+        sections = read_results(folder) if page.has_sections else None
+        if sections:
+            sections.first_page = page
+        return cls(folder, page, sections)
+
+    @classmethod
+    def start(cls, options: RunOptions, check: Check) -> "FailoverReport":
+        """Plan both parts, and then create the folder. ``check`` may refuse the sections."""
+        page, experiments = plan_report(options)
+        sections, cases = _plan_sections(options, page, check)
+        first_seed = (options.seed_numbers or [1])[0]
+        folder = create_folder(options.runs, FAILOVER, first_seed)
+        return cls(folder, page, sections, experiments, cases)
+
+    def resume(self, options: RunOptions, check: Check) -> None:
+        """Plan the missing runs; raise ConfigError if they would not match the stored ones."""
+        stored, earlier = self.page, self.sections
+        options = replace(options, full=options.full or bool(earlier and not options.sections))
+        self.page, self.experiments = plan_report(options)
+        self.sections, self.cases = _plan_sections(options, self.page, check)
+        changed = changed_inputs(stored.inputs, self.page.inputs)
+        if earlier and self.sections:
+            is_same_scope = earlier.cases.keys() == self.sections.cases.keys()
+            changed += changed_inputs(earlier.inputs, self.sections.inputs) if is_same_scope else []
+            self.sections.finished = earlier.finished
+        if changed:
+            names = join_names([*dict.fromkeys(changed)])
+            problem = f"{self.folder}: {names} changed since the report began."
+            raise ConfigError([problem, f"Start it again: {stored.command}"])
+        self.page.started_unix_ns, self.page.has_sections = stored.started_unix_ns, bool(earlier)
+        for case, old in zip(self.page.cases, stored.cases, strict=True):
+            case.runs = old.runs
+
+    @property
+    def verdict(self) -> Verdict:
+        has_begun = self.sections and self.page.has_sections
+        return self.sections.verdict if self.sections and has_begun else overall_verdict(self.page)
+
+    def execute_first_page(
+        self,
+        options: RunOptions,
+        progress: AbstractContextManager[Callable[[Status], None]],
+        notify: Callable[[str], None],
+    ) -> None:
+        """Execute the runs that the first page lacks, and write it, even after Ctrl-C."""
+        folder, page = self.folder, self.page
+        execution = Execution(page, self.experiments, options, folder, self.errors)
+
+        def execute() -> None:
+            with progress as on_status:
+                execution.run(on_status)
+
+        with locked(folder), sigterm_interrupts():
+            finished = [
+                *storage.run_names(page),
+                *(self.sections.finished.values() if self.sections else ()),
+            ]
+            delete_unfinished_runs(folder, finished)
+            self.interrupted = execute_and_write(
+                folder, execute, self.write, self.errors, page.warnings.append, notify
+            )
+
+    def execute_sections(
+        self,
+        options: RunOptions,
+        progress: AbstractContextManager[Callable[[SuiteProgress], None]],
+        notify: Callable[[str], None],
+    ) -> None:
+        assert self.sections is not None, "the user asked for sections"
+        self.page.has_sections = True
+        errors, self.interrupted = execute_suite(
+            options, self.folder, self.sections, self.cases, progress, notify
+        )
+        self.errors += errors
+
+    def write(self) -> None:
+        """Write the pages, with the sections if they have been read or executed."""
+        if self.sections and self.sections.folder:
+            write_reports(self.folder, self.sections)
+        else:
+            outputs.write_page(self.folder, self.page)
+
+
+def _plan_sections(
+    options: RunOptions, page: Report, check: Check
+) -> tuple[Results | None, Sequence[Case]]:
+    titles = [title for title in options.sections if title.casefold() != MAIN]
+    if not (titles or (options.full and not options.sections)):
+        return None, ()
+    if len(page.columns) > len({column.family for column in page.columns}):
+        problem = "the sections of the failover report take one setup, but this has several"
+        raise ConfigError([f"{problem}; choose one value or variant, or run only the first page"])
+    options = replace(options, sections=titles)
+    command = page.command if titles else f"{page.command} --full"
+    scope = plan_suite(options, replace(make_request(options), command=command), check)
+    results = scope.start_results()
+    results.first_page = page
+    return results, scope.cases

@@ -1,0 +1,48 @@
+"""Simulates the failover report, or some of its rows, for a user's setup file."""
+
+from dataclasses import replace
+
+from replication.batch.options import RunOptions
+from replication.failover_report.execute import Execution, plan_report
+from replication.failover_report.page import Page, cell_lines
+from replication.report.documents.model import plain_text
+
+
+def plan(folder, text="", *, command="simulate", **choices):
+    """Return the options, the report before its first run, and its experiments."""
+    names = ["failover"]
+    if text:
+        (folder / "mine.toml").write_text(text, encoding="utf-8")
+        names.append(str(folder / "mine.toml"))
+    options = RunOptions(command=command, scenarios=names, runs=folder, workers=1, **choices)
+    return options, *plan_report(options)
+
+
+def simulate(folder, text="", only=None, **choices):
+    """Return the page. ``only`` has the names of the faults to run, such as "crash"."""
+    choices = choices if "seeds" in choices else {"seed": 1, **choices}
+    options, report, experiments = plan(folder, text, **choices)
+    kept = [each for each in experiments if not only or each.case.id.partition(".")[0] in only]
+    report = replace(report, cases=[each.case for each in kept])
+    execution = Execution(report, kept, options, folder)
+    execution.run(lambda status: None)
+    assert not execution.errors
+    return Page(report)
+
+
+def cell(page, label, column=0, clients="main"):
+    """Return the cell in the row of a fault, such as "Node crashes"."""
+    for row, cells in page.table.items():
+        if (replace(row, clients=type(row.clients).MAIN).label, row.clients) == (label, clients):
+            return cells[column]
+    raise KeyError(label)
+
+
+def lines(page, label, column=0, clients="main"):
+    return [plain_text(line) for line in cell_lines(cell(page, label, column, clients))]
+
+
+def limit(measure, side="both", **bound):
+    """Return an expectation as TOML."""
+    [(key, value)] = bound.items()
+    return f'\n[[expect]]\nside = "{side}"\nmeasure = "{measure}"\n{key} = {value!r}\n'

@@ -122,5 +122,6 @@ def test_a_backlog_from_the_warm_up_does_not_raise_the_throughput_above_the_offe
     script = Script(load_ms=2_000)
     script.history.measure_start_ns += SECOND_NS
     for number in range(20):
-        script.write(f"c{number}", "k", 100 * number, max(1_010, 100 * number + 5))
+        phase = Phase.WARMUP if number < 10 else Phase.LOAD
+        script.write(f"c{number}", "k", 100 * number, max(1_010, 100 * number + 5), phase=phase)
     assert analyse(script.history).throughput_per_s == 10

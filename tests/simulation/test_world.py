@@ -249,7 +249,7 @@ def test_a_paused_node_processes_its_backlog_when_resumed() -> None:
     assert [method for method, _ in core(world, "n1").calls[-4:]] == ["submit"] * 3 + ["flush"]
 
 
-def test_an_operation_that_queued_too_long_is_rejected_unprocessed() -> None:
+def test_an_operation_that_queued_during_a_pause_is_served() -> None:
     world = make_world()
     client = Client(world)
     world.nodes["n1"].pause()
@@ -259,10 +259,8 @@ def test_an_operation_that_queued_too_long_is_rejected_unprocessed() -> None:
     run(world, 1 * MS)
     world.resume("n1")
     run(world, 5 * MS)
-    (_, refused), (_, stored) = client.answers
-    assert isinstance(refused, Overloaded)
-    assert isinstance(stored, storage_pb2.PutResponse)
-    assert [method for method, _ in core(world, "n1").calls[-2:]] == ["submit", "flush"]
+    assert [type(answer) for _, answer in client.answers] == [storage_pb2.PutResponse] * 2
+    assert [method for method, _ in core(world, "n1").calls[-3:]] == ["submit", "submit", "flush"]
 
 
 def test_a_sync_that_ends_during_a_pause_takes_effect_on_resume() -> None:

@@ -66,6 +66,9 @@ RUNS_HELP: HelpSections = {
             "report.html, report.md": "the suite's report",
             "suite.json": "its definition and the list of its runs, as `replication help report` "
             "describes",
+            "failover.json": "the figures of the failover report's first page, for the tool "
+            "itself; a script uses --format json",
+            "junit.xml": "each cell and each limit of that page, for CI",
             "findings.json": "only its verdict: valid, violated or unknown",
             "runs/": "a folder for each run of one cluster",
             "runs/results.db": "these runs, which are not added to the results.db outside the "
@@ -141,8 +144,8 @@ REPORT_HELP: HelpSections = {
             "finished": "the folder of each finished run",
             "missing": "the number of runs that failed or have not finished",
             "warnings": "the warnings about the suite as a whole",
-            "suite": "the suite file with the files that it includes, with a variant for each "
-            "region, and without the keys that have their default value",
+            "suite": "the suite file with the files that it includes, without the keys that have "
+            "their default value",
             "cases": "one entry for each variant, with the key EXPERIMENT.VARIANT",
             "cases.*.family": "leader or leaderless",
             "cases.*.system": "the name of the variant's system",

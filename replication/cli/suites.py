@@ -211,7 +211,8 @@ def _refuse_scenario_options(options: CommandOptions) -> None:
     if options.nodes and "," in options.nodes:
         lists.append(f"--nodes {options.nodes}")
     if lists:
-        raise click.UsageError(f"{lists[0]}: a list of values needs one scenario, or `failover`")
+        problem = "a list of values needs a single scenario, or the failover report"
+        raise click.UsageError(f"{lists[0]}: {problem}")
     refuse_invalid_seeds(options)
 
 

@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from replication.failover_report.cells import Row
+from replication.failover_report.records import Effect, Fault
 from tests.support.harness.suites import shipped_suite
 from tests.support.page_outputs import OUTPUT, with_current_outputs
 from tests.support.pages import all_pages, page_id
@@ -58,11 +60,11 @@ def test_the_published_table_has_the_current_rows_and_sentences_of_the_quick_sui
 @pytest.mark.long
 @pytest.mark.parametrize("name", ["failover", "conflicts"])
 def test_a_published_report_has_the_current_rows_of_its_suite(name: str) -> None:
-    figure = shipped_suite(name).figure
     printed = " ".join(" ".join(read_stored()["reports"][name]).split())
     advice = f"publish the report again, on an idle machine: {PUBLISH.format(name)}"
-    rows = ["No fault", "Node crash", "Node hang", "Slow node", "Network partition"]
-    if figure.kind == "remedies":
-        rows = [row.label for row in figure.row if "{" not in row.label]
+    if name == "failover":
+        rows = [*(Row(Fault(effect)).label for effect in Effect), "3 nodes, measured"]
+    else:
+        labels = (row.label for row in shipped_suite(name).figure.row if "{" not in row.label)
+        rows = [*labels, "Measured on real processes"]
     assert all(row in printed for row in rows), advice
-    assert "Measured on real processes" in printed, advice

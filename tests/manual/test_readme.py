@@ -14,6 +14,7 @@ from click.testing import CliRunner, Result
 from replication.analysis.metrics.lookup import metric_value
 from replication.cli import main
 from replication.report.storage.run_directory import read_findings
+from tests.support.harness import failover_page
 from tests.support.harness.own_setup import plan_main_table
 from tests.support.harness.suites import plan_suite, shipped_suite
 from tests.support.paths import ROOT
@@ -99,10 +100,18 @@ def test_the_picture_shows_the_run_of_its_command() -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("report", ["failover", "conflicts"])
-def test_the_scenario_means_the_same_alone_and_in_a_report(report: str, tmp_path: Path) -> None:
-    assert command(f"compare {report} mine.toml")
-    results, _ = plan_main_table(tmp_path, report, example("toml"))
+def test_the_scenario_means_the_same_alone_and_in_the_failover_report(tmp_path: Path) -> None:
+    assert command("compare failover mine.toml")
+    _, report, _ = failover_page.plan(tmp_path, example("toml"))
+    assert [column.family for column in report.columns] == ["leader", "leaderless"]
+    # The file leaves the leader's zone open, so a report places it among the clients.
+    assert report.defaults == ["leader.raft.priority=n1"]
+
+
+@pytest.mark.long
+def test_the_scenario_means_the_same_alone_and_in_the_conflict_report(tmp_path: Path) -> None:
+    assert command("compare conflicts mine.toml")
+    results, _ = plan_main_table(tmp_path, "conflicts", example("toml"))
     others = results.left_out_of_answer  # the hot keys have their own load
     own = [case for name, case in results.cases.items() if case.setup and name not in others]
     assert {case.family for case in own} == {"leader", "leaderless"}

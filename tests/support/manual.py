@@ -110,6 +110,7 @@ def simulate_small_run(runs: Path) -> Path:
 
 def format_rows() -> Iterator[str]:
     from replication.addons.record import runs as record_runs
+    from replication.failover_report import storage as failover_storage
     from replication.history import files
     from replication.lab.definition import catalogue, courses
     from replication.plan import plan
@@ -122,6 +123,7 @@ def format_rows() -> Iterator[str]:
         "`run.json`": api.RUN_FORMAT,
         "`plan.json`": plan.FORMAT,
         "`suite.json`": results.FORMAT,
+        "`failover.json`": failover_storage.FORMAT,
         "`results.db` (`PRAGMA user_version`)": results_db.SCHEMA_VERSION,
         "`campaigns/*.jsonl`": campaign.FORMAT,
         "`spec.json` of a cluster that is up": cluster_state.SPEC_FORMAT,

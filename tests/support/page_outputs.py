@@ -19,7 +19,7 @@ OUTPUT = re.compile(r"(<!-- output ?(\d*): (replication .*?) -->\n).*?(<!-- end 
 SAVED_FILE = re.compile(r" as `([\w-]+\.toml)`:\n\n```toml\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 RUN_DATE = re.compile(r"(with replication \S+ on) \d+ [A-Z][a-z]+ \d{4}")
 ENVIRONMENT = {**os.environ, "PYTHONPATH": str(ROOT), "COLUMNS": "80"}
-PASSED, UNKNOWN = 0, 3
+PASSED, FAILED, UNKNOWN = 0, 1, 3
 
 
 def execute(command: str, files: dict[str, str]) -> str:
@@ -31,7 +31,9 @@ def execute(command: str, files: dict[str, str]) -> str:
         done = subprocess.run(
             arguments, cwd=folder, env=ENVIRONMENT, capture_output=True, encoding="utf-8"
         )
-    assert done.returncode in (PASSED, UNKNOWN), f"{command}: {done.stdout}{done.stderr}"
+    # A failover report that marks a missed limit must fail.
+    codes = (FAILED,) if " MISSED" in done.stdout else (PASSED, UNKNOWN)
+    assert done.returncode in codes, f"{command}: {done.stdout}{done.stderr}"
     output = re.sub(r"\d{8}T\d{6}Z", "TIME", done.stdout).strip()
     return "\n".join(line.rstrip() for line in output.splitlines())
 

@@ -153,11 +153,14 @@ class Execution:
     errors: list[str] = field(default_factory=list)
     _failed: set[str] = field(default_factory=set)  # the ids of the cases with a failed run
     _done: int = 0
+    _is_measuring: bool = False  # also after a busy machine has made the page a simulated one
 
     def run(self, on_status: Callable[[Status], None]) -> None:
         """Execute all runs. After any exception, the report has those that had finished."""
         report, real = self.report, not self.report.is_simulated
+        self._is_measuring = real
         try:
+            self._store()
             self._run_all(on_status, real=real)
             if report.was_too_busy:
                 report.is_simulated = all(map(_can_be_simulated, self.experiments))
@@ -165,10 +168,15 @@ class Execution:
                 if report.is_simulated:
                     self._run_all(on_status, real=False)
         finally:
-            report.missing = sum(len([*e.missing_runs(real=real)]) for e in self.experiments)
-            storage.write_report_file(self.folder, report)
+            self._store()
         if not (self.errors or self.options.keep_runs):
             delete_cluster_data(self.folder)
+
+    def _store(self) -> None:
+        """Store the report with its number of missing runs, so that a killed one can be resumed."""
+        missing = (each.missing_runs(real=self._is_measuring) for each in self.experiments)
+        self.report.missing = sum(len([*runs]) for runs in missing)
+        storage.write_report_file(self.folder, self.report)
 
     def _describe_busy_machine(self) -> str:
         result = "the whole page is simulated" if self.report.is_simulated else "some are missing"
@@ -254,7 +262,7 @@ class Execution:
                     self._record(jobs[run], outcome, history)
                     if run.real and self.report.was_too_busy:
                         waiting.clear()
-                    storage.write_report_file(self.folder, self.report)
+                    self._store()
                 before_s, left_s = left_s, planned_s()
                 if left_s < before_s:
                     pace.record(before_s - left_s, time.monotonic() - since_s)

@@ -12,6 +12,7 @@ from replication.checker.findings import Verdict
 from replication.protocol import Family
 
 FORMAT = 1
+TITLE = "Failover report"
 Scope = Literal["node", "zone", "region"]
 
 

@@ -10,7 +10,7 @@ from replication.analysis.findings import indented_json
 from replication.batch.options import RunOptions
 from replication.errors import ConfigError, check_format
 from replication.failover_report.cells import Row
-from replication.failover_report.records import FORMAT, Case, Effect, Report
+from replication.failover_report.records import FORMAT, TITLE, Case, Effect, Report
 from replication.protocol import Family
 from replication.report.storage import run_directory
 from replication.report.storage.run_directory import FAILOVER_FILE, PAGE, RUNS, SUITE_FILE
@@ -63,7 +63,7 @@ def write_report_file(folder: Path, report: Report) -> None:
             "finished": {name: name for name in run_names(report)},
             "missing": report.missing,
             "warnings": report.warnings,
-            "suite": {"title": "Failover report"},
+            "suite": {"title": TITLE},
             "cases": list_cases(report),
         }
         run_directory.write_atomically(folder / SUITE_FILE, indented_json(index))

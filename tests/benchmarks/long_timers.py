@@ -2,12 +2,13 @@
 
     uv run python -m tests.benchmarks.long_timers b2d810d8 [--rounds 3] [--figures-of COMMIT]
 
-The setup ``two_cities.toml`` has election timeouts of 10 to 20 s, so each fault lasts about 25 s.
-Both commits simulate the main table of its failover report at the same time, which cancels the
+The setup ``two_cities.toml`` has election timeouts of 10 to 20 s, so each fault lasts longer still.
+Both commits simulate the first page of its failover report at the same time, which cancels the
 drift of the machine's speed. The CPU time includes the worker processes.
 
-The exit code is 1 if a figure of the main table differs from that of the earlier commit. If a
-protocol or a metric has changed since then, ``--figures-of`` names a later commit for this check.
+The exit code is 1 if a figure of a run differs from that of the earlier commit. If a protocol, a
+metric or the report's experiment has changed since then, ``--figures-of`` names a later commit for
+this check.
 """
 
 import argparse
@@ -15,6 +16,7 @@ import csv
 import os
 import subprocess
 import sys
+from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
 from statistics import median
@@ -36,7 +38,7 @@ METRICS = (
 class Report(NamedTuple):
     cpu_s: float
     run_count: int
-    runs: dict[str, dict[str, str]]  # the metrics of each run; cases may share a control run
+    runs: dict[str, dict[str, str]]  # the metrics of each run
 
 
 def simulate_together(commits: Sequence[Path]) -> list[Report]:
@@ -65,9 +67,11 @@ def simulate_together(commits: Sequence[Path]) -> list[Report]:
 
 
 def read_runs(folder: Path) -> dict[str, dict[str, str]]:
-    runs = {}
+    runs, counts = {}, Counter()
     for row in csv.DictReader((folder / "metrics.csv").read_text().splitlines()):
-        runs[f"{row['experiment']}.{row['variant']}, control {row['control']}"] = row
+        case = f"{row['experiment']}.{row['variant']}, control {row['control']}"
+        counts[case] += 1
+        runs[f"{case}, run {counts[case]}"] = row
     return runs
 
 

@@ -8,8 +8,8 @@ Each command runs on both commits, which take turns to run first. The ratio is o
 `simulate`, and of the wall time for `compare`. The failover and conflict reports run on the file of
 the README, and on another setup. All of this needs an idle machine and about an hour.
 
-An estimate is the time that the progress line announces, at the start and after a third of the
-runs. It is followed by the time that the command really took from then on.
+An estimate is the time that the progress line announces, at the start and, in a suite, after a
+third of the runs. It is followed by the time that the command really took from then on.
 
 A measured report also gets the ratio of Raft's mean write latency to Dynamo's without a fault.
 With --rounds, and once more with --serial, it shows how well the reports agree with each other.
@@ -30,9 +30,14 @@ from statistics import median
 from tempfile import TemporaryDirectory, mkdtemp
 from time import monotonic
 
+from replication.analysis.findings import SideFindings
 from replication.analysis.metrics.lookup import metric_value
 from replication.batch.source_files import PROJECT_PACKAGES
+from replication.checker.findings import Verdict
+from replication.cli.exit_codes import ExitCode
+from replication.failover_report.storage import read_report
 from replication.protocol import Family
+from replication.report.storage.run_directory import FAILOVER_FILE, RUNS, read_findings
 from replication.suite.results import read_results
 from tests.benchmarks.command_times import adopt_workers, children_cpu_s, export_commit
 from tests.support.paths import ROOT
@@ -48,7 +53,7 @@ RATIOS_MAX = {
     "compare conflicts": 0.25,
     "compare": 0.5,
 }
-EXPERIMENTS = {"compare conflicts": "yours", "compare failover": "crash", "compare": "steady"}
+EXPERIMENTS = {"compare conflicts": "yours", "compare failover": "control", "compare": "steady"}
 SETUPS = "readme", "other"
 OTHER_SETUP = """
 cluster = { nodes = 3, regions = ["us-east", "us-west", "eu-west"] }
@@ -109,23 +114,38 @@ def execute(arguments: list[str], setup: str, sources: Path, parent: Path) -> Ti
             seconds = int(found[1].replace(",", "")) * (60 if found[2] == "min" else 1)
             estimates.append((seconds, ended_s - printed_s))
     problem = ""
-    if child.returncode:
+    if child.returncode and not only_missed_a_limit(child.returncode, folder / "runs/latest"):
         problem = f"{version} it exited with code {child.returncode}: {errors[-300:].strip()}"
     elif "too busy" in " ".join((folder / "stdout.txt").read_text(encoding="utf-8").split()):
         problem = f"{version} the machine was too busy"
     return Timing(ended_s - began_s, cpu_s, estimates, problem, folder)
 
 
+def only_missed_a_limit(exit_code: int, folder: Path) -> bool:
+    """Return whether a failover report is complete, and failed only the limits of its setup."""
+    if exit_code != ExitCode.VIOLATED or not (folder / FAILOVER_FILE).exists():
+        return False
+    page = read_report(folder)
+    verdicts = {run.verdict for case in page.cases for run in case.runs}
+    return not page.missing and Verdict.VIOLATED not in verdicts
+
+
+def sides_without_fault(command: str, folder: Path, family: Family) -> list[SideFindings]:
+    case_id = f"{EXPERIMENTS[command]}.{family}"
+    if command == "compare failover":
+        [case] = (case for case in read_report(folder).cases if case.id == case_id)
+        return [read_findings(folder / RUNS / run.folder).sides[family] for run in case.runs]
+    series = read_results(folder).series[case_id]
+    return [run.side for run in (series.measured if command == "compare" else series.controls)]
+
+
 def write_latencies_ms(command: str, timing: Timing) -> list[float]:
     """Return the mean latency of each design's writes in its measured runs without a fault."""
-    all_series = read_results(timing.folder / "runs/latest").series
+    metric = "write-mean" if command == "compare" else "fault-write-mean"
     latencies_ms = []
     for family in Family:
-        series = all_series[f"{EXPERIMENTS[command]}.{family}"]
-        runs, metric = series.controls, "fault-write-mean"
-        if command == "compare":
-            runs, metric = series.measured, "write-mean"
-        if values := [metric_value(run.side, metric) for run in runs if not run.side.simulated]:
+        sides = sides_without_fault(command, timing.folder / "runs/latest", family)
+        if values := [metric_value(side, metric) for side in sides if not side.simulated]:
             latencies_ms.append(median(values))
     return latencies_ms
 

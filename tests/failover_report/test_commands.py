@@ -13,6 +13,7 @@ import pytest
 from click.testing import CliRunner
 
 import replication
+from replication.addons.record.suite_reports import read_reports
 from replication.batch.execute import Batch
 from replication.cli import main
 from replication.failover_report import execute, storage
@@ -113,6 +114,40 @@ def test_ctrl_c_leaves_a_page_with_gaps_that_resume_fills(monkeypatch):
     resumed = invoke("simulate", "--resume", "--workers", "1")
     assert (resumed.exit_code, resumed.stdout.partition("Report:")[0]) == (0, complete)
     assert storage.read_report(LATEST).cases[0].runs == report.cases[0].runs
+
+
+@pytest.mark.long
+def test_a_report_that_was_killed_knows_its_missing_runs_and_is_resumed(monkeypatch):
+    attempt = Batch.attempt
+
+    def copied_after_one(self, planned):
+        with closing(attempt(self, planned)) as outcomes:
+            yield next(outcomes)
+            shutil.copytree(LATEST, "killed", symlinks=True)  # as a SIGKILL would leave it
+            yield from outcomes
+
+    with monkeypatch.context() as patch:
+        patch.setattr(Batch, "attempt", copied_after_one)
+        complete = simulate().stdout.partition("Report:")[0]
+    assert storage.read_report(Path("killed")).missing == 1
+    resumed = invoke("simulate", "--resume", "killed", "--workers", "1")
+    assert (resumed.exit_code, resumed.stdout.partition("Report:")[0]) == (0, complete)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("sections", [(), ("--section", "main", "--section", "The majority")])
+def test_the_website_takes_the_report_without_local_paths(sections, tmp_path, monkeypatch):
+    setup = tmp_path / "private/mine.toml"
+    setup.parent.mkdir()
+    setup.write_text(SETUP, encoding="utf-8")
+    (tmp_path / "elsewhere").mkdir()
+    monkeypatch.chdir(tmp_path / "elsewhere")
+    options = "--seed", "1", "--workers", "1", *sections
+    assert invoke("simulate", "failover", str(setup), *options).exit_code == 0
+    [report] = read_reports([LATEST])
+    assert (report.name, report.title) == ("failover", "Failover report")
+    assert "Node crashes" in report.pages[Path("report.html")]
+    assert not any(str(tmp_path) in text for text in report.pages.values())
 
 
 @pytest.mark.long

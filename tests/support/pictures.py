@@ -20,12 +20,7 @@ from tests.support.paths import ROOT
 
 IMAGES = ROOT / "docs/images"
 FIGURE, LIVE_PAGE = IMAGES / "comparison.svg", IMAGES / "live.png"
-STRIPS = IMAGES / "failover-strips.png"
-ONLY_STRIPS = """
-figure:has(.strips) { width: 760px; padding: 8px 16px; }
-.panel-figures { display: block; }
-.panel-figures > :not(.strip, .time-scale), .legend ~ .legend, figcaption { display: none; }
-"""
+FAULT_TABLE = IMAGES / "failover-strips.png"
 MARGIN, LABEL_WIDTH, VALUE_WIDTH, ROW_HEIGHT = 16, 190, 72, 58
 WIDTHS = {"requests": 176, "number": 108, "guarantee": 96}
 STYLE = """
@@ -97,16 +92,16 @@ def photograph_report(report, name):
     with browser_page(1200, 800) as page:
         page.goto(report.resolve().as_uri())
         figure = page.locator("figure:has(table)").first.bounding_box()
-        top = {"x": 0, "y": 0, "width": 1200, "height": figure["y"] + figure["height"] + MARGIN}
+        top = {"x": 0, "y": 0, "width": 1200, "height": figure["y"] + figure["height"] + MARGIN / 2}
         page.screenshot(path=IMAGES / name, full_page=True, clip=top)
 
 
-def photograph_strips(report):
-    """Take a screenshot of the failover report's strips and their legend, without the figures."""
+def photograph_fault_table(report):
+    """Take a screenshot of the failover report's table of faults, with its timelines."""
     with browser_page(1200, 800) as page:
         page.goto(report.resolve().as_uri())
-        page.add_style_tag(content=ONLY_STRIPS)
-        page.locator("figure:has(.strips)").first.screenshot(path=STRIPS)
+        page.add_style_tag(content="figure { width: 920px; padding: 8px 16px; }")
+        page.locator("figure:has(table.cells)").first.screenshot(path=FAULT_TABLE)
 
 
 def photograph_live_page():

@@ -27,6 +27,7 @@ from pathlib import Path
 from statistics import median
 
 from replication.analysis.metrics.lookup import find_worst_run
+from replication.failover_report.storage import read_report
 from replication.report.documents.model import Paragraph
 from replication.report.documents.series import base_metric, estimate_metric, estimate_worst
 from replication.report.documents.terminal import blocks_to_text
@@ -41,7 +42,7 @@ from tests.benchmarks.rounds import describe_rounds
 from tests.support.page_outputs import execute
 from tests.support.pages import table
 from tests.support.paths import ROOT
-from tests.support.pictures import FIGURE, figure_svg, photograph_report, photograph_strips
+from tests.support.pictures import FIGURE, figure_svg, photograph_fault_table, photograph_report
 from tests.support.published_choices import (
     EXECUTIONS_MIN,
     choice_references,
@@ -307,6 +308,15 @@ def read_measured(execution):
     return results
 
 
+def require_measured_page(execution):
+    """Raise SystemExit unless all runs of a failover report's first page were measured."""
+    page = read_report(execution.path)
+    if page.missing:
+        raise SystemExit(f"`{execution.command}` did not finish; resume it on an idle machine")
+    if page.is_simulated:
+        raise SystemExit(f"{execution.path} is a simulation, but the manual needs a measurement")
+
+
 def store_part(stored, part, executions):
     """Replace what ``stored`` has from one part of ``release_figures``."""
     if part == "benchmarks":
@@ -314,11 +324,13 @@ def store_part(stored, part, executions):
         for name, command in BENCHMARKS.items():
             stored["benchmarks"][name] = benchmark_lines(by_command[command])
         return
-    measured = [*map(read_measured, executions)]
     if part in SAMPLE_PAGES:
         [execution] = executions
+        (require_measured_page if part == "failover" else read_measured)(execution)
         stored["reports"][part] = report_lines(part, execution.path)
-    elif part in STATEMENTS:
+        return
+    measured = [*map(read_measured, executions)]
+    if part in STATEMENTS:
         summaries = [summarize_execution(part, results) for results in measured]
         stored["executions"][part] = summaries
         if part == "quick":
@@ -343,7 +355,7 @@ def draw_pictures(part, executions):
     if part in REPORT_PICTURES:
         photograph_report(executions[0].path / "report.html", REPORT_PICTURES[part])
     if part == "failover":
-        photograph_strips(executions[0].path / "report.html")
+        photograph_fault_table(executions[0].path / "report.html")
 
 
 def publish_measurements(parts):

@@ -30,8 +30,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from time import monotonic
 
-from replication.report.storage.run_directory import SUITE_FILE
-from replication.suite.results import Results, read_results
+from replication.failover_report.storage import read_report
+from replication.report.storage.run_directory import FAILOVER_FILE, SUITE_FILE
+from replication.suite.results import read_results
 from tests.support.paths import ROOT
 from tests.support.published import BENCHMARKS, Execution, publish_measurements
 
@@ -68,8 +69,15 @@ class Step:
         """Whether `--full` must complete the report, after its first page has been timed."""
         return self.part == "comparison"
 
-    def is_complete(self, results: Results) -> bool:
-        return not results.missing and not (self.needs_sections and results.remainder)
+    def lacks_runs(self) -> bool:
+        if (self.suite_folder / FAILOVER_FILE).exists():
+            return bool(read_report(self.suite_folder).missing)
+        return bool(read_results(self.suite_folder).missing)
+
+    def is_complete(self) -> bool:
+        if self.needs_sections and read_results(self.suite_folder).remainder:
+            return False
+        return not self.lacks_runs()
 
 
 def plan_steps(parts: list[str], folder: Path) -> list[Step]:
@@ -101,14 +109,13 @@ def finish_suite(step: Step) -> Execution | None:
         _, seconds = run_command(step.command, step.folder, step.folder / OUTPUT)
         if not (step.suite_folder / SUITE_FILE).exists():
             return None
-    results = read_results(step.suite_folder)
     # A command that left runs for later was shorter than it normally is.
-    if seconds is not None and not results.missing:
+    if seconds is not None and not step.lacks_runs():
         (step.folder / SECONDS).write_text(f"{seconds:.1f}\n", encoding="utf-8")
-    if not step.is_complete(results):
+    if not step.is_complete():
         command = "replication compare --resume" + " --full" * step.needs_sections
         run_command(command, step.folder, step.folder / "resumed.txt")
-        if not step.is_complete(read_results(step.suite_folder)):
+        if not step.is_complete():
             return None
     timed = step.folder / SECONDS
     seconds = float(timed.read_text(encoding="utf-8")) if timed.exists() else None

@@ -10,8 +10,10 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from replication.errors import ConfigError, ReplicationError
+from replication.failover_report.records import TITLE
 from replication.report.documents.html import enable_links
-from replication.report.storage.run_directory import PAGE, SUITE_FILE
+from replication.report.storage.run_directory import FAILOVER_FILE, PAGE, SUITE_FILE
+from replication.suite.failover import FailoverReport
 from replication.suite.results import Results, read_results
 from replication.util.module_path import child_environment
 
@@ -62,16 +64,35 @@ def read_reports(folders: Sequence[Path]) -> list[SuiteReport]:
             problem = f"{given} has no {SUITE_FILE}, expected the folder of a finished suite"
             raise ConfigError([problem])
         folder = given.resolve()
-        results = read_results(folder)
+        title, commands = _read_title_and_commands(folder)
         match = _FOLDER_NAME.fullmatch(folder.name)
         names.append(re.sub(r"[^\w-]", "-", match[1] if match else folder.name))
-        name, title, number = names[-1], results.suite.title, names.count(names[-1])
+        name, number = names[-1], names.count(names[-1])
         if number > 1:
             name, title = f"{name}.{number}", f"{title} ({number})"
-        local = _local_directories(results, folder)
+        local = _local_directories(commands, folder)
         pages = {path: _remove_directories(text, local) for path, text in _linked_pages(folder)}
         reports.append(SuiteReport(name, title, pages))
     return reports
+
+
+def _read_title_and_commands(folder: Path) -> tuple[str, list[str]]:
+    """Return the title of a report, and the commands that its pages may show."""
+    if not (folder / FAILOVER_FILE).is_file():
+        results = read_results(folder)
+        return results.suite.title, [*_commands(results)]
+    report = FailoverReport.read(folder)
+    commands = [report.page.command]
+    commands += (run.command for case in report.page.cases for run in case.runs)
+    if report.sections:
+        commands += _commands(report.sections)
+    return TITLE, commands
+
+
+def _commands(results: Results) -> Iterator[str]:
+    yield results.command
+    for series in results.series.values():
+        yield from (run.command for run in (*series.measured, *series.simulated, *series.controls))
 
 
 def _linked_pages(folder: Path) -> Iterator[tuple[Path, str]]:
@@ -91,11 +112,8 @@ def _linked_pages(folder: Path) -> Iterator[tuple[Path, str]]:
         seen |= linked
 
 
-def _local_directories(results: Results, folder: Path) -> list[str]:
+def _local_directories(commands: Sequence[str], folder: Path) -> list[str]:
     """Return the directories of this machine that the pages may mention, longest first."""
-    commands = [results.command]
-    for series in results.series.values():
-        commands += (run.command for run in (*series.measured, *series.simulated, *series.controls))
     found = {
         plain or quoted
         for command in commands

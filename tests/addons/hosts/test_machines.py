@@ -19,7 +19,8 @@ from replication.history.files import read_history
 from replication.host.authentication import CHALLENGE_BYTES, peer_proof
 from replication.host.config import NodeConfig
 from replication.report.labels.commands import simulate_command
-from replication.report.storage.run_directory import read_findings
+from replication.report.storage.run_directory import FAILOVER_FILE, RUNS, read_findings
+from replication.suite.failover import FailoverReport
 from replication.suite.results import read_results
 from replication.v1 import control_pb2, control_pb2_grpc, peer_pb2, storage_pb2, storage_pb2_grpc
 from tests.support.harness.machines import (
@@ -279,17 +280,34 @@ def test_a_firewall_is_reported_before_anything_runs(blocked, tmp_path):
     assert not (tmp_path / "runs").exists()
 
 
+def measured_runs(folder):
+    """Return a suite's results, and each measured side with its case, also of a failover page."""
+    sides = []
+    if (folder / FAILOVER_FILE).exists():
+        report = FailoverReport.read(folder)
+        results = report.sections
+        assert (report.page.warnings, report.page.is_simulated) == ([], False)
+        for case in report.page.cases:
+            for run in case.runs:
+                [side] = read_findings(folder / RUNS / run.folder).sides.values()
+                sides.append((f"main:{case.id}", side))
+    else:
+        results = read_results(folder)
+    for case_id, series in results.series.items():
+        sides += ((case_id, run.side) for run in series.measured)
+    return results, sides
+
+
 def verdicts(folder):
     """Return a suite's verdict, its sections' findings, and the guarantees of each measured run."""
-    results = read_results(folder)
+    results, sides = measured_runs(folder)
     assert results.notes == []
     report = (folder / "report.md").read_text().splitlines()
     headings = [line for line in report if line.startswith("## ")]
     runs = {
         (case_id, name): finding.verdict
-        for case_id, series in results.series.items()
-        for run in series.measured
-        for name, finding in run.side.findings.items()
+        for case_id, side in sides
+        for name, finding in side.findings.items()
         if finding.promised
     }
     assert runs
@@ -307,9 +325,9 @@ def test_a_suite_has_the_same_verdicts_on_five_machines_as_on_one(suite, tmp_pat
     five, one = (verdicts(tmp_path / name / "latest") for name in ("five", "one"))
     print(f"{suite}: {five[0]}, {len(five[1])} findings, {len(five[2])} checks")
     assert five == one
-    assert all(
-        side.machine.hosts for side in read_results(tmp_path / "five/latest").measured_sides()
-    )
+    results, sides = measured_runs(tmp_path / "five/latest")
+    assert all(side.machine.hosts for side in results.measured_sides())
+    assert all(side.machine.hosts for _, side in sides)
 
 
 @pytest.mark.timing

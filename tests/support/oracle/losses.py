@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 from math import inf
 
-from replication.history import Operation, OperationKind
+from replication.history import Operation, OperationKind, Outcome
 from tests.support.oracle.cores import Version
 from tests.support.oracle.run import Run, end_ns
 from tests.support.oracle.stores import Change
@@ -43,8 +43,13 @@ def loss_truths(run: Run) -> Truths:
             truths["lost-updates"] = counts["lost-updates"]
     name, total = _MISSING.get(run.history.workload), len(run.acknowledged)
     if name and total:
-        truths[name] = counts[name]
-        truths[f"{name}-share"] = Truth(counts[name].low / total, counts[name].high / total)
+        low, high = counts[name].low, counts[name].high
+        truths[name], truths[f"{name}-share"] = Truth(low, high), Truth(low / total, high / total)
+        has_timeouts = any(write.outcome is Outcome.UNKNOWN for write in run.writes.values())
+        if name == "lost-increments" and has_native_updates(run) and has_timeouts:
+            # The final total does not show which of the increments took effect.
+            for metric in (name, f"{name}-share"):
+                truths[metric] = replace(truths[metric], bound_max=truths[metric].high)
         if has_native_updates(run):
             # The store dropped each missing update. A lost removal counts too.
             most = counts[name].high + sum(write.is_removal for write in run.acknowledged)
@@ -106,10 +111,12 @@ class Losses:
     def count(self, graph: KeyGraph, finals: set[Vertex], lost: set[str]) -> dict[str, int]:
         acknowledged = self._acknowledged[graph.key]
         updates = (acknowledged & self._had_read.keys()) - lost
+        counted: set[str] = set()
         if self.is_native:
-            included = _write_ids(reachable(finals, graph.replaced))
+            included = counted = _write_ids(reachable(finals, graph.replaced))
         elif self._is_counter:
             included = self._counted_increments(graph.key, finals, updates)
+            counted = self._counted_increments(graph.key, finals, acknowledged)
         else:
             included = reachable(self._kept_or_reset(graph, finals), self._had_read)
         missing = (acknowledged & self._had_read.keys()) - included
@@ -119,7 +126,8 @@ class Losses:
             "lost-writes": len(lost & acknowledged),
             "lost-updates": len(updates - included),
             "lost-elements": len(acknowledged - included),
-            "lost-increments": max(0, len(acknowledged) - len(included)),
+            # An increment that timed out and took effect does not make up for a lost one.
+            "lost-increments": len(acknowledged - counted),
         }
 
     def lost_writes(self, graph: KeyGraph, finals: set[Vertex]) -> set[str]:

@@ -185,11 +185,15 @@ def test_a_ratio_divides_runs_of_the_same_choice(results):
 
 
 @pytest.mark.long
-def test_no_outage_never_stands_alone(results):
-    figure = results.series["crash.paused"].figure("write-outage")
+@pytest.mark.parametrize(("case", "is_zero"), [("crash.w2", True), ("crash.paused", False)])
+def test_no_outage_never_stands_alone(results, case, is_zero):
+    """The paused node leaves gaps of failed writes, which may or may not be outages."""
+    figure = results.series[case].figure("write-outage")
+    assert (figure.is_no_outage, figure.is_unproven_outage) == (is_zero, not is_zero)
     writes = figure.median.run.side.availability["writes"]
     writes.unserved = 7
-    assert figure.number().text == f"no outage, 7 of {writes.due} writes failed or timed out"
+    length = "no outage" if is_zero else figure.text
+    assert figure.number().text == f"{length}, 7 of {writes.due} writes failed or timed out"
 
 
 @pytest.mark.parametrize(

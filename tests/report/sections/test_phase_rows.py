@@ -112,7 +112,8 @@ def test_requests_that_waited_for_the_end_of_a_fault_count_as_slow():
     late = counts(shown["Fault 1 / writes answered only after the fault"])
     assert all(count for count, _ in late)
     assert all(count for count, _ in counts(shown["Fault 1 / writes slower than 50 ms"]))
-    assert "none served" not in shown["Fault 1 / slowest successful write"]
+    assert counts(shown["Fault 1 / writes failed"]) == [(0, total) for _, total in late]
+    assert "none served" not in shown["Fault 1 / slowest write"]
 
 
 @pytest.mark.parametrize("width", [44, 60, 100])

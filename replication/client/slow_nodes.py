@@ -8,7 +8,8 @@ A healthy node is slow too while it waits for a quorum, and a client cannot see 
 for. So once another node has responded quickly, the avoided node gets one more request, its
 *trial*. A quick response ends the avoidance. A node thus stays avoided only if it was slow both
 before and after another one was fast. There is one trial write if its writes were slow, and one
-trial read if its reads were.
+trial read if its reads were. The trials are repeated while the node stays slow, as in a half-open
+circuit breaker, so a lasting fault delays single requests and not all of its clients.
 
 A coordinator's quorum timeout counts as a slow response, but a refusal or a broken connection does
 not. A ``local`` read moves to another node only if the reads of its node are slow.
@@ -23,7 +24,8 @@ SMOOTHING = 8  # the usual latency is a moving average of the responses that wer
 SLOW_MARGIN_NS = 20 * MILLISECOND_NS
 # All responses must be slow for this long: those that one short pause delays arrive together.
 SLOW_PERIOD_NS = 50 * MILLISECOND_NS
-AVOID_NS = 10_000 * MILLISECOND_NS
+TRIAL_INTERVAL_NS = 10_000 * MILLISECOND_NS
+AVOID_NS = 2 * TRIAL_INTERVAL_NS  # from the latest slow response, so a slow trial renews it
 
 
 class SlowNodeTracker:
@@ -39,7 +41,7 @@ class SlowNodeTracker:
         self._avoid_until_ns: dict[NodeId, int] = {}
         # Each trial is a node and whether the request is a write.
         self.due_trials: set[tuple[NodeId, bool]] = set()
-        self._taken_trials: set[tuple[NodeId, bool]] = set()
+        self._next_trial_ns: dict[tuple[NodeId, bool], int] = {}
 
     def record(self, now_ns: int, node: NodeId, latency_ns: int, *, is_write: bool) -> None:
         """Record the latency of a successful attempt at ``node``."""
@@ -51,7 +53,7 @@ class SlowNodeTracker:
         if since_ns := self._slow_since_ns.get(node):
             since_ns.pop(is_write, None)
             # A request that was still under way may yet be slow, and then needs another trial.
-            self._taken_trials.discard((node, is_write))
+            self._next_trial_ns.pop((node, is_write), None)
             if not since_ns:
                 self._avoid_until_ns.pop(node, None)
         if self._avoid_until_ns:
@@ -61,7 +63,7 @@ class SlowNodeTracker:
         for node, since_ns in self._slow_since_ns.items():
             trial = node, is_write
             is_avoided = is_write in since_ns and self.is_slow(now_ns, node)
-            if is_avoided and trial not in self._taken_trials:
+            if is_avoided and now_ns >= self._next_trial_ns.get(trial, now_ns):
                 self.due_trials.add(trial)
 
     def take_trial(self, now_ns: int, node: NodeId, *, is_write: bool) -> bool:
@@ -70,12 +72,12 @@ class SlowNodeTracker:
         if trial not in self.due_trials:
             return False
         self.due_trials.remove(trial)
-        self._taken_trials.add(trial)
+        self._next_trial_ns[trial] = now_ns + TRIAL_INTERVAL_NS
         return self.is_slow(now_ns, node)
 
     def repeat_trial(self, node: NodeId, *, is_write: bool) -> None:
         """Allow another trial, because a refusal does not show how fast ``node`` serves."""
-        self._taken_trials.discard((node, is_write))
+        self._next_trial_ns.pop((node, is_write), None)
 
     def record_slow(self, now_ns: int, node: NodeId, *, is_write: bool) -> None:
         """Count a response of ``node`` as slow, whatever the usual latency is."""
@@ -85,7 +87,7 @@ class SlowNodeTracker:
             if not self.is_slow(now_ns, node):
                 # The whole cluster may be slow, so the earlier comparisons no longer count.
                 self.due_trials.clear()
-                self._taken_trials.clear()
+                self._next_trial_ns.clear()
             self._avoid_until_ns[node] = now_ns + AVOID_NS
 
     def record_silence(self, now_ns: int, node: NodeId) -> None:

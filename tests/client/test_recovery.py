@@ -10,7 +10,7 @@ time after it has lost a minority, and again from one failover time after the en
    it tests whether a silent node is merely slow. That wait ends with a pause, but can outlast a
    partition that has dropped the read.
 3. Without a leader, clients return to a healthy home node after a few requests, and to one that
-   had the fault within ``AVOID_NS``.
+   had the fault within ``TRIAL_INTERVAL_NS``.
 
 A client whose requests were slow before the fault may also wait for its adaptive timeout.
 During the fault, two kinds of requests are exempt: those of isolated clients, and the writes that
@@ -27,7 +27,7 @@ import pytest
 
 from leader.primary_backup.core import PrimaryBackupCore
 from replication.client.retries import Call
-from replication.client.slow_nodes import AVOID_NS
+from replication.client.slow_nodes import TRIAL_INTERVAL_NS
 from replication.history import History, Operation, Outcome, Phase
 from replication.protocol import SECOND_NS
 from tests.support.harness.recovery import PROTOCOLS, WITH_LEADERS, Case, draw_case
@@ -126,7 +126,7 @@ class Recovery:
                 continue
             home = self.home(request)
             if home in self.faulty:
-                is_due = request.invoke_ns > self.available_ns + AVOID_NS
+                is_due = request.invoke_ns > self.available_ns + TRIAL_INTERVAL_NS
             else:
                 is_due = min(sent[home, True], sent[home, False]) >= REQUESTS_AWAY_MAX
             if is_due and (request.first_node or request.node) != home:

@@ -5,7 +5,7 @@ import pytest
 from replication.client.attempts import Attempt
 from replication.client.routing import Topology
 from replication.client.session import Session
-from replication.client.slow_nodes import AVOID_NS
+from replication.client.slow_nodes import TRIAL_INTERVAL_NS
 from replication.errors import (
     Conflict,
     Indefinite,
@@ -49,9 +49,15 @@ def nodes_asked(
 
 @pytest.mark.parametrize("family", Family)
 def test_client_leaves_a_slow_node_and_returns_later(family: Family) -> None:
-    away = AVOID_NS // SECOND_NS
+    away = TRIAL_INTERVAL_NS // SECOND_NS
     nodes = nodes_asked([2, 100, 100, 2, 100, *[2] * (away + 1)], family)
     assert nodes == ["n1"] * 3 + ["n2", "n1"] + ["n2"] * away + ["n1"]
+
+
+def test_a_node_that_stays_slow_gets_only_one_request_in_each_interval() -> None:
+    away = TRIAL_INTERVAL_NS // SECOND_NS
+    nodes = nodes_asked([2, 100, 100, 2, 100, *([2] * away + [100]) * 4])
+    assert nodes[5:] == (["n2"] * away + ["n1"]) * 4
 
 
 @pytest.mark.parametrize("family", Family)
@@ -185,7 +191,7 @@ def test_requests_that_any_follower_serves_move_as_on_dynamo(
     forwards: bool, kind: OperationKind, level: str | None
 ) -> None:
     session = make_session(Family.LEADER, Route.FOLLOW, forwards=forwards)
-    latencies_ms = [2, 100, 100, 2, 100, *[2] * (AVOID_NS // SECOND_NS + 1)]
+    latencies_ms = [2, 100, 100, 2, 100, *[2] * (TRIAL_INTERVAL_NS // SECOND_NS + 1)]
     nodes = [serve(session, at, kind, ms, level=level) for at, ms in enumerate(latencies_ms)]
     assert nodes == nodes_asked(latencies_ms)
 

@@ -182,16 +182,19 @@ class Measurement:
             return self._is_disturbed and not is_spared
         if not any(machine.too_busy for machine in machines):
             self._has_valid_round |= len(current.steps[0]) > 1
-            return False
+            self._is_disturbed = any(machine.has_slow_sync for machine in machines) and all(
+                side.run.needs_steady_disk and self._may_repeat(side) for side in current.sides
+            )
+            return self._is_disturbed
         # A disk stall usually passes, and so does other load on a machine that had room before.
         may_pass = self._has_valid_round or any(machine.has_disk_stalled for machine in machines)
-        # An attached cluster is spared.
-        self._is_disturbed = may_pass and not any(
-            side.needs_this_process or side.run in self._repeated_unchanged
-            for side in current.sides
-        )
+        self._is_disturbed = may_pass and all(map(self._may_repeat, current.sides))
         # Clusters that take turns already have the machine to themselves.
         return self._is_disturbed or (len(current.steps[0]) > 1 and not current.alternates)
+
+    def _may_repeat(self, side: Side) -> bool:
+        """Return whether a side has not been repeated yet. An attached cluster is spared."""
+        return not (side.needs_this_process or side.run in self._repeated_unchanged)
 
     def _analyse(self, run: PlannedRun, attempt: _Attempt) -> RunFindings | None:
         if attempt.error or not attempt.histories:

@@ -46,3 +46,9 @@ def stalled_fraction(syncs: Iterable[Interval], start_ns: int, end_ns: int) -> f
         if last_ns - first_ns >= DISK_STALL_NS_MIN
     )
     return stalled_ns / (end_ns - start_ns) if stalled_ns else 0.0
+
+
+def longest_sync_ns(syncs: Iterable[Interval], start_ns: int, end_ns: int) -> int:
+    """Return the most time that one sync took between ``start_ns`` and ``end_ns``, or 0."""
+    overlaps_ns = [min(last_ns, end_ns) - max(first_ns, start_ns) for first_ns, last_ns in syncs]
+    return max([0, *overlaps_ns])

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from replication.backends.registry import has_addons, load_addon, load_backend
 from replication.cluster.cores import CoreAllocation
-from replication.cluster.disk_stalls import probing_disk, stalled_fraction
+from replication.cluster.disk_stalls import longest_sync_ns, probing_disk, stalled_fraction
 from replication.cluster.driver_messages import SideResult
 from replication.cluster.process import has_no_free_space
 from replication.cluster.processes import (
@@ -133,6 +133,7 @@ async def execute_side(
     if history.fdatasync_ns_p50 and not history.simulated_disks and plan.sync == SYNC_ALWAYS:
         workload_ns = history.load_start_ns, history.load_end_ns
         machine.disk_stalled_share = stalled_fraction(syncs, *workload_ns)
+        machine.longest_sync_ns = longest_sync_ns(syncs, *workload_ns)
     machine.concurrent_with, machine.earlier_runs = [*concurrent_with], earlier_runs
     if concurrent_with:
         machine.others_share = None  # it would count the other clusters

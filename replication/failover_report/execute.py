@@ -203,7 +203,7 @@ class Execution:
                 command = format_reproduce_command(verb, scenario, sides, str(seed))
                 turn = not steady_ns, seed, faults.index(case.fault) if steady_ns else 0
                 run = PlannedRun(scenario, seed, sides, command, real, key=object(), turn=turn)
-                jobs[run] = _Job(experiment, steady_ns)
+                jobs[replace(run, needs_steady_disk=True)] = _Job(experiment, steady_ns)
         if real and jobs and (scheduler := self.options.hosts):
             plans = [(run.scenario.plan, run.families) for run in jobs]
             workers = load_addon("hosts.discovery:find_hosts")(scheduler, plans)

@@ -51,6 +51,7 @@ from replication.report.notes.collect import printable_text, system_notes, varia
 GIVEN_UP = "refused-conflicts"  # the metric of the updates whose last attempt was refused
 STRIP_INTERVALS = 40
 _SATURATED = "The cluster was saturated in some runs, so their latencies keep growing."
+_SLOW_DISK = "This machine's disk stalled in some runs, which may have raised their latencies."
 _CLIENT_BOUND = (
     "Requests waited for a busy client in some runs, because the number of clients is fixed. "
     "That wait is a part of their latency."
@@ -94,6 +95,8 @@ def observe(
                 figures.judgements.append(judgement)
     notes = [*variant_notes([findings]), *system_notes([side])]
     warnings = [printable_text(note) for note in notes if note.is_warning]
+    if side.machine.has_slow_sync:
+        warnings.append(_SLOW_DISK)
     if is_saturated(side):
         warnings.append(_SATURATED)
     elif is_client_bound(side):

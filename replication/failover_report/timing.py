@@ -35,7 +35,7 @@ from replication.protocol import MILLISECOND_NS, SECOND_NS
 SLOW_NODE_DELAY_NS = 120 * MILLISECOND_NS
 REQUESTS, REQUESTS_OF_KIND = 300, 100  # in the steady state
 ABOVE_PERCENTILE = 3  # requests above a percentile that has a limit, so 300 for a p99
-MEASURED_NS_MAX, SIMULATED_NS_MAX = 9 * SECOND_NS, 300 * SECOND_NS  # of the steady state
+MEASURED_NS_MAX, SIMULATED_NS_MAX = 8 * SECOND_NS, 300 * SECOND_NS  # of the steady state
 # Below this rate, an outage can end long before the next write shows it.
 WRITES_PER_S_MIN, _SAMPLED_RATE_PER_S_MAX = 20, 1000
 _REQUESTS_TO_ADAPT = 30  # from which clients learn the usual latency, or that a node has failed

@@ -74,6 +74,25 @@ def test_a_passing_disturbance_leaves_the_pairs_side_by_side(tmp_path, monkeypat
 
 
 @pytest.mark.long
+@pytest.mark.parametrize(
+    ("syncs_ms", "needs_steady_disk"), [([120, 2], True), ([120, 130], True), ([120], False)]
+)
+def test_a_round_with_a_slow_sync_is_repeated_once_if_that_could_decide_its_result(
+    syncs_ms, needs_steady_disk, tmp_path, monkeypatch
+):
+    def disturb(history):
+        history.machine.longest_sync_ns = syncs_ms[len(rounds) - 1] * 1_000_000
+
+    rounds = imitate_drivers(monkeypatch, disturb)
+    options = {"real": True, "turn": 1, "needs_steady_disk": needs_steady_disk}
+    runs = [PlannedRun(scenario(), 1, ["leader"], **options) for _ in range(2)]
+    outcomes = dict(Batch(tmp_path, writes_all_pages=False).execute(runs))
+    assert [*map(len, rounds)] == [2] * len(syncs_ms)
+    kept = {outcomes[run].sides["leader"].machine.longest_sync_ns for run in runs}
+    assert kept == {syncs_ms[-1] * 1_000_000}
+
+
+@pytest.mark.long
 def test_later_rounds_shrink_only_after_a_second_busy_one(tmp_path, monkeypatch):
     def overload(history):
         history.machine.nodes_waited_share = 0.5 * len(history.machine.concurrent_with)

@@ -2,7 +2,7 @@
 
 import threading
 
-from replication.cluster.disk_stalls import probing_disk, stalled_fraction
+from replication.cluster.disk_stalls import longest_sync_ns, probing_disk, stalled_fraction
 from replication.protocol import SECOND_NS
 
 
@@ -11,6 +11,8 @@ def test_only_long_syncs_during_the_workload_count():
     syncs = [(begin * 1_000_000, end * 1_000_000) for begin, end in syncs_ms]
     assert stalled_fraction(syncs, SECOND_NS, 3 * SECOND_NS) == (100 + 300 + 100) / 2000
     assert stalled_fraction(syncs, 0, 0) == 0
+    assert longest_sync_ns(syncs, SECOND_NS, 3 * SECOND_NS) == 300_000_000
+    assert longest_sync_ns(syncs, 2 * SECOND_NS, 2_500_000_000) == 0
 
 
 def test_the_probe_records_a_stalled_sync_and_leaves_no_file(tmp_path, monkeypatch):

@@ -39,7 +39,7 @@ _VERBS = {
     Effect.RESTART: "restarts",
     Effect.PARTITION: "is isolated",
 }
-_GROUP_LABELS = {Clients.ISOLATED: "isolated clients", Clients.IN_LOST_REGION: "its clients"}
+_GROUP_LABELS = {Clients.ISOLATED: "isolated clients", Clients.IN_LOST_REGION: "clients there"}
 _ANOMALIES = {
     "lost-writes": "writes lost",
     "lost-updates": "updates lost",

@@ -12,8 +12,8 @@ from replication.analysis.records.service import StepName
 from replication.checker.findings import Verdict
 from replication.failover_report import limits
 from replication.failover_report.cells import Cell, Row, build_cells, format_duration
-from replication.failover_report.figures import harms_of
-from replication.failover_report.records import Clients, Effect, Fault, Report, Run
+from replication.failover_report.figures import GIVEN_UP, harms_of
+from replication.failover_report.records import Clients, Count, Effect, Fault, Report, Run
 from replication.failover_report.timing import SLOW_NODE_DELAY_NS
 from replication.failover_report.verdicts import Answer, build_answers, doubts
 from replication.report.documents.html import template_environment
@@ -47,6 +47,12 @@ _GUARANTEES = {
     "lost-writes": "Writes are kept",
     "lost-updates": "Updates are kept",
     "stale-reads": "Reads are fresh",
+}
+_WORST_COUNTS = {
+    "lost-writes": "Lost writes",
+    "lost-updates": "Lost updates",
+    "stale-reads": "Stale reads",
+    GIVEN_UP: "Updates given up",
 }
 _ABSENT_ANOMALIES = {
     "lost-writes": "lost a write",
@@ -115,10 +121,16 @@ class Page:
                 line = [Span(answer.column.title, style), Span(f" {' '.join(sentences)}")]
                 yield Paragraph(line, "conclusion")
         if not all(column.limits for column in columns):
-            costs = [answer.worst_costs() for answer in self.answers]
-            labels = dict.fromkeys(label for each in costs for label in each)
-            rows = [[label, *(each.get(label, "not run") for each in costs)] for label in labels]
-            yield from self._side_by_side("Worst case", rows)
+            yield from self._side_by_side("Worst case", [*self._worst_rows()])
+
+    def _worst_rows(self) -> Iterator[list[TableCell]]:
+        costs = [answer.worst_costs() for answer in self.answers]
+        for label in dict.fromkeys(label for each in costs for label in each):
+            yield [label, *(each.get(label, "not run") for each in costs)]
+        for metric, label in _WORST_COUNTS.items():
+            counts = [answer.worst_count(metric) for answer in self.answers]
+            if metric == "lost-writes" or any(each and each.count for each in counts):
+                yield [label, *map(_format_count, counts)]
 
     def _side_by_side(self, corner: str, rows: Sequence[Sequence[TableCell]]) -> Iterator[Block]:
         """Yield rows that have a label and a cell for each column, in as many tables as needed."""
@@ -254,7 +266,10 @@ class Page:
         ):
             yield "For isolated clients, only lost or stale data counts against a limit."
         delay = format_exact_duration(SLOW_NODE_DELAY_NS)
-        yield f"Each fault hits where it costs most, and a slow node adds {delay} to each message."
+        yield "Each fault hits where it costs most. A restart is a planned one, and a slow node"
+        yield f"adds {delay} to its messages to and from other nodes."
+        if any(GIVEN_UP in each.anomalies for each in outcomes):
+            yield "An update is given up if its last compare-and-set is refused."
         seeds = max(len({run.seed for run in report.shown_runs(case)}) for case in report.cases)
         if seeds > 1:
             yield f"A range covers up to {seeds} runs, and a count is that of the worst run."
@@ -329,3 +344,9 @@ def cell_lines(cell: Cell | None) -> list[Line]:
         marks = [_MARKS[line.verdict]] if line.verdict in _MARKS else []
         lines.append([Span(line.text, style), *marks])
     return lines
+
+
+def _format_count(count: Count | None) -> str:
+    if count is None:
+        return "not measured"
+    return f"{count.count:,} of {count.total:,}" if count.count else "none"

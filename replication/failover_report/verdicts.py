@@ -20,7 +20,7 @@ from replication.failover_report.cells import (
     format_outages,
     worst_judgements,
 )
-from replication.failover_report.figures import anomaly_of
+from replication.failover_report.figures import GIVEN_UP, anomaly_of
 from replication.failover_report.records import (
     Column,
     Count,
@@ -150,7 +150,7 @@ class Answer:
                 yield f"also lost some {_when(others)}."
 
     def worst_costs(self) -> dict[str, list[str]]:
-        """Return the lines for the longest outage, the worst steady state and the lost writes."""
+        """Return the lines for the longest outage and the worst steady state."""
         if not self._judged:
             return {}
         stopped = [(row, each) for row, each in self._judged if each.has_lasting_outage]
@@ -169,13 +169,12 @@ class Answer:
         row, outcome = max(self._judged, key=lambda each: each[1].p99_ms)
         if outcome.p99_ms:
             steady.append(f"p99 {format_duration(outcome.p99_ms * 1e6)} ({_name(row)})")
-        most = next((count for count, _, _ in self._losses(LOST_WRITES)), None)
-        losses = "not measured" if most is None else "none"
-        return {
-            "Longest outage": outage,
-            "Steady state": steady or ["too few requests"],
-            "Lost writes": [f"{most.count:,} of {most.total:,}" if most and most.count else losses],
-        }
+        return {"Longest outage": outage, "Steady state": steady or ["too few requests"]}
+
+    def worst_count(self, metric: str) -> Count | None:
+        """Return the anomalies of the run that had most; None if no run could count them."""
+        absent = Count(0) if metric == GIVEN_UP and self.runs else None  # a run records no zero
+        return next((count for count, _, _ in self._losses(metric)), absent)
 
 
 def _describe_failures(outcome: Outcome) -> str:

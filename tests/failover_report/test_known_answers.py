@@ -7,6 +7,7 @@ import pytest
 from replication.checker.findings import Verdict
 from replication.failover_report.verdicts import overall_verdict
 from replication.protocol import Family
+from replication.report.documents.model import Table
 from replication.report.documents.terminal import blocks_to_text
 from tests.support.harness.failover_page import cell, limit, lines, simulate
 
@@ -156,3 +157,14 @@ def test_a_fault_that_a_model_cannot_show_leaves_the_limits_undecided(tmp_path):
     assert lines(page, "Node restarts") == ["not available"]
     assert page.report.cases[1].refusal in " ".join(blocks_to_text(page.blocks()).split())
     assert overall_verdict(page.report) is Verdict.UNKNOWN
+
+
+@pytest.mark.long
+def test_the_worst_case_has_the_stale_reads_of_both_sides_of_a_partition(tmp_path):
+    page = simulate(tmp_path, only=["isolation"], overrides=["w=1", "r=1"])
+    [run] = page.report.cases[-1].runs
+    stale = [figures.anomalies["stale-reads"] for figures in run.groups]
+    assert len(stale) == 2 and all(each.count for each in stale)
+    expected = f"{sum(each.count for each in stale)} of {sum(each.total for each in stale):,}"
+    table = next(block for block in page.blocks() if isinstance(block, Table))
+    assert table.rows[-1] == ["Stale reads", "none", expected]

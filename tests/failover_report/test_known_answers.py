@@ -164,7 +164,8 @@ def test_the_worst_case_has_the_stale_reads_of_both_sides_of_a_partition(tmp_pat
     page = simulate(tmp_path, only=["isolation"], overrides=["w=1", "r=1"])
     [run] = page.report.cases[-1].runs
     stale = [figures.anomalies["stale-reads"] for figures in run.groups]
-    assert len(stale) == 2 and all(each.count for each in stale)
+    assert len(stale) == 2
+    assert all(each.count for each in stale)
     expected = f"{sum(each.count for each in stale)} of {sum(each.total for each in stale):,}"
     table = next(block for block in page.blocks() if isinstance(block, Table))
     assert table.rows[-1] == ["Stale reads", "none", expected]

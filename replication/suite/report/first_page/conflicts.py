@@ -113,9 +113,12 @@ def conflict_top(chart: ChartTable, results: Results, title: str, note: str) -> 
 
 
 def _best_remedy(methods: Sequence[WriteMethod]) -> list[WriteMethod]:
-    """Return at most one remedy: the first that is safe without a condition, or else the first."""
+    """Return at most one remedy: the first that needs only its disks, or else the first."""
     remedies = [each for each in methods if each.role is Role.REMEDY]
-    always = [each for each in remedies if each.guarantee and each.guarantee.answer is Answer.YES]
+    on_disks = {Condition.ENOUGH_DISKS, Condition.EVERY_DISK}
+    always = [
+        each for each in remedies if each.guarantee and {*each.guarantee.conditions} <= on_disks
+    ]
     return (always or remedies or [m for m in methods if m.role is Role.PARTIAL_REMEDY])[:1]
 
 

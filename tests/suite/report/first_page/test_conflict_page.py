@@ -268,6 +268,12 @@ def test_your_setup_keeps_siblings_as_a_single_run_does_and_loses_increments(tmp
     assert printed_blocks(results)["Dynamo, siblings"].count("hot keys", "overwritten") > 10
 
 
+def test_a_crdt_is_the_remedy_although_one_disk_has_each_write(tmp_path):
+    text = 'run.side = "leaderless"\nleaderless.dynamo = { w = 1, r = 1, versions = "lww" }\n'
+    [slots] = top_slots(run_page(tmp_path, text + 'workload.kind = "set"')).values()
+    assert slots["Remedy"][0].startswith("CRDT")
+
+
 def test_an_atomic_update_is_the_remedy_for_updates_that_are_given_up(tmp_path):
     results = run_page(tmp_path, LEADER_ONLY + 'workload = { kind = "counter" }')
     slots = top_slots(results)["Raft"]

@@ -327,8 +327,7 @@ def _describe_interruption(outcome: Outcome) -> Iterator[Line]:
 
 
 def format_duration(duration_ns: float) -> str:
-    """Return a duration with two significant digits, or in whole milliseconds from 100 ms on."""
-    return format_duration_ns(duration_ns, 3 if 1e8 <= duration_ns < 1e9 else 2)
+    return format_duration_ns(duration_ns, limits.duration_digits(duration_ns))
 
 
 def format_outages(outages: Sequence[Outage]) -> str:

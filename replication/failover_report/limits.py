@@ -208,6 +208,11 @@ class JudgedRequests:
                 yield judgement
 
 
+def duration_digits(duration_ns: float) -> int:
+    """Return two significant digits, or three for whole milliseconds from 100 ms on."""
+    return 3 if 1e8 <= duration_ns < 1e9 else 2
+
+
 def judge_limit(limit: Limit, side: SideFindings) -> Judgement | None:
     """Return the judgement of a limit; None if the run has no such check or metric.
 
@@ -229,5 +234,7 @@ def judge_limit(limit: Limit, side: SideFindings) -> Judgement | None:
     if value is None:
         return Judgement(limit, result.verdict, reason=reason)
     digits = 2 if limit.comparison == "equals" or abs(value / (limit.bound or 1) - 1) > 0.1 else 3
+    if is_outage(limit):
+        digits = max(digits, duration_digits(value * (unit_ns(limit.name) or 1)))
     figure = format_metric(limit.name, with_refused_share(value, 0), digits)
     return Judgement(limit, result.verdict, float(value), figure, reason)

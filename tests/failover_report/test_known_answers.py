@@ -44,6 +44,7 @@ def test_a_slow_leader_is_no_outage_and_a_crash_leaves_no_slow_steady_state(tmp_
     page = simulate(tmp_path, text, ["crash", "slow"], sides=RAFT)
     crash, slow = cell(page, "Node crashes"), cell(page, "Node is slow")
     assert 250e6 < crash.outcomes[0].longest_outage_ns < 700e6
+    assert lines(page, "Node crashes")[0].startswith([*crash.judgements.values()][1].figure)
     assert slow.outcomes[0].longest_outage_ns == 0
     assert [each.verdict for each in crash.judgements.values()] == ["valid", "valid"]
     assert [each.verdict for each in slow.judgements.values()] == ["violated", "valid"]

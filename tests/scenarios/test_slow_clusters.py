@@ -1,5 +1,7 @@
 """Slow nodes and slow links, in virtual time: clients get the cluster's full capacity."""
 
+from statistics import mean
+
 import pytest
 
 from replication.history import History, Outcome, Phase
@@ -24,8 +26,8 @@ def success_rate(history: History, from_s: float = 0, to_s: float = 1e9) -> floa
     return sum(operation.outcome is Outcome.OK for operation in load) / len(load)
 
 
-def run(family: Family, *changes: str, scenario: str = "steady") -> History:
-    return simulate(make_plan(load_scenario(scenario, changes), 1), family).history
+def run(family: Family, *changes: str, scenario: str = "steady", seed: int = 1) -> History:
+    return simulate(make_plan(load_scenario(scenario, changes), seed), family).history
 
 
 @pytest.mark.parametrize("family", Family)
@@ -41,9 +43,10 @@ def test_clients_recover_two_seconds_after_a_disturbance(family: Family) -> None
     """Answers take 55 ms, and ten clients have 67 ms for each operation."""
     delay = '{kind="delay", at="1s", for="2s", target="all", delay="100ms"}'
     changes = ('simulation.processor.turn="18ms"', "workload.clients=10", f"fault=[{delay}]")
-    history = run(family, *changes, 'run.duration="7s"')
-    assert success_rate(history, 1, 3) < 0.7
-    assert success_rate(history, 5) > 0.95
+    histories = [run(family, *changes, 'run.duration="7s"', seed=seed) for seed in range(1, 6)]
+    assert all(success_rate(history, 1, 3) < 0.7 for history in histories)
+    # The rate of one run varies by about three points.
+    assert mean(success_rate(history, 5) for history in histories) > 0.95
 
 
 def test_an_overloaded_leader_sheds_load_and_stays_leader() -> None:

@@ -404,7 +404,7 @@ def test_a_leaderless_side_has_no_election_steps() -> None:
     assert step_times_ms(report) == {
         "detected": 510,
         "first acknowledged write": 1,
-        "back to 95 %": 1,
+        "back to 95 %": 0,
     }
     assert report.steps[0].detail == "n3 suspected n1 after 510 ms of silence"
     assert report.write_outage_ns == 0

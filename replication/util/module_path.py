@@ -10,13 +10,14 @@ user's variables.
 import os
 import sys
 import threading
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager
 
 _PARENT = "REPLICATION_PARENT_PATH"  # JSON: the parent's path, and the user's variables
 _CHANGED_VARIABLES = ("PYTHONPATH", "PYTHONSAFEPATH")
 # NumPy's linear algebra, which we don't use, would start a thread with 40 MB for every core.
 SINGLE_THREADED_LIBRARIES = {"OPENBLAS_NUM_THREADS": "1", "MKL_NUM_THREADS": "1"}
+_INTERPRETER_VARIABLES = "HOME", "LANG", "LD_LIBRARY_PATH", "TMPDIR"
 _PACKAGE_ROOT = os.path.abspath(os.path.join(__file__, "../../.."))
 _environment_lock = threading.RLock()
 
@@ -53,6 +54,23 @@ def inherited_by_children() -> Iterator[None]:
             yield
         finally:
             _set_variables(before)
+
+
+@contextmanager
+def hidden_from_children(kept: Collection[str]) -> Iterator[None]:
+    """Like ``inherited_by_children``, but pass on only ``kept`` and what Python needs to start."""
+    with inherited_by_children():
+        needed = {_PARENT, *SINGLE_THREADED_LIBRARIES, *_INTERPRETER_VARIABLES, *kept}
+        hidden = {
+            name: value
+            for name, value in os.environ.items()
+            if name not in needed and not name.startswith(("PYTHON", "LC_"))
+        }
+        _set_variables(dict.fromkeys(hidden))
+        try:
+            yield
+        finally:
+            _set_variables(hidden)
 
 
 def adopt_parent_path() -> None:

@@ -16,7 +16,7 @@ from typing import Any, TypeVar, cast
 import msgspec
 
 from replication.errors import ReplicationError
-from replication.lab.student_code.fork_server import fork_server_context
+from replication.lab.student_code.fork_server import fork_server_context, sandbox_environment
 from replication.lab.student_code.rules import CPU_S
 from replication.lab.student_code.sandboxed_runs import (
     OUTPUT_BUFFER,
@@ -29,7 +29,6 @@ from replication.lab.student_code.sandboxed_runs import (
     send_error,
 )
 from replication.util import cgroups
-from replication.util.module_path import inherited_by_children
 from replication.util.portability import is_linux, system_name
 
 IDLE_S = 20.0  # this long without a response and without CPU use counts as a hang
@@ -238,7 +237,7 @@ def _start_process(
         args=(theirs, cpu_s, memory_bytes, confine, work, *arguments),
         daemon=True,
     )
-    with inherited_by_children():
+    with sandbox_environment():
         process.start()
     theirs.close()
     try:

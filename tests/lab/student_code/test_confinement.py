@@ -164,3 +164,18 @@ for name in {files!r}:
     secret = ("../", "key", "course/", "replication/lab/course/", "replication/lab/new_course/")
     assert [name for name in readable if name.startswith(secret)] == []
     assert any(name.startswith("course/11-resend/private/") for name in files)
+
+
+@pytest.mark.long
+@pytest.mark.needs("linux")
+def test_a_submission_does_not_get_the_graders_environment_variables(tmp_path):
+    start = ["lab", "start", LAB.name, "--student", "eve"]
+    command, environment = [sys.executable, "-m", "replication"], {**os.environ, "KEY": MARKER}
+    subprocess.run([*command, *start], cwd=tmp_path, check=True, capture_output=True)
+    [folder] = tmp_path.iterdir()
+    code = 'raise RuntimeError("found: " + os.environ.get("KEY", "nothing"))'
+    (folder / LAB.file).write_text(PRELUDE + code)
+    done = subprocess.run(
+        [*command, "lab", "check"], cwd=folder, env=environment, capture_output=True, text=True
+    )
+    assert "found: nothing" in done.stdout + done.stderr

@@ -212,13 +212,16 @@ class _ProxyServer:
             await self._blocked_links[link].wait()
 
     def _identify_source(self, source: tuple[str, int], destination: tuple[str, int]) -> str:
-        """Return the node that connected from ``source`` to ``destination``, or UNKNOWN_SOURCE."""
-        for process in psutil.process_iter(["cwd"], ad_value=""):
-            folder: str = process.info["cwd"] or ""
-            if folder.startswith(self._folder):
+        """Return the node that connected from ``source`` to ``destination``, or UNKNOWN_SOURCE.
+
+        No traffic is relayed meanwhile, so the table of sockets is read only once. Reading it for
+        each of PostgreSQL's hundreds of processes can take longer than a node waits to connect.
+        """
+        for each in psutil.net_connections("tcp4"):
+            if (each.laddr, each.raddr) == (source, destination) and each.pid:
                 with suppress(psutil.Error):
-                    sockets = process.net_connections("tcp4")
-                    if any((each.laddr, each.raddr) == (source, destination) for each in sockets):
+                    folder: str = psutil.Process(each.pid).cwd()
+                    if folder.startswith(self._folder):
                         return folder.removeprefix(self._folder).partition("/")[0]
         return UNKNOWN_SOURCE
 

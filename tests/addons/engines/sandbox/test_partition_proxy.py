@@ -2,14 +2,16 @@
 
 import asyncio
 import socket
+import subprocess
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager
+from contextlib import ExitStack, asynccontextmanager
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 import uvloop
 
-from replication.addons.engines.sandbox.partition_proxy import PartitionProxy
+from replication.addons.engines.sandbox.partition_proxy import PartitionProxy, _ProxyServer
 from replication.addons.engines.sandbox.relay import LINGER_RESET, short_path
 from replication.plan.model import LinkRule
 from replication.system import Link, NodeFailed
@@ -178,3 +180,25 @@ def test_immediately_reset_connections_do_not_block_the_proxy(tmp_path: Path) ->
         await nodes.partition()
 
     run_with_proxy(tmp_path, scenario)
+
+
+def test_identifying_a_source_reads_the_table_of_sockets_once(tmp_path: Path) -> None:
+    """Otherwise a primary with a process for each blocked write keeps its standbys out."""
+    for node in ("n1", "n2"):
+        (tmp_path / node).mkdir()
+    proxy = _ProxyServer(PartitionProxy(["n1", "n2"], tmp_path, {})._arguments)
+    with ExitStack() as stack:
+
+        def start(node, **streams):
+            process = stack.enter_context(subprocess.Popen(["sleep", "60"], cwd=node, **streams))
+            stack.callback(process.kill)
+
+        server = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+        for _ in range(20):
+            start(tmp_path / "n1", stdin=stack.enter_context(socket.socket()))
+        with socket.create_connection(server.getsockname()) as client:
+            ends = client.getsockname(), client.getpeername()
+            start(tmp_path / "n2", stdin=client)
+        with patch("builtins.open", wraps=open) as opened:
+            assert proxy._identify_source(*ends) == "n2"
+        assert sum(call.args[0].endswith("/net/tcp") for call in opened.call_args_list) == 1

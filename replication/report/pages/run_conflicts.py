@@ -24,6 +24,7 @@ from replication.report.labels.side_figures import (
     state_metric,
 )
 from replication.report.labels.variants import series_of
+from replication.report.labels.write_outcomes import WriteOutcome
 from replication.report.notes.collect import collect_notes, note_paragraphs
 from replication.report.sections.conflict_report import (
     UPDATE_METRICS,
@@ -38,32 +39,28 @@ from replication.wording.notes import Priority
 class _Row:
     outcome: ConflictOutcome | Literal["retried", "given_up"]  # or a field of ``RequestCounts``
     name: str
-    meaning: str
+    definition: str = ""
     metric: str = ""  # that counts the same, and that tells a lower bound from an exact count
 
+    @classmethod
+    def of(
+        cls, counted: ConflictOutcome | Literal["retried", "given_up"], outcome: WriteOutcome
+    ) -> "_Row":
+        return cls(counted, outcome.label, outcome.definition, outcome.metric)
 
-_RETRIED = _Row("retried", "Retried", "an attempt was refused because of a conflict")
-_GIVEN_UP = _Row("given_up", "Given up", "the last attempt was refused")
-_SIBLINGS = _Row(ConflictOutcome.SIBLING, "Kept as siblings", "the store has both values")
-_RESOLVED = _Row(ConflictOutcome.RESOLVED, "Merged by a client", "siblings read and replaced")
-_MERGED = _Row(ConflictOutcome.MERGED, "Merged by the store", "it applied both updates")
-_OVERWRITTEN = _Row(
-    ConflictOutcome.OVERWRITTEN, "Overwritten", "overlapping blind writes, as on a single node"
-)
-_LOST_UPDATES = _Row(
-    ConflictOutcome.LOST_UPDATE,
-    "Lost updates",
-    "overwritten by a client that had not read them",
-    "lost-updates",
-)
-_LOST_WRITES = _Row(
-    ConflictOutcome.LOST_WRITE, "Lost writes", "dropped by the store", "lost-writes"
-)
-_ROWS = (
-    *(_RETRIED, _GIVEN_UP, _SIBLINGS, _RESOLVED, _MERGED, _OVERWRITTEN),
-    *(_LOST_UPDATES, _LOST_WRITES),
-)
+
+_LOST_UPDATES = _Row.of(ConflictOutcome.LOST_UPDATE, WriteOutcome.LOST_UPDATE)
+_LOST_WRITES = _Row.of(ConflictOutcome.LOST_WRITE, WriteOutcome.LOST_WRITE)
+_GIVEN_UP = _Row.of("given_up", WriteOutcome.GIVEN_UP)
+_RETRIED = _Row.of("retried", WriteOutcome.RETRIED)
+_SIBLINGS = _Row.of(ConflictOutcome.SIBLING, WriteOutcome.SIBLING)
+_REPLACED = _Row.of(ConflictOutcome.OVERWRITTEN, WriteOutcome.REPLACED_PUT)
+# These two explain why a conflict did no harm.
+_RESOLVED = _Row(ConflictOutcome.RESOLVED, "Siblings that a client merged")
+_MERGED = _Row(ConflictOutcome.MERGED, "Merged by the store")
+_ROWS = (_LOST_UPDATES, _LOST_WRITES, _GIVEN_UP, _RETRIED, _SIBLINGS, _RESOLVED, _MERGED, _REPLACED)
 _OTHER_METRICS = (
+    (WriteOutcome.UNEXPLAINED_LOSS.label, WriteOutcome.UNEXPLAINED_LOSS.metric),
     ("Siblings from blind writes", "blind-siblings"),
     ("Keys with siblings at the end", "siblings-left"),
     ("Removed items that came back", "resurrected-elements"),
@@ -72,7 +69,7 @@ _OTHER_METRICS = (
 # The notes of a run that bear on its conflicts.
 _NOTE_KINDS = ("client-policy", "database", "losses-lower-bound")
 _CHART_NOTE = "Siblings and losses, by when the write ended. A cluster without any has no panel."
-_PHASES_NOTE = "A write counts in the phase of its request, even if it was overwritten later."
+_PHASES_NOTE = "A write counts in the phase of its request, even if it was lost or replaced later."
 _RETRIED_NOTE = "Retried and given-up updates count only after the warm-up."
 _MERGED_NOTE = (
     "Atomic or CRDT updates count as merged if they overlapped in time, or if a partition "
@@ -168,7 +165,7 @@ def _outcomes_table(run: RunFindings) -> Table:
     for row in _ROWS:
         totals = [_total(side, row) for side in run.sides.values()]
         if any(total is not None for total in totals):
-            rows.append([f"{row.name}: {row.meaning}", *map(_format_count, totals)])
+            rows.append([row.name, *map(_format_count, totals)])
     for metric, label in MISSING_DATA.items():
         if has_metric(run, metric):
             rows.append(_metric_row(run, label, metric))
@@ -178,7 +175,7 @@ def _outcomes_table(run: RunFindings) -> Table:
         total = "acknowledged-writes"
     rows.append(_metric_row(run, "All acknowledged writes, with or without a conflict", total))
     occurred = _rows_that_occurred(run)
-    notes = []
+    notes = [row.definition for row in occurred if row.definition]
     if _RETRIED in occurred or _GIVEN_UP in occurred:
         notes.append(_RETRIED_NOTE)
     if _MERGED in occurred:

@@ -284,7 +284,7 @@ def _run_external_programs(
             histories = execute_sides(plan, families, folder, load_only=run.load_only)
         finally:
             record_node_files(folder, families)
-        findings = analyse_histories(header, histories)
+        findings = analyse_histories(header, histories, run.wanted)
         if runs is not None:
             save_histories(histories.values(), folder)
             write_reports(folder, findings)
@@ -300,14 +300,15 @@ def _simulate(
     else:
         sides = {f: simulate(plan, f, invariants=False, load_only=load_only) for f in families}
     histories = {family: side.history for family, side in sides.items()}
-    findings = analyse_histories(header, histories)
+    findings = analyse_histories(header, histories, run.wanted)
     simulation = Simulation(plan, header, histories, findings)
     needs_histories = saves and (saves_all or simulation.has_failed)
     return simulation if needs_histories else replace(simulation, histories={})
 
 
 def _has_two_full_sides(run: PlannedRun, plan: Plan) -> bool:
-    return run.detailed and not run.load_only and plan.sides(run.families) == tuple(Family)
+    is_full = run.detailed and not run.load_only and run.wanted is None
+    return is_full and plan.sides(run.families) == tuple(Family)
 
 
 def _simulate_on_two_cores(run: PlannedRun, plan: Plan, header: RunHeader) -> Simulation:

@@ -205,7 +205,7 @@ class Measurement:
             if pinned is not run:
                 attempt.header = replace(attempt.header, again=pinned.reproduce_command or "")
                 write_header(make_plan(pinned.scenario, run.seed), attempt.header, attempt.folder)
-        return analyse_histories(attempt.header, attempt.histories)
+        return analyse_histories(attempt.header, attempt.histories, run.wanted)
 
 
 def _execute_sides(

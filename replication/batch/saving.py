@@ -1,7 +1,7 @@
 """The last steps of every run: its analysis and its reports."""
 
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from replication.analysis.analyse import RunHeader, analyse_run
@@ -16,10 +16,12 @@ from replication.runner.disk_space import writing_reports
 Outcome = RunFindings | ReplicationError | OSError
 
 
-def analyse_histories(header: RunHeader, histories: Mapping[Family, History]) -> RunFindings:
-    """Return the findings of a run, with the time that each check took."""
+def analyse_histories(
+    header: RunHeader, histories: Mapping[Family, History], wanted: Iterable[str] | None = None
+) -> RunFindings:
+    """Return the findings of a run, with the time that each check took; see ``analyse_run``."""
     by_side = {family.value: history for family, history in histories.items()}
-    return analyse_run(header, by_side, time.perf_counter)
+    return analyse_run(header, by_side, time.perf_counter, wanted)
 
 
 def has_failed(findings: RunFindings) -> bool:

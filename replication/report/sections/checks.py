@@ -4,7 +4,8 @@ from collections.abc import Iterator
 
 from markupsafe import Markup
 
-from replication.analysis.checks import freshness
+from replication.analysis.check_selection import NOT_CHECKED
+from replication.analysis.checks import CHECKS, freshness
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.withheld import NOT_MODELLED, withheld_reason
 from replication.checker.findings import Coverage, Finding, Verdict, Witness
@@ -52,6 +53,8 @@ def verdict_tables(run: RunFindings) -> Iterator[Table]:
     sides = run.sides.values()
     columns = ["", *(side.title for side in sides)]
     titles = {check: finding.title for side in sides for check, finding in side.findings.items()}
+    unchecked = {check for side in sides for check in side.unchecked}
+    titles |= {check.name: check.title for check in CHECKS if check.name in unchecked}
     rows = [
         [title, *(_verdict_cell(side, check) for side in sides)] for check, title in titles.items()
     ]
@@ -67,13 +70,17 @@ def _model_cell(side: SideFindings, title: str | None) -> str:
     """Return the cell for one of a side's consistency models."""
     if withheld_reason(side, "linearizability"):
         return NOT_MODELLED
+    if side.unchecked:
+        return NOT_CHECKED
     return title or "none" if side.ladder.rungs else ""
 
 
 def _verdict_cell(side: SideFindings, check: str) -> Cell:
     finding = side.findings.get(check)
     if finding is None:
-        return NOT_MODELLED if withheld_reason(side, check) else "not applicable"
+        if withheld_reason(side, check):
+            return NOT_MODELLED
+        return NOT_CHECKED if check in side.unchecked else "not applicable"
     if finding.verdict is not Verdict.VIOLATED:
         checked = f", {finding.coverage.judged:,} checked"
         if unchecked := _describe_unchecked_reads(side, finding):

@@ -203,6 +203,9 @@ class Execution:
                 command = format_reproduce_command(verb, scenario, sides, str(seed))
                 turn = not steady_ns, seed, faults.index(case.fault) if steady_ns else 0
                 run = PlannedRun(scenario, seed, sides, command, real, key=object(), turn=turn)
+                run = replace(run, wanted=[limit.name for limit in experiment.setup.limits])
+                if not (real or steady_ns or experiment.reads_back_every_seed):
+                    run = replace(run, load_only=True, detailed=False)
                 jobs[replace(run, needs_steady_disk=True)] = _Job(experiment, steady_ns)
         if real and jobs and (scheduler := self.options.hosts):
             plans = [(run.scenario.plan, run.families) for run in jobs]

@@ -41,7 +41,7 @@ from replication.failover_report.records import (
     SteadyState,
 )
 from replication.failover_report.timing import splits_clients
-from replication.history import History
+from replication.history import History, Phase
 from replication.report.labels.failover_steps import observed_steps, successor
 from replication.report.labels.verdicts import describe_side_verdict
 from replication.report.labels.wrong_data import WRONG_DATA
@@ -77,9 +77,13 @@ def observe(
     view = without_withheld_reads(View(history))
     groups = [*_groups(case, view)]
     all_figures = []
+    # A run that ended with its load can show an anomaly, but cannot rule one out.
+    is_read_back = steady_ns > 0 or any(op.phase is Phase.FINAL for op in history.operations)
     for group in groups:
         figures, start_ns = _count_requests(view, group, steady_ns)
         figures.anomalies = _anomalies(view, side, group, is_first=group is groups[0])
+        if not is_read_back:
+            figures.anomalies = harms_of(figures)
         if group.is_judged:
             judged = limits.JudgedRequests(view, side, group.clients, start_ns)
             applying = [each for each in all_limits if _applies(each, case, figures)]
@@ -88,7 +92,7 @@ def observe(
             # At this rate, only an outage that lasts as long as the fault is certain.
             figures.judgements = [each for each in figures.judgements if _is_certain(each)]
         all_figures.append(figures)
-    for limit in all_limits:
+    for limit in all_limits if is_read_back else ():
         if not limits.counts_requests(limit) and (judgement := limits.judge_limit(limit, side)):
             affected = [each for each in all_figures if anomaly_of(limit) in harms_of(each)]
             for figures in affected or all_figures[:1]:

@@ -227,7 +227,7 @@ class Page:
             line = " → ".join(f"{label} {text}" for label, _, text in steps)
             data = Table([""], [], note=line, content="numbers")
             yield Chart("", Markup(template.render(steps=steps)), data)
-            if slowest.has_rejoined:
+            if any(each.has_rejoined for each in found):  # most runs end before the restart
                 yield Paragraph("The old leader rejoined as a follower when it was restarted.")
 
     def _setup(self) -> Facts:

@@ -5,7 +5,8 @@
 
 The *transition* lasts until the timeouts of the system and of its clients have had their effect.
 The *steady state* is as long as its requests need. The first seed runs all of this, and further
-seeds end soon after the transition, because they only sample the interruption.
+seeds end soon after the transition, because they only sample the interruption. In a simulation
+they also skip the wait for convergence and the final reads, unless a loss depends on the timers.
 
 The rate of a closed loop is known only afterwards. A run whose steady state had too few requests is
 therefore repeated with a longer one, as is a run whose outage lasted into it.
@@ -21,9 +22,10 @@ from replication.batch.runs import CONTROL_OVERRIDE
 from replication.errors import ConfigError
 from replication.failover_report.cases import Target
 from replication.failover_report.failover_time import failover_allowance_ns
-from replication.failover_report.limits import limited_kind, requests_min
+from replication.failover_report.limits import counts_requests, limited_kind, requests_min
 from replication.failover_report.records import Case, Effect, Fault, Run
 from replication.failover_report.setup import Setup
+from replication.plan.guarantees import effective_guarantees
 from replication.plan.load import overrides_any
 from replication.plan.plan import Plan
 from replication.plan.regions import ROUND_TRIPS_PER_OPERATION_MAX
@@ -46,6 +48,7 @@ _ATTEMPTS_MAX = 3  # at a steady state with enough requests
 # The seeds of a fault that causes an election, whose timeouts are random, and of any other fault.
 _SIMULATED_SEEDS, _MEASURED_SEEDS = (5, 2), (2, 1)
 _TIMER_SEEDS = 9_999
+_DURABILITY_LIMITS = ("durability", "lost-writes")
 _FAULT_TABLES: Mapping[Effect, Mapping[str, str]] = {
     Effect.NONE: {"kind": "pause"},  # a control run omits it
     Effect.CRASH: {"kind": "kill"},
@@ -64,6 +67,18 @@ class Experiment:
     setup: Setup
     target: Target
     seeds: Sequence[int] = ()  # those that the user chose
+
+    @property
+    def reads_back_every_seed(self) -> bool:
+        """Whether even the runs that sample the interruption need convergence and final reads.
+
+        They do if a failover can lose writes, or if a limit needs more than the requests show.
+        """
+        setup = self.setup
+        promises = effective_guarantees(setup.plan, setup.family, setup.backend)
+        if promises.has_leader_per_key and not promises.durable:
+            return True
+        return not all(counts_requests(e) or e.name in _DURABILITY_LIMITS for e in setup.limits)
 
     def transition_ns(self, *, real: bool) -> int:
         plan, family, effect = self.setup.plan, self.setup.family, self.case.fault.effect

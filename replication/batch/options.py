@@ -46,12 +46,14 @@ class RunOptions:
         return len(self.scenarios) != 1 or bool(find_suite(self.scenarios[0]) or self.resume)
 
     @property
-    def has_failover_page(self) -> bool:
-        """Whether the options name the failover report, and not only its sections."""
+    def built_in_page(self) -> str:
+        """The failover or conflict report's name, unless the options name only its sections."""
         names = split_sources(self.scenarios)[0]
         path = find_suite(names[0]) if len(names) == 1 else None
         titles = [title.casefold() for title in self.sections] or [MAIN]
-        return path is not None and is_shipped(path) and path.stem == FAILOVER and MAIN in titles
+        if path and is_shipped(path) and path.stem in (FAILOVER,) and MAIN in titles:
+            return path.stem
+        return ""
 
     @property
     def real(self) -> bool:

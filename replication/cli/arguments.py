@@ -75,7 +75,7 @@ def resolve_arguments(
     several = [family for _, family in named if len(systems[family]) > 1]
     if several and one_per_side:
         raise ConfigError([f"expected one system for each cluster, not {lists[several[0]]}"])
-    if several and not (options.resume or replace(options, scenarios=scenarios).has_failover_page):
+    if several and not (options.resume or replace(options, scenarios=scenarios).built_in_page):
         scenarios = _one_scenario(scenarios, several[0], systems[several[0]])
     families = tuple(Family)
     if side is not None:

@@ -186,16 +186,16 @@ def _report_side_by_side(
 def _report_suite(folder: Path, output: str, fresh: bool, svg: Path | None, full: bool) -> NoReturn:
     """Print a suite's results again and exit. A suite that was killed gets its report first."""
     from replication.batch.report_folder import locked
-    from replication.cli.failover import print_stored_report
+    from replication.cli.setup_report import print_stored_report
     from replication.cli.stored_runs import analyse_suite, explain_unknown_counts
     from replication.cli.suites import print_results
-    from replication.report.storage.run_directory import FAILOVER_FILE, PAGE
+    from replication.report.storage.run_directory import PAGE, PAGE_FILE
     from replication.suite.folder import write_reports
     from replication.suite.results import RUNS, read_results
 
     if svg is not None:
         raise click.UsageError(f"--svg needs a single run, such as one in {folder / RUNS}")
-    if (folder / FAILOVER_FILE).is_file():
+    if (folder / PAGE_FILE).is_file():
         print_stored_report(folder, output, fresh=fresh, full=full)
     results = read_results(folder)
     has_report = (folder / PAGE).is_file()

@@ -1,11 +1,9 @@
 """The failover report: what clients see in each design when something fails.
 
-    options ──setup──▶ Column ──cases──▶ Case ──execute──▶ RunFigures ──cells──▶ Cell
-                                                                                  │
-                                                                Document ◀──page──┘
+``cases`` chooses the faults and their targets, ``cells`` sums up their runs, ``verdicts`` gives the
+answer, and ``page`` composes both. ``replication.setup_report`` has the steps in between.
 
 A fault has two costs, which are measured separately: the interruption when it begins, and the
-steady state while it lasts. ``timing`` sizes the runs for that, and ``limits`` judges them against
-the expectations in the user's file. The sections that ``--full`` adds are the suite
+steady state while it lasts. The sections that ``--full`` adds are the suite
 ``scenarios/failover.toml``.
 """

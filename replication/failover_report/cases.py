@@ -1,26 +1,35 @@
 """Chooses the faults of a column, and for each the targets at which it can cost most."""
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 
-from replication.failover_report import topology
-from replication.failover_report.records import Effect, Fault, Scope
-from replication.failover_report.setup import Setup
+from replication.batch.options import FAILOVER, RunOptions
 from replication.plan.faults import TargetRole
 from replication.plan.plan import Plan
 from replication.protocol import Family, NodeId
+from replication.setup_report import topology
+from replication.setup_report.planning import start_report
+from replication.setup_report.records import Case, Effect, Fault, Report, Scope
+from replication.setup_report.setup import Setup, read_setups, require_used_settings
+from replication.setup_report.timing import Experiment, Target, sampled_rate_per_s
 
 NODE_EFFECTS = Effect.CRASH, Effect.HANG, Effect.SLOW, Effect.RESTART
 
 
-@dataclass(frozen=True, slots=True)
-class Target:
-    """A node, a zone or a region."""
-
-    selector: str  # as in a scenario's fault
-    name: str  # for the reader
-    nodes: Sequence[NodeId]  # for a role, those that are likely to have it
-    has_leader: bool = False
+def plan_report(options: RunOptions) -> tuple[Report, list[Experiment]]:
+    """Return a report without runs, and the experiment of each case. Raises ConfigError."""
+    setups, unused = read_setups(options)
+    require_used_settings(setups, options)
+    experiments, numbers = [], Counter[str]()
+    for column, setup in enumerate(setups):
+        for fault, target in faults_of(setup, setups):
+            name = fault.effect if fault.scope == "node" else f"{fault.scope}-{fault.effect}"
+            name = f"{name}.{setup.family}"
+            numbers[name] += 1
+            name += f"-{numbers[name]}" if numbers[name] > 1 else ""
+            case = Case(name, column, fault, target.name, sampled_rate_per_s(setup))
+            experiments.append(Experiment(case, setup, target, options.seed_numbers or ()))
+    return start_report(FAILOVER, options, setups, experiments, unused), experiments
 
 
 def faults_of(setup: Setup, setups: Sequence[Setup]) -> Iterator[tuple[Fault, Target]]:

@@ -5,15 +5,17 @@ interruption, the steady state, and then the anomalies. A harm that only another
 with the name of that target.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
-from math import inf
 
 from replication.checker.findings import Verdict
-from replication.failover_report import limits
-from replication.failover_report.figures import GIVEN_UP, anomaly_of, harms_of
-from replication.failover_report.records import (
+from replication.report.documents.model import Span, Style
+from replication.report.labels.wrong_data import WRONG_DATA
+from replication.setup_report import limits
+from replication.setup_report.figures import GIVEN_UP, anomaly_of, harms_of
+from replication.setup_report.phrases import describe_anomaly, format_duration, marks
+from replication.setup_report.records import (
     Case,
     Clients,
     Count,
@@ -27,25 +29,12 @@ from replication.failover_report.records import (
     Report,
     SteadyState,
 )
-from replication.failover_report.timing import REQUESTS_OF_KIND
-from replication.report.labels.wrong_data import WRONG_DATA
-from replication.wording.amounts import format_duration_ns, format_percentage
-from replication.wording.phrases import lower_first, pluralize
+from replication.setup_report.timing import REQUESTS_OF_KIND
+from replication.setup_report.verdicts import worst_judgements
+from replication.wording.amounts import format_percentage
+from replication.wording.phrases import pluralize
 
-_VERBS = {
-    Effect.CRASH: "crashes",
-    Effect.HANG: "hangs",
-    Effect.SLOW: "is slow",
-    Effect.RESTART: "restarts",
-    Effect.PARTITION: "is isolated",
-}
 _GROUP_LABELS = {Clients.ISOLATED: "isolated clients", Clients.IN_LOST_REGION: "clients there"}
-_ANOMALIES = {
-    "lost-writes": "writes lost",
-    "lost-updates": "updates lost",
-    "stale-reads": "reads stale",
-    GIVEN_UP: "updates given up",
-}
 _SEVERITY = [*Verdict]
 ALL_FAIL = "all requests fail"
 # The latency at another target is a further harm if it is higher by this factor and this time.
@@ -61,20 +50,13 @@ class Row:
     @property
     def label(self) -> str:
         """The heading of the row, such as "Zone is lost" or "isolated clients"."""
-        if self.fault.effect is Effect.NONE:
-            return "No fault"
-        return _GROUP_LABELS.get(self.clients) or f"{self.fault.scope.title()} {verb(self.fault)}"
+        return _GROUP_LABELS.get(self.clients) or self.fault.label
 
     @property
     def clause(self) -> str:
         """The words that can follow "when", such as "a node crashes"."""
-        text = f"a {self.fault.scope} {verb(self.fault)}"
+        text = f"a {self.fault.scope} {self.fault.verb}"
         return text if self.clients is Clients.MAIN else f"{text} ({self.label})"
-
-
-def verb(fault: Fault) -> str:
-    is_lost = fault.effect is Effect.CRASH and fault.scope != "node"
-    return "is lost" if is_lost else _VERBS[fault.effect]
 
 
 @dataclass(frozen=True, slots=True)
@@ -180,23 +162,6 @@ class Outcome:
         return (self.steady_run or self.runs[0]).strip
 
 
-def worst_judgements(judgements: Iterable[Judgement]) -> dict[Limit, Judgement]:
-    """Return the judgement of each limit with the worst verdict, and then the worst figure."""
-
-    def severity(judgement: Judgement) -> tuple[int, float]:
-        limit, value = judgement.limit, judgement.value
-        is_lower_limit = limit.comparison == "above" or (
-            limit.comparison == "equals" and limit.bound
-        )
-        harm = inf if value is None else -value if is_lower_limit else value
-        return _SEVERITY.index(judgement.verdict), harm
-
-    worst: dict[Limit, Judgement] = {}
-    for each in judgements:
-        worst[each.limit] = max(worst.get(each.limit, each), each, key=severity)
-    return worst
-
-
 @dataclass(frozen=True)
 class Cell:
     row: Row
@@ -258,7 +223,7 @@ def _build_cell(report: Report, row: Row, column: int) -> Cell | None:
 
 
 def _condition(case: Case) -> str:
-    return f"{case.target} {verb(case.fault)}" if case.target else "there is no fault"
+    return f"{case.target} {case.fault.verb}" if case.target else "there is no fault"
 
 
 def _adds_harm(line: Line, other: Outcome, shown: Sequence[Line], worst: Outcome) -> bool:
@@ -326,10 +291,6 @@ def _describe_interruption(outcome: Outcome) -> Iterator[Line]:
         yield Line(OUTAGE, ", ".join(parts))
 
 
-def format_duration(duration_ns: float) -> str:
-    return format_duration_ns(duration_ns, limits.duration_digits(duration_ns))
-
-
 def format_outages(outages: Sequence[Outage]) -> str:
     """Return the range of some runs' outages, such as "339-383 ms"."""
     lengths_ns = [outage.duration_ns for outage in outages if outage.duration_ns is not None]
@@ -392,9 +353,12 @@ def _describe_anomalies(outcome: Outcome) -> Iterator[Line]:
         yield Line("gap", f"{label.removeprefix('the ')} not modelled", is_harm=False)
 
 
-def describe_anomaly(metric: str, count: Count) -> str:
-    """Return "8 of 412 writes lost" or "missing items: 3"."""
-    if metric in _ANOMALIES:
-        return f"{count.count:,} of {count.total:,} {_ANOMALIES[metric]}"
-    label = "error in the total of all accounts" if metric == "money-left" else WRONG_DATA[metric]
-    return f"{lower_first(label)}: {count.count:,}"
+def cell_lines(cell: Cell | None) -> list[Sequence[Span]]:
+    """Return the lines of a cell, with a mark on each figure that misses a limit."""
+    if cell is None:
+        return [[Span("does not apply", "note")]]
+    lines: list[Sequence[Span]] = []
+    for line in cell.lines:
+        style: Style = "note" if line.topic in ("gap", "cause") else ""
+        lines.append([Span(line.text, style), *marks(line.verdict)])
+    return lines

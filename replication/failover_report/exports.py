@@ -1,55 +1,25 @@
-"""The report for programs: JSON and JUnit with every cell and verdict, and a row for each run."""
+"""The report for programs: JSON and JUnit with every cell and verdict."""
 
 from collections.abc import Iterator
 from dataclasses import asdict
-from pathlib import Path
 from typing import Any
-from xml.etree.ElementTree import Element, SubElement
+from xml.etree.ElementTree import Element
 
-from replication.analysis.metrics.lookup import metrics_row
-from replication.checker.findings import Verdict
-from replication.failover_report.cells import Cell, Outcome
-from replication.failover_report.limits import describe_limit
-from replication.failover_report.page import Page, cell_lines
-from replication.failover_report.records import Effect, Judgement, Report
-from replication.failover_report.verdicts import Answer, overall_verdict
+from replication.failover_report.cells import Cell, Outcome, cell_lines
+from replication.failover_report.verdicts import Answer
 from replication.report.documents.model import plain_text
-from replication.report.pages.junit import add_test_case, format_test_suites
-from replication.report.storage.run_directory import RUNS, read_findings
+from replication.setup_report.exports import (
+    add_cell,
+    add_unjudged_limits,
+    describe_judgements,
+    describe_verdicts,
+)
+from replication.setup_report.records import Effect, Judgement, Report
 
 
-def metric_rows(folder: Path, report: Report) -> Iterator[dict[str, Any]]:
-    """Yield the identity and all metrics of each run."""
-    for case in report.cases:
-        experiment, _, variant = case.id.partition(".")
-        for run in case.runs:
-            [side] = read_findings(folder / RUNS / run.folder).sides.values()
-            provenance = "simulated" if run.is_simulated else "measured"
-            identity = {"experiment": experiment, "variant": variant, "provenance": provenance}
-            yield {**identity, "control": case.fault.effect is Effect.NONE, **metrics_row(side)}
-
-
-def as_json(page: Page) -> dict[str, Any]:
-    """Return the verdicts and the cells. Durations are in milliseconds."""
-    return {
-        "title": page.title,
-        "verdict": overall_verdict(page.report),
-        "source": "simulated" if page.report.is_simulated else "measured",
-        "warnings": [*page.warnings()],
-        "columns": [_column(answer) for answer in page.answers],
-    }
-
-
-def _column(answer: Answer) -> dict[str, Any]:
-    column = answer.column
-    return {
-        "title": column.title,
-        "side": column.family,
-        "verdict": answer.verdict if column.limits else None,
-        "answer": " ".join([column.title, *answer.sentences()]),
-        "limits": {describe_limit(limit): answer.verdict_on(limit) for limit in column.limits},
-        "cells": [_cell(cell, answer) for cell in answer.cells],
-    }
+def describe_column(answer: Answer) -> dict[str, Any]:
+    cells = [_cell(cell, answer) for cell in answer.cells]
+    return {**describe_verdicts(answer, answer.sentences()), "cells": cells}
 
 
 def _judgements(cell: Cell, answer: Answer) -> Iterator[Judgement]:
@@ -63,14 +33,7 @@ def _cell(cell: Cell, answer: Answer) -> dict[str, Any]:
         "scope": cell.row.fault.scope,
         "clients": cell.row.clients,
         "lines": [plain_text(line) for line in cell_lines(cell)],
-        "limits": {
-            describe_limit(each.limit): {
-                "verdict": each.verdict,
-                "figure": each.figure,
-                "reason": each.reason,
-            }
-            for each in _judgements(cell, answer)
-        },
+        "limits": describe_judgements(_judgements(cell, answer)),
         "targets": [_target(outcome) for outcome in cell.outcomes],
     }
 
@@ -93,26 +56,11 @@ def _target(outcome: Outcome) -> dict[str, Any]:
     }
 
 
-def as_junit(page: Page) -> str:
-    """Return a test suite for each column, with a test case for each cell and each limit in it."""
-    root = Element("testsuites", name=page.title)
-    for position, answer in enumerate(page.answers):
-        suite = SubElement(root, "testsuite", name=answer.column.title)
-        for cell in answer.cells:
-            lines = [plain_text(line) for line in cell_lines(cell)]
-            row = cell.row
-            name = "no fault" if row.fault.effect is Effect.NONE else row.clause
-            cases = (c for c in page.report.cases if (c.column, c.fault) == (position, row.fault))
-            broken = [r for case in cases for r in case.runs if r.verdict is Verdict.VIOLATED]
-            is_missing = any(not case.refusal for case in cell.gaps)
-            verdict = Verdict.UNKNOWN if is_missing else Verdict.VALID
-            message = broken[0].verdict_text if broken else "; ".join(lines)
-            add_test_case(suite, name, Verdict.VIOLATED if broken else verdict, message, lines)
-            for each in _judgements(cell, answer):
-                title = f"{name}: {describe_limit(each.limit)}"
-                message = each.reason or each.figure or "; ".join(lines)
-                add_test_case(suite, title, each.verdict, message, [message])
-        for limit in (limit for limit in answer.column.limits if not answer.judgements(limit)):
-            message = "no run has this metric or check"
-            add_test_case(suite, describe_limit(limit), Verdict.UNKNOWN, message, [message])
-    return format_test_suites(root)
+def add_test_cases(suite: Element, answer: Answer, report: Report, column: int) -> None:
+    for cell in answer.cells:
+        row = cell.row
+        name = "no fault" if row.fault.effect is Effect.NONE else row.clause
+        cases = [case for case in report.cases if (case.column, case.fault) == (column, row.fault)]
+        lines = [plain_text(line) for line in cell_lines(cell)]
+        add_cell(suite, name, lines, cases, cell.gaps, _judgements(cell, answer))
+    add_unjudged_limits(suite, answer)

@@ -5,24 +5,18 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from replication.analysis.headline.lost_data import LOST_DATA, LOST_WRITES
-from replication.analysis.records.guarantees import Answer as GuaranteeAnswer
-from replication.analysis.records.guarantees import Guarantee, weakest
-from replication.checker.findings import Verdict, worst_verdict
-from replication.failover_report import limits
+from replication.checker.findings import Verdict
 from replication.failover_report.cells import (
     ALL_FAIL,
     Cell,
     Outcome,
     Row,
-    build_cells,
     describe_failures,
-    format_duration,
     format_outages,
-    worst_judgements,
 )
-from replication.failover_report.figures import GIVEN_UP, anomaly_of
-from replication.failover_report.records import (
-    Column,
+from replication.setup_report.figures import GIVEN_UP
+from replication.setup_report.phrases import format_duration
+from replication.setup_report.records import (
     Count,
     Effect,
     Fault,
@@ -31,7 +25,8 @@ from replication.failover_report.records import (
     Report,
     Run,
 )
-from replication.wording.phrases import join_names, pluralize
+from replication.setup_report.verdicts import LimitVerdicts, unjudged, worst_judgements
+from replication.wording.phrases import join_names
 
 _LOST = {
     "lost-writes": "acknowledged writes",
@@ -44,41 +39,30 @@ _CAUSES = {"lost-updates": "because clients overwrote each other"}
 
 
 @dataclass(frozen=True)
-class Answer:
+class Answer(LimitVerdicts[Row]):
     """The cells of one column, and what follows from them."""
 
-    column: Column
     cells: Sequence[Cell]
     runs: Sequence[tuple[Fault, Run]]
 
     def judgements(self, limit: Limit) -> dict[Row, Judgement]:
-        """Return the judgement of a limit in each row to which it applies."""
         found = {}
         for cell in self.cells:
             own = [cell.judgements[limit]] if limit in cell.judgements else []
-            for case in cell.gaps:
-                reason = case.refusal or "the run has not finished"
-                own.append(Judgement(limit, Verdict.UNKNOWN, reason=reason))
+            own += (unjudged(limit, case) for case in cell.gaps)
             if own:
                 found[cell.row] = worst_judgements(own)[limit]
         return found
 
-    def verdict_on(self, limit: Limit) -> Verdict:
-        verdicts = [each.verdict for each in self.judgements(limit).values()]
-        return worst_verdict(verdicts) if verdicts else Verdict.UNKNOWN
+    def when(self, places: Sequence[Row]) -> str:
+        return _when(places)
 
-    @property
-    def verdict(self) -> Verdict:
-        return worst_verdict([Verdict.VALID, *map(self.verdict_on, self.column.limits)])
+    def all_runs(self) -> list[Run]:
+        return [run for _, run in self.runs]
 
     @cached_property
     def _judged(self) -> list[tuple[Row, Outcome]]:
         return [(c.row, each) for c in self.cells for each in c.outcomes if each.is_judged]
-
-    def guarantee(self, metric: str) -> Guarantee | None:
-        """Return the guarantee that rules out an anomaly; None if there is none, or no run."""
-        found = [*filter(None, (run.guarantees.against(metric) for _, run in self.runs))]
-        return weakest(found) if found else None
 
     def sentences(self) -> list[str]:
         """Return the verdict on the limits, and the losses. The first continues the title."""
@@ -88,42 +72,12 @@ class Answer:
         return sentences
 
     def _describe_limits(self) -> Iterator[str]:
-        missed: dict[str, list[str]] = {}
-        undecided: dict[str, dict[Row, None]] = {}
-        for limit in self.column.limits:
-            judgements, name = self.judgements(limit), limits.name_limit(limit)
-            misses = {row: j for row, j in judgements.items() if j.verdict is Verdict.VIOLATED}
-            if misses:
-                figure = worst_judgements(misses.values())[limit].figure
-                worst = f" ({'worst: ' * (len(misses) > 1)}{figure})" if figure else ""
-                missed.setdefault(_when([*misses]), []).append(name + worst)
-            elif not judgements:
-                undecided[f"no run has a result for {name}"] = {}
-            for row, judgement in () if misses else judgements.items():
-                if judgement.verdict is Verdict.UNKNOWN:
-                    undecided.setdefault(judgement.reason, {})[row] = None
-        for position, (when, names) in enumerate(missed.items()):
-            text = f"misses the limit{'s' * (len(names) > 1)} on {join_names(names, None)} {when}."
-            yield f"It {text}" if position else text
-        if not missed:
-            yield "misses none, but not all can be decided." if undecided else "meets them."
-        for reason, rows in undecided.items():
-            yield f"{f'Undecided {_when([*rows])}'.strip()}: {reason}."
-        if self._judged and not missed:
+        yield from self.describe_limits()
+        if self._judged and self.verdict is not Verdict.VIOLATED:
             row, outcome = max(self._judged, key=lambda each: each[1].failed_fraction())
             if outcome.cost[0]:
                 yield f"However, {_describe_failures(outcome)} {_when([row])}."
-        yield from self._describe_conditions()
-
-    def _describe_conditions(self) -> Iterator[str]:
-        """Yield the conditions of the limits on data that were met, because a run proves little."""
-        met = (limit for limit in self.column.limits if self.verdict_on(limit) is Verdict.VALID)
-        for metric in dict.fromkeys(map(anomaly_of, met)):
-            guarantee, name = self.guarantee(metric), metric.replace("-", " ")
-            if guarantee and guarantee.answer is GuaranteeAnswer.ONLY_IF:
-                yield f"It rules out {name} only if {guarantee.condition}."
-            elif guarantee and guarantee.answer is GuaranteeAnswer.NO:
-                yield f"It does not rule out {', '.join(filter(None, [name, guarantee.detail]))}."
+        yield from self.describe_conditions()
 
     def _losses(self, metric: str) -> list[tuple[Count, Fault, Run]]:
         """Return the anomalies of all clients in each run that counted them, the most first."""
@@ -206,24 +160,3 @@ def build_answers(report: Report, table: Mapping[Row, Sequence[Cell | None]]) ->
         runs = [(case.fault, run) for case in cases for run in report.shown_runs(case)]
         answers.append(Answer(column, cells, runs))
     return answers
-
-
-def doubts(report: Report) -> Iterator[str]:
-    """Yield a sentence for each reason, other than a limit, why the verdict is unknown."""
-    if report.missing and not report.was_too_busy:
-        yield f"The report lacks {pluralize(report.missing, 'run')}, so it is incomplete."
-    for position, column in enumerate(report.columns):
-        cases = (case for case in report.cases if case.column == position)
-        runs = [run for case in cases for run in report.shown_runs(case)]
-        if runs and not column.limits and all(run.verdict is Verdict.UNKNOWN for run in runs):
-            yield f"{runs[0].verdict_text}."
-
-
-def overall_verdict(report: Report) -> Verdict:
-    """Return the worst verdict on the user's limits and on the systems' own guarantees."""
-    verdicts = [answer.verdict for answer in build_answers(report, build_cells(report))]
-    runs = (run for case in report.cases for run in case.runs)
-    verdicts += (run.verdict for run in runs if run.verdict is Verdict.VIOLATED)
-    if report.missing or any(doubts(report)):
-        verdicts.append(Verdict.UNKNOWN)
-    return worst_verdict(verdicts)

@@ -5,9 +5,10 @@ from pathlib import Path
 from typing import Any
 
 from replication.batch.report_folder import label_runs, write_document
-from replication.failover_report import outputs
 from replication.report.documents.html import to_html
 from replication.report.storage import run_directory
+from replication.setup_report import outputs
+from replication.suite.first_pages import page_of
 from replication.suite.planner.cases import NO_FAULT_LABEL
 from replication.suite.report.compose import compose
 from replication.suite.results import Results, write_results
@@ -27,8 +28,9 @@ def write_reports(folder: Path, results: Results) -> None:
     results.find_pages(folder)
     document = compose(results)
     if results.first_page:
-        outputs.write_data(folder, results.first_page)
-        document = outputs.compose(folder, results.first_page, document)
+        page = page_of(results.first_page)
+        outputs.write_data(folder, page)
+        document = outputs.compose(folder, page, document)
     write_results(folder, results)
     label_runs(folder, _database_rows(results))
     write_document(folder, document, results.verdict, full_markdown=results.full_markdown)

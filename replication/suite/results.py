@@ -16,20 +16,20 @@ from replication.backends.registry import load_backend
 from replication.batch.digests import VERSION_INPUT
 from replication.checker.findings import worst_verdict
 from replication.errors import ConfigError, check_format
-from replication.failover_report.records import Report
-from replication.failover_report.storage import list_cases, run_names, write_report_file
-from replication.failover_report.verdicts import overall_verdict
 from replication.history.outline import PlaceNoun
 from replication.plan.configuration import setup_phrases
 from replication.plan.resolution.stretch import stretch_notice
 from replication.report.documents.series import Figure, Run, Series, needs_simulated_runs
 from replication.report.notes.hosts import is_driver_saturated
 from replication.report.storage import run_directory
+from replication.setup_report.records import Report
+from replication.setup_report.storage import list_cases, run_names, write_report_file
 from replication.suite.case_fault import CaseFault, planned_fault, recorded_fault
 from replication.suite.definition.references import Reference
 from replication.suite.definition.schema import Suite
 from replication.suite.definition.setup_facts import describe_setup
 from replication.suite.earlier_formats import upgrade_to_format_8
+from replication.suite.first_pages import page_of
 from replication.suite.planner.cases import NEEDLESS, Case
 from replication.suite.planner.resume_inputs import digest_inputs
 from replication.suite.user_setup.request import Request
@@ -105,7 +105,7 @@ class Results:
     findings: dict[str, list[RunFindings]] = field(default_factory=dict, init=False)  # by case
     pages: dict[str, str] = field(default_factory=dict, init=False)  # by ``Run.href``
     folder: Path | None = field(default=None, init=False)  # None until ``find_pages``
-    # The page above the sections of the failover report, which has its own file.
+    # The page above the sections of the failover or conflict report, which has its own file.
     first_page: Report | None = field(default=None, init=False)
 
     def __post_init__(self) -> None:
@@ -139,7 +139,7 @@ class Results:
         if self.violations():
             return Verdict.VIOLATED
         own = Verdict.UNKNOWN if self.doubts() else Verdict.VALID
-        return worst_verdict([own, overall_verdict(self.first_page)]) if self.first_page else own
+        return worst_verdict([own, page_of(self.first_page).verdict]) if self.first_page else own
 
     def add_run(
         self, case_id: str, role: Role, folder_name: str, findings: RunFindings, position: int
@@ -331,7 +331,7 @@ def write_results(folder: Path, results: Results) -> None:
         record["finished"] = results.finished | {_FIRST_PAGE + run: run for run in run_names(page)}
     run_directory.write_atomically(folder / run_directory.SUITE_FILE, indented_json(record))
     if page:
-        write_report_file(folder, page)
+        write_report_file(folder, page, page_of(page).TITLE)
 
 
 def read_results(folder: Path) -> Results:

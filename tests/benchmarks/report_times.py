@@ -35,9 +35,9 @@ from replication.analysis.metrics.lookup import metric_value
 from replication.batch.source_files import PROJECT_PACKAGES
 from replication.checker.findings import Verdict
 from replication.cli.exit_codes import ExitCode
-from replication.failover_report.storage import read_report
 from replication.protocol import Family
-from replication.report.storage.run_directory import FAILOVER_FILE, RUNS, read_findings
+from replication.report.storage.run_directory import PAGE_FILE, RUNS, read_findings
+from replication.setup_report.storage import read_report
 from replication.suite.results import read_results
 from tests.benchmarks.command_times import adopt_workers, children_cpu_s, export_commit
 from tests.support.paths import ROOT
@@ -123,7 +123,7 @@ def execute(arguments: list[str], setup: str, sources: Path, parent: Path) -> Ti
 
 def only_missed_a_limit(exit_code: int, folder: Path) -> bool:
     """Return whether a failover report is complete, and failed only the limits of its setup."""
-    if exit_code != ExitCode.VIOLATED or not (folder / FAILOVER_FILE).exists():
+    if exit_code != ExitCode.VIOLATED or not (folder / PAGE_FILE).exists():
         return False
     page = read_report(folder)
     verdicts = {run.verdict for case in page.cases for run in case.runs}

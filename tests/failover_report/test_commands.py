@@ -16,12 +16,12 @@ import replication
 from replication.addons.record.suite_reports import read_reports
 from replication.batch.execute import Batch
 from replication.cli import main
-from replication.failover_report import execute, storage
-from replication.failover_report.execute import Execution
-from replication.failover_report.page import Page
-from replication.failover_report.records import Effect
-from replication.failover_report.verdicts import overall_verdict
+from replication.failover_report import cases
+from replication.failover_report.page import FailoverPage as Page
 from replication.report.storage.run_contents import Kind, identify, read_contents
+from replication.setup_report import storage
+from replication.setup_report.execute import Execution
+from replication.setup_report.records import Effect
 from tests.support.harness.failover_page import limit, lines, plan
 from tests.support.paths import ROOT
 
@@ -32,10 +32,10 @@ LATEST = Path("runs/latest")
 @pytest.fixture(autouse=True)
 def only_a_crash(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    faults_of = execute.faults_of
+    faults_of = cases.faults_of
     kept = Effect.NONE, Effect.CRASH
     monkeypatch.setattr(
-        execute, "faults_of", lambda *a: [each for each in faults_of(*a) if each[0].effect in kept]
+        cases, "faults_of", lambda *a: [each for each in faults_of(*a) if each[0].effect in kept]
     )
 
 
@@ -78,8 +78,8 @@ def test_the_limits_decide_the_exit_code_and_every_file(
 @pytest.mark.long
 def test_a_script_finds_the_runs_as_in_any_suite():
     assert simulate().exit_code == 0
-    cases = json.loads((LATEST / "suite.json").read_text(encoding="utf-8"))["cases"]
-    [name] = cases["crash.leader"]["runs"]["simulated"]
+    listed = json.loads((LATEST / "suite.json").read_text(encoding="utf-8"))["cases"]
+    [name] = listed["crash.leader"]["runs"]["simulated"]
     assert (LATEST / "runs" / name / "findings.json.gz").is_file()
     rows = [*csv.DictReader(invoke("report", "--format", "csv").stdout.splitlines())]
     assert [row["experiment"] for row in rows] == ["control", "crash"]
@@ -193,21 +193,21 @@ def test_a_machine_that_becomes_too_busy_gives_a_wholly_simulated_page(tmp_path,
 
     monkeypatch.setattr(Batch, "attempt", busy_after_one)
     options, report, experiments = plan(tmp_path, SETUP, command="compare", seed=1)
-    Execution(report, experiments, options, tmp_path).run(lambda status: None)
+    Execution(Page, report, experiments, options, tmp_path).run(lambda status: None)
     assert [[run.is_simulated for run in case.runs] for case in report.cases] == [
         [False, True],
         [True],
     ]
     assert all(run.is_simulated for case in report.cases for run in report.shown_runs(case))
     assert Page(report).title.endswith("simulated")
-    assert (report.missing, overall_verdict(report)) == (1, "unknown")
+    assert (report.missing, Page(report).verdict) == (1, "unknown")
 
 
 def test_a_stored_report_of_format_1_opens_with_its_figures(tmp_path):
-    shutil.copy(ROOT / "tests/earlier/failover-1.json", tmp_path / "failover.json")
+    shutil.copy(ROOT / "tests/earlier/page-1.json", tmp_path / "page.json")
     page = Page(storage.read_report(tmp_path))
     assert lines(page, "Node crashes") == ["342 ms outage MISSED", "then p99 2.2 ms"]
-    assert overall_verdict(page.report) == "violated"
+    assert page.verdict == "violated"
 
 
 def test_a_damaged_or_later_file_is_refused_by_name():
@@ -215,6 +215,6 @@ def test_a_damaged_or_later_file_is_refused_by_name():
     folder.mkdir(parents=True)
     (folder / "suite.json").write_text("{}", encoding="utf-8")
     for text in '{"format": 99}', '{"format": 1, "cases": 3}', "{":
-        (folder / "failover.json").write_text(text, encoding="utf-8")
+        (folder / "page.json").write_text(text, encoding="utf-8")
         printed = invoke("report", str(folder))
-        assert (printed.exit_code, "failover.json" in printed.stderr) == (2, True)
+        assert (printed.exit_code, "page.json" in printed.stderr) == (2, True)

@@ -8,15 +8,16 @@ from xml.etree.ElementTree import fromstring
 import pytest
 
 from replication.analysis.metrics.lookup import metric_value
-from replication.failover_report import outputs, storage
 from replication.failover_report.cells import describe_anomaly
 from replication.failover_report.exports import as_json, as_junit
-from replication.failover_report.page import Page, cell_lines
+from replication.failover_report.page import FailoverPage as Page
+from replication.failover_report.page import cell_lines
 from replication.report.documents.html import to_html
 from replication.report.documents.markdown import to_markdown
 from replication.report.documents.model import plain_text
 from replication.report.documents.terminal import blocks_to_text
 from replication.report.storage.run_directory import read_findings
+from replication.setup_report import outputs, storage
 from tests.support.harness.failover_page import limit, plan, simulate
 
 pytestmark = pytest.mark.long
@@ -83,7 +84,7 @@ def test_no_anomaly_is_missing_and_all_formats_agree(tmp_path, seed):
                     shown += max((each.count for each in printed), default=0)
                 assert shown >= (metric_value(side, metric) or 0), (case.id, metric)
 
-    document = outputs.compose(tmp_path, page.report)
+    document = outputs.compose(tmp_path, page)
     as_html, markdown = to_html(document), to_markdown(document).replace("\\", "")
     terminal = blocks_to_text(page.blocks(), 80)
     assert "<b>Rome" not in as_html

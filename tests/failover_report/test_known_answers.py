@@ -5,7 +5,6 @@ from math import sqrt
 import pytest
 
 from replication.checker.findings import Verdict
-from replication.failover_report.verdicts import overall_verdict
 from replication.protocol import Family
 from replication.report.documents.model import Table
 from replication.report.documents.terminal import blocks_to_text
@@ -50,7 +49,7 @@ def test_a_slow_leader_is_no_outage_and_a_crash_leaves_no_slow_steady_state(tmp_
     assert [each.verdict for each in slow.judgements.values()] == ["violated", "valid"]
     assert 240 < next(iter(slow.judgements.values())).value < 500
     assert [line.endswith("MISSED") for line in lines(page, "Node is slow")] == [True]
-    assert overall_verdict(page.report) is Verdict.VIOLATED
+    assert page.verdict is Verdict.VIOLATED
 
 
 def test_no_figure_depends_on_the_length_of_the_fault(tmp_path):
@@ -96,7 +95,7 @@ def test_the_losses_of_isolated_clients_count_and_lead_the_page(tmp_path):
         for line in lines(page, "Node is isolated", clients="isolated")
     )
     assert f"lost {lost} of " in page.answers[0].sentences()[-1]
-    assert overall_verdict(page.report) is Verdict.VIOLATED
+    assert page.verdict is Verdict.VIOLATED
 
 
 def test_a_limit_on_data_that_is_met_comes_with_the_condition_of_its_guarantee(tmp_path):
@@ -124,7 +123,7 @@ def test_a_low_rate_samples_the_interruption_at_a_higher_one_and_says_so(tmp_pat
     assert [run.steady for run in outcome.interruptions] == [None]
     assert outcome.interruptions[0].failed_at_first.total > 100
     assert 250e6 < outcome.longest_outage_ns < 700e6
-    assert overall_verdict(page.report) is Verdict.VALID
+    assert page.verdict is Verdict.VALID
     assert "sampled at 34 operations/s" in " ".join(blocks_to_text(page.blocks()).split())
 
 
@@ -149,7 +148,7 @@ def test_too_few_requests_give_their_number_and_decide_no_limit(tmp_path):
     page = simulate(tmp_path, text, ["crash"], sides=RAFT, overrides=["run.duration=3s"])
     [outcome] = cell(page, "Node crashes").outcomes
     assert f"only {outcome.steady.successes} successes, so no p99" in lines(page, "Node crashes")[1]
-    assert overall_verdict(page.report) is Verdict.UNKNOWN
+    assert page.verdict is Verdict.UNKNOWN
 
 
 def test_a_fault_that_a_model_cannot_show_leaves_the_limits_undecided(tmp_path):
@@ -157,7 +156,7 @@ def test_a_fault_that_a_model_cannot_show_leaves_the_limits_undecided(tmp_path):
     page = simulate(tmp_path, text, ["control", "restart"], sides=RAFT, leader="like:spanner")
     assert lines(page, "Node restarts") == ["not available"]
     assert page.report.cases[1].refusal in " ".join(blocks_to_text(page.blocks()).split())
-    assert overall_verdict(page.report) is Verdict.UNKNOWN
+    assert page.verdict is Verdict.UNKNOWN
 
 
 @pytest.mark.long

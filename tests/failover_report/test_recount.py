@@ -10,11 +10,11 @@ from math import ceil
 
 import pytest
 
-from replication.failover_report.cells import format_duration
-from replication.failover_report.page import cell_lines
-from replication.failover_report.records import Clients, Effect, Fault
+from replication.failover_report.cells import cell_lines
 from replication.history.files import read_history
 from replication.report.documents.model import plain_text
+from replication.setup_report.phrases import format_duration
+from replication.setup_report.records import Clients, Effect, Fault
 from tests.support.harness.failover_page import limit, simulate
 
 pytestmark = pytest.mark.long

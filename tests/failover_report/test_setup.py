@@ -5,10 +5,10 @@ import pytest
 from replication.batch.runs import load_scenario
 from replication.errors import ConfigError
 from replication.failover_report.cells import Row
-from replication.failover_report.records import Effect, Fault, Limit
-from replication.failover_report.timing import MEASURED_NS_MAX
 from replication.plan.faults import parse_target
 from replication.protocol import SECOND_NS, Family
+from replication.setup_report.records import Effect, Fault, Limit
+from replication.setup_report.timing import MEASURED_NS_MAX
 from tests.support.harness.failover_page import limit, plan
 
 NODE_ROWS = ["No fault", "Node crashes", "Node hangs", "Node is slow", "Node restarts"]

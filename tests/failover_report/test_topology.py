@@ -6,8 +6,8 @@ import pytest
 
 from leaderless.dynamo.ring import make_ring
 from replication.batch.runs import load_scenario
-from replication.failover_report import topology
 from replication.plan.units import toml_value
+from replication.setup_report import topology
 
 ZONES = ("cluster.nodes=5", "cluster.zones=3")
 TWO_REGIONS = ("cluster.nodes=6", 'cluster.regions=["Dublin","Frankfurt"]')

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from replication.failover_report.cells import Row
-from replication.failover_report.records import Effect, Fault
+from replication.setup_report.records import Effect, Fault
 from tests.support.harness.suites import shipped_suite
 from tests.support.page_outputs import OUTPUT, with_current_outputs
 from tests.support.pages import all_pages, page_id

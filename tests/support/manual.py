@@ -110,10 +110,10 @@ def simulate_small_run(runs: Path) -> Path:
 
 def format_rows() -> Iterator[str]:
     from replication.addons.record import runs as record_runs
-    from replication.failover_report import storage as failover_storage
     from replication.history import files
     from replication.lab.definition import catalogue, courses
     from replication.plan import plan
+    from replication.setup_report import storage as page_storage
     from replication.suite import results
     from replication.util import ownership
 
@@ -123,7 +123,7 @@ def format_rows() -> Iterator[str]:
         "`run.json`": api.RUN_FORMAT,
         "`plan.json`": plan.FORMAT,
         "`suite.json`": results.FORMAT,
-        "`failover.json`": failover_storage.FORMAT,
+        "`page.json`": page_storage.FORMAT,
         "`results.db` (`PRAGMA user_version`)": results_db.SCHEMA_VERSION,
         "`campaigns/*.jsonl`": campaign.FORMAT,
         "`spec.json` of a cluster that is up": cluster_state.SPEC_FORMAT,

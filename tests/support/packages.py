@@ -20,6 +20,7 @@ PACKAGES = {
     "replication/lab": "core",
     "replication/suite": "core",
     "replication/failover_report": "core",
+    "replication/setup_report": "core",
     "replication/fuzz": "core",
     "replication/batch": "core",
     "replication/trace": "core",

@@ -27,11 +27,11 @@ from pathlib import Path
 from statistics import median
 
 from replication.analysis.metrics.lookup import find_worst_run
-from replication.failover_report.storage import read_report
 from replication.report.documents.model import Paragraph
 from replication.report.documents.series import base_metric, estimate_metric, estimate_worst
 from replication.report.documents.terminal import blocks_to_text
 from replication.report.sections.catch_up import catch_up_table
+from replication.setup_report.storage import read_report
 from replication.suite.claims import Outcome, judge_claim
 from replication.suite.definition.references import Reference, parse_reference
 from replication.suite.planner.section_filter import find_sections

@@ -30,8 +30,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from time import monotonic
 
-from replication.failover_report.storage import read_report
-from replication.report.storage.run_directory import FAILOVER_FILE, SUITE_FILE
+from replication.report.storage.run_directory import PAGE_FILE, SUITE_FILE
+from replication.setup_report.storage import read_report
 from replication.suite.results import read_results
 from tests.support.paths import ROOT
 from tests.support.published import BENCHMARKS, Execution, publish_measurements
@@ -70,7 +70,7 @@ class Step:
         return self.part == "comparison"
 
     def lacks_runs(self) -> bool:
-        if (self.suite_folder / FAILOVER_FILE).exists():
+        if (self.suite_folder / PAGE_FILE).exists():
             return bool(read_report(self.suite_folder).missing)
         return bool(read_results(self.suite_folder).missing)
 

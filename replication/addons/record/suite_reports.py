@@ -10,11 +10,11 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from replication.errors import ConfigError, ReplicationError
-from replication.failover_report.records import TITLE
 from replication.report.documents.html import enable_links
-from replication.report.storage.run_directory import FAILOVER_FILE, PAGE, SUITE_FILE
-from replication.suite.failover import FailoverReport
+from replication.report.storage.run_directory import PAGE, PAGE_FILE, SUITE_FILE
+from replication.suite.first_pages import page_of
 from replication.suite.results import Results, read_results
+from replication.suite.setup_report import SetupReport
 from replication.util.module_path import child_environment
 
 _PAGE_LINK = re.compile(r'href="([^":#?]+\.html)[#?"]')
@@ -78,15 +78,15 @@ def read_reports(folders: Sequence[Path]) -> list[SuiteReport]:
 
 def _read_title_and_commands(folder: Path) -> tuple[str, list[str]]:
     """Return the title of a report, and the commands that its pages may show."""
-    if not (folder / FAILOVER_FILE).is_file():
+    if not (folder / PAGE_FILE).is_file():
         results = read_results(folder)
         return results.suite.title, [*_commands(results)]
-    report = FailoverReport.read(folder)
+    report = SetupReport.read(folder)
     commands = [report.page.command]
     commands += (run.command for case in report.page.cases for run in case.runs)
     if report.sections:
         commands += _commands(report.sections)
-    return TITLE, commands
+    return page_of(report.page).TITLE, commands
 
 
 def _commands(results: Results) -> Iterator[str]:

@@ -61,7 +61,7 @@ _LAYOUTS = {
         rf"|{_SIDE}((history|events)\.jsonl|n\d+/({_NODE_FILES})?)?"
     ),
     Kind.COMPARISON: _PAGES,
-    Kind.SUITE: rf"{_PAGES}|(suite|failover)\.json|junit\.xml|\.lock|runs/|{_SHARED_CLUSTERS}",
+    Kind.SUITE: rf"{_PAGES}|(suite|page)\.json|junit\.xml|\.lock|runs/|{_SHARED_CLUSTERS}",
     Kind.DECISION: _PAGES,
 }
 _DECIDE_SCENARIO = re.compile(r"(well|crash|partition|slow|traffic)-.+\.toml")

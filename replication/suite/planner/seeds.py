@@ -6,7 +6,6 @@ from zlib import crc32
 
 from replication.backends.registry import load_backend
 from replication.errors import ConfigError
-from replication.failover_report.topology import causes_election, spares_leader_and_majority
 from replication.history import OperationKind
 from replication.plan.guarantees import effective_guarantees
 from replication.plan.model import Route
@@ -14,6 +13,7 @@ from replication.plan.plan import Plan
 from replication.plan.workloads.operations import GeneratedWorkload
 from replication.promises import DEFAULT_LEVEL, Promises
 from replication.protocol import Family
+from replication.setup_report.topology import causes_election, spares_leader_and_majority
 from replication.suite.definition.schema import WORST_CASE, ExperimentTable, Suite, VariantTable
 from replication.suite.planner.remedies import loses_racing_updates
 from replication.suite.user_setup.request import Request

@@ -19,9 +19,9 @@ from replication.history.files import read_history
 from replication.host.authentication import CHALLENGE_BYTES, peer_proof
 from replication.host.config import NodeConfig
 from replication.report.labels.commands import simulate_command
-from replication.report.storage.run_directory import FAILOVER_FILE, RUNS, read_findings
-from replication.suite.failover import FailoverReport
+from replication.report.storage.run_directory import PAGE_FILE, RUNS, read_findings
 from replication.suite.results import read_results
+from replication.suite.setup_report import SetupReport
 from replication.v1 import control_pb2, control_pb2_grpc, peer_pb2, storage_pb2, storage_pb2_grpc
 from tests.support.harness.machines import (
     SCHEDULER,
@@ -283,8 +283,8 @@ def test_a_firewall_is_reported_before_anything_runs(blocked, tmp_path):
 def measured_runs(folder):
     """Return a suite's results, and each measured side with its case, also of a failover page."""
     sides = []
-    if (folder / FAILOVER_FILE).exists():
-        report = FailoverReport.read(folder)
+    if (folder / PAGE_FILE).exists():
+        report = SetupReport.read(folder)
         results = report.sections
         assert (report.page.warnings, report.page.is_simulated) == ([], False)
         for case in report.page.cases:

@@ -3,9 +3,10 @@
 from dataclasses import replace
 
 from replication.batch.options import RunOptions
-from replication.failover_report.execute import Execution, plan_report
-from replication.failover_report.page import Page, cell_lines
+from replication.failover_report.cells import cell_lines
+from replication.failover_report.page import FailoverPage
 from replication.report.documents.model import plain_text
+from replication.setup_report.execute import Execution
 
 
 def plan(folder, text="", *, command="simulate", **choices):
@@ -15,7 +16,7 @@ def plan(folder, text="", *, command="simulate", **choices):
         (folder / "mine.toml").write_text(text, encoding="utf-8")
         names.append(str(folder / "mine.toml"))
     options = RunOptions(command=command, scenarios=names, runs=folder, workers=1, **choices)
-    return options, *plan_report(options)
+    return options, *FailoverPage.plan(options)
 
 
 def simulate(folder, text="", only=None, **choices):
@@ -24,10 +25,10 @@ def simulate(folder, text="", only=None, **choices):
     options, report, experiments = plan(folder, text, **choices)
     kept = [each for each in experiments if not only or each.case.id.partition(".")[0] in only]
     report = replace(report, cases=[each.case for each in kept])
-    execution = Execution(report, kept, options, folder)
+    execution = Execution(FailoverPage, report, kept, options, folder)
     execution.run(lambda status: None)
     assert not execution.errors
-    return Page(report)
+    return FailoverPage(report)
 
 
 def cell(page, label, column=0, clients="main"):

@@ -1,4 +1,4 @@
-"""The failover report on the command line."""
+"""The failover and conflict reports on the command line."""
 
 import json
 import sys
@@ -25,32 +25,33 @@ from replication.cli.progress import StatusArea, cluster_lines
 from replication.cli.stored_runs import analyse_suite
 from replication.cli.suite_progress import SuiteDisplay
 from replication.errors import ConfigError
-from replication.failover_report import exports, outputs, storage
-from replication.failover_report.execute import Status
-from replication.failover_report.figures import observe
-from replication.failover_report.page import Page
-from replication.failover_report.setup import chosen_systems
 from replication.history.files import has_history, read_history
 from replication.report.documents.markdown import compose_markdown
 from replication.report.documents.model import Block, Command, Paragraph, Span
 from replication.report.documents.terminal import print_blocks
 from replication.report.pages.spreadsheet import rows_as_csv
 from replication.report.storage.run_directory import PAGE, RUNS, find_run
+from replication.setup_report import outputs, storage
+from replication.setup_report.execute import Status
+from replication.setup_report.setup import chosen_systems
 from replication.suite import pipeline
-from replication.suite.failover import FailoverReport
+from replication.suite.first_pages import PAGES, page_of
 from replication.suite.report.compose import compose
 from replication.suite.report.terminal import AnswerPrinter
+from replication.suite.setup_report import SetupReport
 from replication.wording.phrases import pluralize
 
 
-def run_failover_report(options: CommandOptions) -> NoReturn:
+def run_setup_report(options: CommandOptions) -> NoReturn:
     """Run or resume the report, write it, print it, and exit."""
     suites.refuse_invalid_seeds(options)
     if options.control:
-        raise ConfigError(["--control is for scenarios; the failover report has its own control"])
+        raise ConfigError(
+            ["--control is for scenarios; this report has its own runs without a fault"]
+        )
     report = None
     if options.resume:
-        report = FailoverReport.read(find_run(options.runs, options.resume))
+        report = SetupReport.read(find_run(options.runs, options.resume))
         options = _resumed_options(options, report)
     systems = chosen_systems(options)
     if options.hosts:
@@ -61,7 +62,7 @@ def run_failover_report(options: CommandOptions) -> NoReturn:
     if report:
         report.resume(options, check)
     else:
-        report = FailoverReport.start(options, check)
+        report = SetupReport.start(options, check)
     open_if_requested(report.folder / PAGE)
     notify = partial(echo, err=True)
     report.execute_first_page(options, _progress(options.quiet), notify)
@@ -76,7 +77,7 @@ def run_failover_report(options: CommandOptions) -> NoReturn:
     _print(report, options.output, full=options.full, is_page_printed=is_page_printed)
 
 
-def _resumed_options(options: CommandOptions, report: FailoverReport) -> CommandOptions:
+def _resumed_options(options: CommandOptions, report: SetupReport) -> CommandOptions:
     """Return the options with which a report began, or print it if it is complete."""
     page, sections = report.page, report.sections
     stored = storage.with_stored_options(options, page)
@@ -114,11 +115,11 @@ def _progress(quiet: bool) -> Iterator[Callable[[Status], None]]:
 
 def print_stored_report(folder: Path, output: str, *, fresh: bool, full: bool) -> NoReturn:
     """Print a stored report again, and exit. One that was killed gets its pages first."""
-    report = FailoverReport.read(folder)
+    report = SetupReport.read(folder)
     if fresh:
         if report.sections:
             analyse_suite(folder, report.sections)
-            report = FailoverReport.read(folder)
+            report = SetupReport.read(folder)
         _analyse_again(report)
     if fresh or not (folder / PAGE).is_file():
         with locked(folder):
@@ -126,7 +127,7 @@ def print_stored_report(folder: Path, output: str, *, fresh: bool, full: bool) -
     _print(report, output, full=full)
 
 
-def _analyse_again(report: FailoverReport) -> None:
+def _analyse_again(report: SetupReport) -> None:
     """Count the figures of each run that has kept its history again."""
     page, unchanged = report.page, 0
     with locked(report.folder):
@@ -140,45 +141,47 @@ def _analyse_again(report: FailoverReport) -> None:
                 findings = api.check_run(folder)
                 replace_findings(folder, findings)
                 history = read_history(folder / column.family)
-                case.runs[position] = observe(case, column.limits, findings, history, run.steady_ns)
+                case.runs[position] = PAGES[page.name].observe(
+                    case, column.limits, findings, history, run.steady_ns
+                )
                 case.runs[position].folder = run.folder
     if unchanged:
         note = f"{pluralize(unchanged, 'run')} kept no history, so their figures are unchanged"
         echo(f"{note}; to repeat them: {page.command}", err=True)
 
 
-def _first_page(report: FailoverReport) -> list[Block]:
-    page = Page(report.page)
+def _first_page(report: SetupReport) -> list[Block]:
+    page = page_of(report.page)
     return [Paragraph([Span(page.title, "strong")]), *page.blocks()]
 
 
 def _print(
-    report: FailoverReport, output: str, *, full: bool, is_page_printed: bool = False
+    report: SetupReport, output: str, *, full: bool, is_page_printed: bool = False
 ) -> NoReturn:
     folder, page = report.folder, report.page
     sections = report.sections if page.has_sections else None
     if output in (JSON, CSV):
         rows = [
-            *exports.metric_rows(folder, page),
+            *outputs.metric_rows(folder, page),
             *(pipeline.metric_rows(sections) if sections else ()),
         ]
         if output == JSON:
             echo(
                 json.dumps(
-                    exports.as_json(Page(page)) | {"verdict": report.verdict, "runs": rows},
+                    page_of(page).as_json() | {"verdict": report.verdict, "runs": rows},
                     indent=1,
                 )
             )
         else:
             sys.stdout.write(rows_as_csv(rows))
-        for warning in Page(page).warnings():
+        for warning in page_of(page).warnings():
             echo(f"warning: {warning}", err=True)
     elif output == MARKDOWN:
-        document = outputs.compose(folder, page, compose(sections) if sections else None)
+        document = outputs.compose(folder, page_of(page), compose(sections) if sections else None)
         sys.stdout.write(compose_markdown(document, full=full))
     else:
         blocks = [] if is_page_printed else _first_page(report)
-        blocks += Page(page).details({})[:-1] if full else ()
+        blocks += page_of(page).details({})[:-1] if full else ()
         if sections:
             print_blocks(blocks)
             AnswerPrinter(sections, Console()).print_answer(folder / PAGE, full=full)

@@ -16,15 +16,11 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from math import ceil, sqrt
+from typing import get_args
 from zlib import crc32
 
 from replication.batch.runs import CONTROL_OVERRIDE
 from replication.errors import ConfigError
-from replication.failover_report.cases import Target
-from replication.failover_report.failover_time import failover_allowance_ns
-from replication.failover_report.limits import counts_requests, limited_kind, requests_min
-from replication.failover_report.records import Case, Effect, Fault, Run
-from replication.failover_report.setup import Setup
 from replication.plan.guarantees import effective_guarantees
 from replication.plan.load import overrides_any
 from replication.plan.plan import Plan
@@ -32,7 +28,11 @@ from replication.plan.regions import ROUND_TRIPS_PER_OPERATION_MAX
 from replication.plan.scenario import Scenario
 from replication.plan.units import duration_text, rate_text, toml_value
 from replication.plan.workloads.operations import GeneratedWorkload, OpenArrival
-from replication.protocol import MILLISECOND_NS, SECOND_NS
+from replication.protocol import MILLISECOND_NS, SECOND_NS, NodeId
+from replication.setup_report.failover_time import failover_allowance_ns
+from replication.setup_report.limits import counts_requests, limited_kind, requests_min
+from replication.setup_report.records import Case, Effect, Fault, Run, Scope
+from replication.setup_report.setup import Setup
 
 SLOW_NODE_DELAY_NS = 120 * MILLISECOND_NS
 REQUESTS, REQUESTS_OF_KIND = 300, 100  # in the steady state
@@ -59,7 +59,17 @@ _FAULT_TABLES: Mapping[Effect, Mapping[str, str]] = {
 }
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@dataclass(frozen=True, slots=True)
+class Target:
+    """A node, a zone or a region."""
+
+    selector: str  # as in a scenario's fault
+    name: str  # for the reader
+    nodes: Sequence[NodeId]  # for a role, those that are likely to have it
+    has_leader: bool = False
+
+
+@dataclass(frozen=True, eq=False)
 class Experiment:
     """A case, with what is needed to plan its runs."""
 
@@ -184,6 +194,12 @@ class Experiment:
         if self.case.fault.effect is not Effect.NONE:
             seeds = [first, *further] if self.case.sampled_rate_per_s else further
             yield from ((seed, 0) for seed in seeds if seed not in sampled)
+
+    def turn(self, seed: int, steady_ns: int) -> tuple[int, ...]:
+        """Return the place of a run in the order. Those with the same are measured together."""
+        fault = self.case.fault
+        row = [*Effect].index(fault.effect), get_args(Scope).index(fault.scope)
+        return (0, seed, *row) if steady_ns else (1, seed)
 
     def _seed_count(self, *, real: bool) -> int:
         effect = self.case.fault.effect

@@ -1,18 +1,19 @@
-"""The data of a failover report: its columns, its cases, and the figures of each run.
+"""The data of a report: its columns, its cases, and the figures of each run.
 
-``failover.json`` stores these records, so the page can be printed again without any history.
+``page.json`` stores these records, so the page can be printed again without any history.
 """
 
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any, Literal, NamedTuple
 
+from replication.analysis.records.data import KeyHistory
 from replication.analysis.records.guarantees import Guarantees
 from replication.checker.findings import Verdict
 from replication.protocol import Family
+from replication.wording.phrases import lower_first
 
 FORMAT = 1
-TITLE = "Failover report"
 Scope = Literal["node", "zone", "region"]
 
 
@@ -27,12 +28,87 @@ class Effect(StrEnum):
     PARTITION = "isolation"
 
 
+_VERBS = {
+    Effect.CRASH: "crashes",
+    Effect.HANG: "hangs",
+    Effect.SLOW: "is slow",
+    Effect.RESTART: "restarts",
+    Effect.PARTITION: "is isolated",
+}
+
+
 @dataclass(frozen=True, slots=True)
 class Fault:
     """A kind of fault, which has one row of the table."""
 
     effect: Effect
     scope: Scope = "node"
+
+    @property
+    def verb(self) -> str:
+        is_lost = self.effect is Effect.CRASH and self.scope != "node"
+        return "is lost" if is_lost else _VERBS[self.effect]
+
+    @property
+    def label(self) -> str:
+        """Its name, such as "Zone is lost"."""
+        return "No fault" if self.effect is Effect.NONE else f"{self.scope.title()} {self.verb}"
+
+
+class Method(StrEnum):
+    """A way of writing, in the order of the conflict report's rows."""
+
+    BLIND_PUT = "put"
+    OVERWRITE = "overwrite"
+    COMPARE_AND_SET = "compare-and-set"
+    SIBLINGS = "siblings"
+    IN_STORE = "in-store"
+    TRANSACTION = "transaction"
+
+    @property
+    def label(self) -> str:
+        return _METHOD_LABELS[self]
+
+
+_METHOD_LABELS = {
+    Method.BLIND_PUT: "Blind put",
+    Method.OVERWRITE: "Overwrite",
+    Method.COMPARE_AND_SET: "Compare-and-set",
+    Method.SIBLINGS: "Keep siblings",
+    Method.IN_STORE: "Update in the store",
+    Method.TRANSACTION: "Transaction",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Way:
+    """A way of writing, with the settings that make its replication synchronous if it needs any."""
+
+    method: Method
+    synchronous: tuple[str, ...] = ()  # such as "fencing=true"
+
+    @property
+    def label(self) -> str:
+        return ", ".join([self.method.label, *self.synchronous])
+
+
+class Load(StrEnum):
+    """The workload on which the conflict report tests a way of writing."""
+
+    OWN = "your load"
+    HOT_KEYS = "hot keys"
+    PARTITION = "partition"
+
+
+@dataclass(frozen=True, slots=True)
+class Writing:
+    """What a case of the conflict report tests."""
+
+    way: Way
+    load: Load
+    changes: tuple[str, ...]  # the overrides that lead from its column's setup to this way
+    is_own: bool  # the user's setup writes like this
+    load_text: str  # the rate and the keys, and any partition
 
 
 class Clients(StrEnum):
@@ -116,6 +192,19 @@ class Failover:
     has_rejoined: bool  # the old leader came back as a follower
 
 
+@dataclass(frozen=True, slots=True)
+class Writes:
+    """What became of all writes of a run. An update is one write, with its read and retries."""
+
+    total: int
+    raced: int | None
+    # By the name of a ``WriteOutcome``. None: a model withholds the count.
+    outcomes: dict[str, int | None]
+    is_exact: bool  # if false, the nodes don't report what they store, and more may be lost
+    median_ms: float | None  # of those that succeeded
+    example: KeyHistory | None
+
+
 @dataclass(slots=True)
 class Run:
     """A finished run of a case."""
@@ -134,6 +223,7 @@ class Run:
     loss_cause: str  # why it lost writes, as a clause that begins with "because"
     warnings: list[str]
     withheld: dict[str, str]  # why a model cannot give "the reads" or "stale reads"
+    writes: Writes | None = None  # only in the conflict report
 
 
 @dataclass(slots=True)
@@ -163,12 +253,25 @@ class Case:
     sampled_rate_per_s: float = 0  # at which the interruption is sampled; 0: the setup's own
     refusal: str = ""  # why it cannot run, as a clause that can follow "because"
     runs: list[Run] = field(default_factory=list)
+    writing: Writing | None = None  # only in the conflict report
+
+    @property
+    def label(self) -> str:
+        """Its name among the cases of its column, such as "node crashes: the leader"."""
+        if self.writing:
+            return f"{lower_first(self.writing.way.label)}: {self.writing.load}"
+        return ": ".join(filter(None, [self.fault.label.lower(), self.target]))
+
+    @property
+    def is_control(self) -> bool:
+        return self.fault.effect is Effect.NONE and self.writing is None
 
 
 @dataclass(slots=True)
 class Report:
-    """A failover report, with the runs that have finished so far."""
+    """A report, with the runs that have finished so far."""
 
+    name: str  # "failover" or "conflicts"
     command: str
     options: dict[str, Any]  # the fields of ``RunOptions`` with which it can be resumed
     inputs: dict[str, str]  # see ``digest_with_software``
@@ -181,6 +284,7 @@ class Report:
     defaults: list[str]  # the settings that the report added
     has_updates: bool
     has_closed_loop: bool
+    has_one_setup: bool  # the user gave no list of values and no variants, so sections can follow
     warnings: list[str] = field(default_factory=list)  # on the execution
     missing: int = 0  # runs that failed, have not finished, or found the machine too busy
     was_too_busy: bool = False

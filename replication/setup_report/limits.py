@@ -26,7 +26,6 @@ from replication.analysis.metrics.windows import fault_windows
 from replication.analysis.withheld import withheld_reason
 from replication.checker.findings import Verdict
 from replication.checker.view import View
-from replication.failover_report.records import Figures, Judgement, Limit
 from replication.history import Phase
 from replication.plan.describe import describe_expectation
 from replication.plan.metrics import (
@@ -41,6 +40,7 @@ from replication.plan.metrics import (
 from replication.plan.model import Expectation
 from replication.plan.quantity import with_refused_share
 from replication.protocol import Family
+from replication.setup_report.records import Figures, Judgement, Limit
 from replication.wording.amounts import format_exact_duration
 from replication.wording.phrases import pluralize
 

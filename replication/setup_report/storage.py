@@ -1,4 +1,4 @@
-"""The files of a failover report: ``failover.json``, the list of its runs, and its pages."""
+"""The files of a report: ``page.json``, the list of its runs, and its pages."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -9,11 +9,10 @@ import msgspec
 from replication.analysis.findings import indented_json
 from replication.batch.options import RunOptions
 from replication.errors import ConfigError, check_format
-from replication.failover_report.cells import Row
-from replication.failover_report.records import FORMAT, TITLE, Case, Effect, Report
 from replication.protocol import Family
 from replication.report.storage import run_directory
-from replication.report.storage.run_directory import FAILOVER_FILE, PAGE, RUNS, SUITE_FILE
+from replication.report.storage.run_directory import PAGE, PAGE_FILE, RUNS, SUITE_FILE
+from replication.setup_report.records import FORMAT, Report
 
 _Options = TypeVar("_Options", bound=RunOptions)
 _RESUMABLE = (
@@ -43,8 +42,8 @@ def with_stored_options(options: _Options, report: Report) -> _Options:
 
 
 def read_report(folder: Path) -> Report:
-    """Return the failover report in a folder; raise ConfigError if it is unreadable."""
-    path = folder / FAILOVER_FILE
+    """Return the report in a folder; raise ConfigError if it is unreadable."""
+    path = folder / PAGE_FILE
     try:
         data = path.read_bytes()
         check_format(str(path), msgspec.json.decode(data, type=_Format).format, FORMAT)
@@ -53,9 +52,9 @@ def read_report(folder: Path) -> Report:
         raise ConfigError([f"{path} cannot be read: {error}"]) from None
 
 
-def write_report_file(folder: Path, report: Report) -> None:
-    """Write ``failover.json``, and without sections also the ``suite.json`` that lists the runs."""
-    run_directory.write_atomically(folder / FAILOVER_FILE, msgspec.json.encode(report).decode())
+def write_report_file(folder: Path, report: Report, title: str) -> None:
+    """Write ``page.json``, and without sections also the ``suite.json`` that lists the runs."""
+    run_directory.write_atomically(folder / PAGE_FILE, msgspec.json.encode(report).decode())
     if not report.has_sections:
         index = {
             "format": run_directory.SUITE_FORMAT,
@@ -63,7 +62,7 @@ def write_report_file(folder: Path, report: Report) -> None:
             "finished": {name: name for name in run_names(report)},
             "missing": report.missing,
             "warnings": report.warnings,
-            "suite": {"title": TITLE},
+            "suite": {"title": title},
             "cases": list_cases(report),
         }
         run_directory.write_atomically(folder / SUITE_FILE, indented_json(index))
@@ -79,10 +78,6 @@ def run_pages(folder: Path, report: Report) -> dict[str, str]:
     return {name: path for name, path in paths.items() if (folder / path).is_file()}
 
 
-def case_label(case: Case) -> str:
-    return ": ".join(filter(None, [Row(case.fault).label.lower(), case.target]))
-
-
 def list_cases(report: Report) -> dict[str, dict[str, Any]]:
     """Return the cases as ``suite.json`` lists them for scripts."""
     cases: dict[str, dict[str, Any]] = {}
@@ -90,9 +85,9 @@ def list_cases(report: Report) -> dict[str, dict[str, Any]]:
         runs: dict[str, list[str]] = {}
         for run in case.runs:
             role = "simulated" if run.is_simulated else "measured"
-            role = "controls" if case.fault.effect is Effect.NONE else role
+            role = "controls" if case.is_control else role
             runs.setdefault(role, []).append(run.folder)
         column = report.columns[case.column]
         cases[case.id] = {"family": column.family, "system": column.system}
-        cases[case.id] |= {"label": case_label(case), "runs": runs, "unavailable": case.refusal}
+        cases[case.id] |= {"label": case.label, "runs": runs, "unavailable": case.refusal}
     return cases

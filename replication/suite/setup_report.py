@@ -1,6 +1,6 @@
-"""Runs the failover report: its first page, and on request the sections of its suite file.
+"""Runs the failover or conflict report: its first page, and on request its suite's sections.
 
-Both parts share one folder and one page. ``replication.failover_report`` has the first.
+Both parts share one folder and one page. ``first_pages`` names the code of the first.
 """
 
 from collections.abc import Callable, Sequence
@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from replication.batch.digests import changed_inputs
-from replication.batch.options import FAILOVER, MAIN, RunOptions
+from replication.batch.options import MAIN, RunOptions
 from replication.batch.report_folder import (
     create_folder,
     delete_unfinished_runs,
@@ -18,14 +18,14 @@ from replication.batch.report_folder import (
 )
 from replication.checker.findings import Verdict
 from replication.errors import ConfigError
-from replication.failover_report import outputs, storage
-from replication.failover_report.execute import Execution, Status, plan_report
-from replication.failover_report.records import Report
-from replication.failover_report.timing import Experiment
-from replication.failover_report.verdicts import overall_verdict
-from replication.report.storage.run_directory import FAILOVER_FILE, find_run
+from replication.report.storage.run_directory import PAGE_FILE, find_run
+from replication.setup_report import outputs, storage
+from replication.setup_report.execute import Execution, Status
+from replication.setup_report.records import Report
+from replication.setup_report.timing import Experiment
 from replication.suite.definition.schema import Suite
 from replication.suite.execute import SuiteProgress
+from replication.suite.first_pages import PAGES, page_of
 from replication.suite.folder import write_reports
 from replication.suite.pipeline import execute_suite, make_request, plan_suite
 from replication.suite.planner.cases import Case
@@ -37,16 +37,16 @@ from replication.wording.phrases import join_names
 Check = Callable[[Suite, Request, Sequence[Case]], None]
 
 
-def has_failover_page(options: RunOptions) -> bool:
+def has_built_in_page(options: RunOptions) -> bool:
     """Return whether ``options`` ask for the first page, or resume a report that has one."""
     if options.resume:
-        return (find_run(options.runs or Path(), options.resume) / FAILOVER_FILE).is_file()
-    return options.has_failover_page
+        return (find_run(options.runs or Path(), options.resume) / PAGE_FILE).is_file()
+    return bool(options.built_in_page)
 
 
 @dataclass
-class FailoverReport:
-    """The folder of a failover report, with its first page and its sections."""
+class SetupReport:
+    """The folder of a report, with its first page and its sections."""
 
     folder: Path
     page: Report
@@ -57,7 +57,7 @@ class FailoverReport:
     interrupted: bool = False
 
     @classmethod
-    def read(cls, folder: Path) -> "FailoverReport":
+    def read(cls, folder: Path) -> "SetupReport":
         page = storage.read_report(folder)
         sections = read_results(folder) if page.has_sections else None
         if sections:
@@ -65,19 +65,19 @@ class FailoverReport:
         return cls(folder, page, sections)
 
     @classmethod
-    def start(cls, options: RunOptions, check: Check) -> "FailoverReport":
+    def start(cls, options: RunOptions, check: Check) -> "SetupReport":
         """Plan both parts, and then create the folder. ``check`` may refuse the sections."""
-        page, experiments = plan_report(options)
+        page, experiments = PAGES[options.built_in_page].plan(options)
         sections, cases = _plan_sections(options, page, check)
         first_seed = (options.seed_numbers or [1])[0]
-        folder = create_folder(options.runs, FAILOVER, first_seed)
+        folder = create_folder(options.runs, page.name, first_seed)
         return cls(folder, page, sections, experiments, cases)
 
     def resume(self, options: RunOptions, check: Check) -> None:
         """Plan the missing runs; raise ConfigError if they would not match the stored ones."""
         stored, earlier = self.page, self.sections
         options = replace(options, full=options.full or bool(earlier and not options.sections))
-        self.page, self.experiments = plan_report(options)
+        self.page, self.experiments = PAGES[stored.name].plan(options)
         self.sections, self.cases = _plan_sections(options, self.page, check)
         changed = changed_inputs(stored.inputs, self.page.inputs)
         if earlier and self.sections:
@@ -95,7 +95,7 @@ class FailoverReport:
     @property
     def verdict(self) -> Verdict:
         has_begun = self.sections and self.page.has_sections
-        return self.sections.verdict if self.sections and has_begun else overall_verdict(self.page)
+        return self.sections.verdict if self.sections and has_begun else page_of(self.page).verdict
 
     def execute_first_page(
         self,
@@ -105,7 +105,9 @@ class FailoverReport:
     ) -> None:
         """Execute the runs that the first page lacks, and write it, even after Ctrl-C."""
         folder, page = self.folder, self.page
-        execution = Execution(page, self.experiments, options, folder, self.errors)
+        execution = Execution(
+            PAGES[page.name], page, self.experiments, options, folder, self.errors
+        )
 
         def execute() -> None:
             with progress as on_status:
@@ -139,7 +141,7 @@ class FailoverReport:
         if self.sections and self.sections.folder:
             write_reports(self.folder, self.sections)
         else:
-            outputs.write_page(self.folder, self.page)
+            outputs.write_page(self.folder, page_of(self.page))
 
 
 def _plan_sections(
@@ -148,8 +150,8 @@ def _plan_sections(
     titles = [title for title in options.sections if title.casefold() != MAIN]
     if not (titles or (options.full and not options.sections)):
         return None, ()
-    if len(page.columns) > len({column.family for column in page.columns}):
-        problem = "the sections of the failover report take one setup, but this has several"
+    if not page.has_one_setup:
+        problem = "the sections of this report take one setup, but this has several"
         raise ConfigError([f"{problem}; choose one value or variant, or run only the first page"])
     options = replace(options, sections=titles)
     command = page.command if titles else f"{page.command} --full"

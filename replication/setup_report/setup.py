@@ -6,7 +6,7 @@ the command that repeats it works without the user's file.
 """
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import product
 from typing import Any
@@ -16,9 +16,6 @@ from replication.batch.options import RunOptions
 from replication.batch.runs import load_scenario, swept_values
 from replication.batch.sweeps import plan_for_side, with_plain_client
 from replication.errors import ConfigError
-from replication.failover_report.limits import select_limits
-from replication.failover_report.records import Column, Limit
-from replication.failover_report.topology import default_leader
 from replication.plan.configuration import setup_phrases
 from replication.plan.drivers import lacks_health_checks
 from replication.plan.guarantees import effective_quorums
@@ -46,6 +43,9 @@ from replication.plan.validation.unused_settings import (
 )
 from replication.plan.workloads.operations import GeneratedWorkload
 from replication.protocol import Backend, Family
+from replication.setup_report.limits import select_limits
+from replication.setup_report.records import Column, Limit
+from replication.setup_report.topology import default_leader
 from replication.wording.phrases import join_names, pluralize
 
 BASE = "single-fault:leader-crash"
@@ -54,6 +54,8 @@ _RESET = ("expect=[]", "workload={}", "run.stretch=false")
 _NODES, _LAST_WRITE_WINS = "cluster.nodes", "leaderless.dynamo.versions"
 # With one follower left, raftos commits one write per heartbeat.
 _RATE, _DATABASE_RATE, _LIBRARY_RATE = "250/s", "70/s", "4/s"
+# From the settings that the user gave and the tables of their file: a report's own defaults.
+Preferred = Callable[[Mapping[str, Any], Mapping[str, Any]], Mapping[str, Any]]
 
 
 @dataclass(slots=True)
@@ -66,6 +68,7 @@ class Setup:
     choices: list[Mapping[str, str]]  # the variants and listed values that lead to it
     defaults: list[str]  # the overrides for the keys that the user omitted
     duration_ns: int  # of a run, if the user has set it; otherwise 0
+    given: Collection[str]  # the paths of the settings that the user gave
     unused: list[str] = field(default_factory=list)  # its expectations that limit no harm
 
     @property
@@ -81,15 +84,17 @@ class Setup:
         return load_scenario(BASE, [*self.scenario.overrides, *overrides], [self.family])
 
 
-def read_setups(options: RunOptions) -> tuple[list[Setup], list[str]]:
+def read_setups(
+    options: RunOptions, preferred: Preferred = lambda *_: {}
+) -> tuple[list[Setup], list[str]]:
     """Return the setup of each column, and sentences on what the report does not use.
 
-    Raises ConfigError if a setup is invalid, or if a setting has no effect on any column.
+    Raises ConfigError if a setup is invalid.
     """
     source, values = split_sources(options.scenarios)[1], swept_values(options)
     for path in values:
         if overrides_any([f"{path}=0"], ["fault", "run.warmup", "run.control", "run.stretch"]):
-            problem = f"--set {path}: the first page of the failover report chooses its own faults"
+            problem = f"--set {path}: the first page of this report chooses its own faults"
             raise ConfigError([f"{problem} and times; use a scenario, or add --section"])
     files = _read_variants(source)
     combinations = [*product(files, *values.values())][: SETUPS_MAX + 1]
@@ -107,11 +112,10 @@ def read_setups(options: RunOptions) -> tuple[list[Setup], list[str]]:
         side = subtable(apply_abbreviated_overrides(tables, overrides)[0], "run").get("side")
         if side in (None, family) or len(options.sides) == 1 or family in options.systems:
             try:
-                setup = _compile(tables, overrides, family, options.sides, systems)
+                setup = _compile(tables, overrides, family, options.sides, systems, preferred)
             except ConfigError as error:
                 raise _renamed(error, source) from None
             _add(setups, replace(setup, choices=[choice]))
-    _require_used_settings(setups, drafts[0][1], options.sides)
     return setups, [*_describe_unused(source, files, setups)]
 
 
@@ -147,6 +151,7 @@ def _compile(
     family: Family,
     sides: Sequence[Family],
     systems: set[str],
+    preferred: Preferred,
 ) -> Setup:
     """Return one side of a setup. ``systems`` are those of all columns, which share a workload."""
     settings = dict(flatten_settings(split_setup(tables)[0], ""))
@@ -157,7 +162,8 @@ def _compile(
     given = dict(flatten_settings(split_setup(changed)[0], ""))
     users = [*_as_overrides(settings)]
     users += (each for each in overrides if not overrides_any([each], ["run.duration", "run.side"]))
-    defaults = _defaults(given, [load_backend(name) for name in sorted(systems)], family)
+    backends = [load_backend(name) for name in sorted(systems)]
+    defaults = _defaults(given, backends, family, preferred(given, tables))
     if system_name(changed, Family.LEADERLESS) != "dynamo":
         defaults.pop(_LAST_WRITE_WINS, None)
     # These two defaults give way if they make the user's settings invalid.
@@ -172,7 +178,7 @@ def _compile(
         except ConfigError:
             if len(omitted) == 2:
                 raise
-    setup = Setup(family, scenario, [], [], added, duration_ns=0)
+    setup = Setup(family, scenario, [], [], added, duration_ns=0, given=given.keys())
     if lacks_health_checks(systems):
         setup.scenario = with_plain_client(setup.scenario, [family])
     further = []
@@ -191,11 +197,14 @@ def _compile(
 
 
 def _defaults(
-    given: Mapping[str, Any], backends: Sequence[Backend], family: Family
+    given: Mapping[str, Any],
+    backends: Sequence[Backend],
+    family: Family,
+    preferred: Mapping[str, Any],
 ) -> dict[str, Any]:
     """Return the report's values for the settings that are not ``given``, by their paths."""
     defaults: dict[str, Any] = {_NODES: 3}
-    kind = str(given.get("workload.kind", "register"))
+    kind = str({**preferred, **given}.get("workload.kind", "register"))
     if given.get("workload.arrival.kind") != "closed":
         defaults["workload.arrival.kind"] = "open"
         if "workload.arrival.rate" not in given:
@@ -211,7 +220,11 @@ def _defaults(
     # Each blind put would add a sibling. A model cannot change that, so its clients read first.
     models = [each.model for each in backends if each.model]
     has_siblings = any({**m.documented, **m.fitted}.get("versions") == "dvv" for m in models)
-    if has_siblings and not any(path.startswith("workload.") for path in given):
+    if (
+        has_siblings
+        and kind == "register"
+        and not any(path.startswith("workload.") for path in given)
+    ):
         defaults["workload.read_before_write"] = True
     has_updates = kind in UPDATE_BY_WORKLOAD or (defaults | dict(given)).get(
         "workload.read_before_write"
@@ -223,7 +236,7 @@ def _defaults(
         if backend.family is family and backend.engine and backend.engine.site is None:
             for path, _, value in (each.partition("=") for each in backend.engine.suite_settings):
                 defaults[f"{family}.{backend.name}.{path}"] = value
-    return {path: value for path, value in defaults.items() if path not in given}
+    return {path: value for path, value in {**defaults, **preferred}.items() if path not in given}
 
 
 def _as_overrides(settings: Mapping[str, Any]) -> Iterator[str]:
@@ -250,11 +263,12 @@ def _add(setups: list[Setup], new: Setup) -> None:
     setups.append(new)
 
 
-def _require_used_settings(
-    setups: Sequence[Setup], overrides: Sequence[str], sides: Sequence[Family]
+def require_used_settings(
+    setups: Sequence[Setup], options: RunOptions, further: Iterable[Plan] = ()
 ) -> None:
-    """Raise ConfigError for each setting of the user's that no column uses."""
-    used = used_settings(setup.plan for setup in setups)
+    """Raise ConfigError for each setting of the user's that no column or ``further`` plan uses."""
+    overrides = [f"{path}={values[0]}" for path, values in swept_values(options).items()]
+    used, sides = used_settings([*(setup.plan for setup in setups), *further]), options.sides
     unused = {}
     for setup in setups:
         plan = setup.plan

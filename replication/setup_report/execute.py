@@ -1,11 +1,10 @@
-"""Plans the report and executes its runs, until no case needs another one.
+"""Executes the runs of a report, until no case needs another one.
 
 The runs of one row are measured at the same time, as far as they fit. If the machine is too busy,
 the remaining measurements are left for ``--resume``, and the whole page is simulated instead.
 """
 
 import time
-from collections import Counter
 from collections.abc import Callable, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
@@ -15,7 +14,6 @@ from typing import NamedTuple
 from replication.analysis.findings import RunFindings
 from replication.backends.registry import load_addon
 from replication.batch.capacity import Resources, machine_capacity
-from replication.batch.digests import digest_with_software
 from replication.batch.estimate import START_S, Pace, simulation_seconds
 from replication.batch.execute import Batch, Simulation
 from replication.batch.options import RunOptions
@@ -29,102 +27,16 @@ from replication.batch.report_folder import (
 from replication.batch.rounds import plan_rounds, seconds_left
 from replication.batch.runs import PlannedRun, format_reproduce_command, place_on_hosts
 from replication.batch.saving import Outcome, has_failed, is_evidence
-from replication.errors import ConfigError
-from replication.failover_report import storage
-from replication.failover_report.cases import faults_of
-from replication.failover_report.cells import Row
-from replication.failover_report.figures import observe
-from replication.failover_report.records import Case, Report
-from replication.failover_report.setup import describe_column, read_setups
-from replication.failover_report.timing import Experiment, sampled_rate_per_s
 from replication.history import History
 from replication.history.files import read_history
-from replication.plan.validation.model_limits import model_refusal
 from replication.report.storage.run_directory import RUNS
 from replication.runner.execute import Progress
-from replication.simulation.execute import require_simulatable
-from replication.util.portability import interrupts_postponed, is_linux, usable_cores
-from replication.version import VERSION
-
-
-def plan_report(options: RunOptions) -> tuple[Report, list[Experiment]]:
-    """Return a report without runs, and the experiment of each case. Raises ConfigError."""
-    setups, unused = read_setups(options)
-    experiments, numbers = [], Counter[str]()
-    for column, setup in enumerate(setups):
-        for fault, target in faults_of(setup, setups):
-            name = fault.effect if fault.scope == "node" else f"{fault.scope}-{fault.effect}"
-            name = f"{name}.{setup.family}"
-            numbers[name] += 1
-            name += f"-{numbers[name]}" if numbers[name] > 1 else ""
-            case = Case(name, column, fault, target.name, sampled_rate_per_s(setup))
-            experiments.append(Experiment(case, setup, target, options.seed_numbers or ()))
-    is_measured, warnings = _choose_source(experiments, wants_processes=options.real)
-    for setup in setups:
-        cases = [each.case for each in experiments if each.setup is setup]
-        if all(case.refusal for case in cases):
-            raise ConfigError([f"{setup.backend.title} cannot run: {cases[0].refusal}"])
-    inputs = {"the setup": [(setup.plan.scenario, setup.limits) for setup in setups]}
-    report = Report(
-        options.command_line,
-        storage.resumable_options(options),
-        digest_with_software(inputs, {s.plan.backends[s.family].path: None for s in setups}),
-        VERSION,
-        time.time_ns(),
-        [describe_column(setup, setups) for setup in setups],
-        [experiment.case for experiment in experiments],
-        is_simulated=not is_measured,
-        unused=unused,
-        defaults=[*dict.fromkeys(each for setup in setups for each in setup.defaults)],
-        has_updates=any(setup.plan.update_kinds for setup in setups),
-        has_closed_loop=any(setup.plan.closed_loop for setup in setups),
-        warnings=warnings,
-    )
-    return report, experiments
-
-
-def _choose_source(
-    experiments: Sequence[Experiment], *, wants_processes: bool
-) -> tuple[bool, list[str]]:
-    """Return whether the page is measured, and why it is not. Give each case its refusal."""
-    refusals = [_refusal(each, real=False) for each in experiments]
-    is_measured, warnings = wants_processes and is_linux(), []
-    if is_measured:
-        measured = [_refusal(each, real=True) for each in experiments]
-        reasons = [own for own, other in zip(measured, refusals, strict=True) if own and not other]
-        if reasons and all(map(_can_be_simulated, experiments)):
-            is_measured = False
-            warnings.append(f"The whole page is simulated, because {reasons[0]}.")
-        else:
-            refusals = measured
-    elif wants_processes:
-        warnings.append("The whole page is simulated, because real processes need Linux.")
-    for experiment, refusal in zip(experiments, refusals, strict=True):
-        experiment.case.refusal = refusal
-    return is_measured, warnings
-
-
-def _can_be_simulated(experiment: Experiment) -> bool:
-    backend = experiment.setup.backend
-    return not (backend.engine or backend.hosted or backend.system)
-
-
-def _refusal(experiment: Experiment, *, real: bool) -> str:
-    """Return why a case cannot run on real processes, or in the simulator; "" if it can."""
-    steady_ns, family = experiment.steady_ns(real=real), experiment.setup.family
-    try:
-        plan = experiment.scenario(steady_ns, real=real).plan
-        if refusal := model_refusal(plan, family, on_processes=real):
-            return refusal
-        if real:
-            from replication.cluster.execute import check_prerequisites  # needs Linux
-
-            check_prerequisites(plan, [family])
-        else:
-            require_simulatable(plan, [family])
-    except ConfigError as error:
-        return error.without_source()
-    return ""
+from replication.setup_report import storage
+from replication.setup_report.frame import Page
+from replication.setup_report.planning import can_be_simulated
+from replication.setup_report.records import Case, Report
+from replication.setup_report.timing import Experiment
+from replication.util.portability import interrupts_postponed, usable_cores
 
 
 class Status(NamedTuple):
@@ -146,6 +58,7 @@ class _Job(NamedTuple):
 class Execution:
     """Executes the runs that a report lacks, and stores the report after each."""
 
+    page_type: type[Page]
     report: Report
     experiments: Sequence[Experiment]
     options: RunOptions
@@ -163,7 +76,7 @@ class Execution:
             self._store()
             self._run_all(on_status, real=real)
             if report.was_too_busy:
-                report.is_simulated = all(map(_can_be_simulated, self.experiments))
+                report.is_simulated = all(map(can_be_simulated, self.experiments))
                 report.warnings.append(self._describe_busy_machine())
                 if report.is_simulated:
                     self._run_all(on_status, real=False)
@@ -176,7 +89,7 @@ class Execution:
         """Store the report with its number of missing runs, so that a killed one can be resumed."""
         missing = (each.missing_runs(real=self._is_measuring) for each in self.experiments)
         self.report.missing = sum(len([*runs]) for runs in missing)
-        storage.write_report_file(self.folder, self.report)
+        storage.write_report_file(self.folder, self.report, self.page_type.TITLE)
 
     def _describe_busy_machine(self) -> str:
         result = "the whole page is simulated" if self.report.is_simulated else "some are missing"
@@ -189,7 +102,6 @@ class Execution:
 
     def _plan_runs(self, *, real: bool) -> dict[PlannedRun, _Job]:
         """Return the missing runs, first those with a steady state, and row by row."""
-        faults = [*dict.fromkeys(case.fault for case in self.report.cases)]
         jobs = {}
         for experiment in self.experiments:
             case, sides = experiment.case, [experiment.setup.family]
@@ -197,11 +109,11 @@ class Execution:
                 () if case.id in self._failed else experiment.missing_runs(real=real)
             ):
                 scenario = experiment.scenario(steady_ns, real=real)
-                title = f"Failover report: {self._name(case)}"
+                title = f"{self.page_type.TITLE}: {self._name(case)}"
                 scenario = replace(scenario, plan=replace(scenario.plan, title=title))
                 verb = "run" if real else "simulate"
                 command = format_reproduce_command(verb, scenario, sides, str(seed))
-                turn = not steady_ns, seed, faults.index(case.fault) if steady_ns else 0
+                turn = experiment.turn(seed, steady_ns)
                 run = PlannedRun(scenario, seed, sides, command, real, key=object(), turn=turn)
                 run = replace(run, wanted=[limit.name for limit in experiment.setup.limits])
                 if not (real or steady_ns or experiment.reads_back_every_seed):
@@ -214,8 +126,7 @@ class Execution:
         return dict(sorted(jobs.items(), key=lambda each: each[0].turn))  # type: ignore[arg-type, return-value]
 
     def _name(self, case: Case) -> str:
-        target = f" ({case.target})" if case.target else ""
-        return f"{self.report.columns[case.column].title}, {Row(case.fault).label.lower()}{target}"
+        return f"{self.report.columns[case.column].title}, {case.label}"
 
     def _execute(
         self, jobs: dict[PlannedRun, _Job], on_status: Callable[[Status], None], pace: Pace
@@ -290,7 +201,8 @@ class Execution:
             self.report.was_too_busy = True
             return
         history = history or read_history(folder / side.family)
-        run = observe(case, job.experiment.setup.limits, outcome, history, job.steady_ns)
+        limits = self.report.columns[case.column].limits
+        run = self.page_type.observe(case, limits, outcome, history, job.steady_ns)
         case.runs.append(run)
         # Runs finish in any order.
         case.runs.sort(key=lambda each: (each.is_simulated, not each.steady_ns, each.seed))

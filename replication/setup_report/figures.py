@@ -25,8 +25,14 @@ from replication.analysis.withheld import (
 )
 from replication.checker.findings import Verdict
 from replication.checker.view import Mask, View
-from replication.failover_report import limits
-from replication.failover_report.records import (
+from replication.history import History, Phase
+from replication.report.labels.failover_steps import observed_steps, successor
+from replication.report.labels.verdicts import describe_side_verdict
+from replication.report.labels.wrong_data import WRONG_DATA
+from replication.report.notes.caveats import is_client_bound, is_saturated
+from replication.report.notes.collect import printable_text, system_notes, variant_notes
+from replication.setup_report import limits
+from replication.setup_report.records import (
     Case,
     Clients,
     Count,
@@ -40,13 +46,7 @@ from replication.failover_report.records import (
     Run,
     SteadyState,
 )
-from replication.failover_report.timing import splits_clients
-from replication.history import History, Phase
-from replication.report.labels.failover_steps import observed_steps, successor
-from replication.report.labels.verdicts import describe_side_verdict
-from replication.report.labels.wrong_data import WRONG_DATA
-from replication.report.notes.caveats import is_client_bound, is_saturated
-from replication.report.notes.collect import printable_text, system_notes, variant_notes
+from replication.setup_report.timing import splits_clients
 
 GIVEN_UP = "refused-conflicts"  # the metric of the updates whose last attempt was refused
 STRIP_INTERVALS = 40

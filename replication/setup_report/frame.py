@@ -1,0 +1,256 @@
+"""The frame of a page: the answer, the warnings, the results, the setup, and then the method."""
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from typing import Any, ClassVar
+from xml.etree.ElementTree import Element, SubElement
+
+from replication.analysis.findings import RunFindings
+from replication.batch.options import RunOptions
+from replication.checker.findings import Verdict, worst_verdict
+from replication.history import History
+from replication.report.documents.model import (
+    Block,
+    Details,
+    Facts,
+    Heading,
+    Paragraph,
+    Span,
+    Style,
+    Table,
+)
+from replication.report.documents.model import Cell as TableCell
+from replication.report.pages.junit import format_test_suites
+from replication.setup_report import limits
+from replication.setup_report.records import Case, Limit, Report, Run
+from replication.setup_report.timing import Experiment
+from replication.setup_report.verdicts import LimitVerdicts, Place, doubts
+from replication.wording.phrases import join_names
+
+_COLUMNS_MAX = 4  # of one table; a terminal divides it further if it is too narrow
+STYLES: Mapping[Verdict, Style] = {
+    Verdict.VALID: "held",
+    Verdict.VIOLATED: "failed",
+    Verdict.UNKNOWN: "unclear",
+}
+
+
+@dataclass(frozen=True)
+class Page(ABC):
+    """The blocks of a report. The terminal, Markdown and HTML all show these."""
+
+    TITLE: ClassVar[str]
+    report: Report
+
+    @staticmethod
+    @abstractmethod
+    def plan(options: RunOptions) -> tuple[Report, Sequence[Experiment]]:
+        """Return a report without runs, and the experiment of each case. Raises ConfigError."""
+
+    @staticmethod
+    @abstractmethod
+    def observe(
+        case: Case,
+        all_limits: Sequence[Limit],
+        findings: RunFindings,
+        history: History,
+        steady_ns: int,
+    ) -> Run:
+        """Return the figures of a finished run of a case."""
+
+    @property
+    @abstractmethod
+    def limit_verdicts(self) -> list[Verdict]:
+        """The verdict on the limits of each column."""
+
+    @abstractmethod
+    def answer(self) -> Iterator[Block]:
+        """Yield the top of the page, below the list of the limits."""
+
+    @abstractmethod
+    def results(self) -> Iterator[Block]:
+        """Yield the table, and whatever follows it above the setup."""
+
+    @abstractmethod
+    def method(self) -> Iterator[str]:
+        """Yield the sentences without which a figure would be misunderstood."""
+
+    @abstractmethod
+    def limit_tables(self) -> Iterator[Block]:
+        """Yield the figure and the verdict of each limit in each row."""
+
+    @abstractmethod
+    def json_columns(self) -> list[dict[str, Any]]:
+        """Return the verdicts and the cells of each column. Durations are in milliseconds."""
+
+    @abstractmethod
+    def add_test_cases(self, suite: Element, column: int) -> None:
+        """Add a test case for each cell of a column, and for each limit in it."""
+
+    def runs(self, column: int | None = None) -> list[Run]:
+        cases = (case for case in self.report.cases if column in (None, case.column))
+        return [run for case in cases for run in self.report.shown_runs(case)]
+
+    @property
+    def title(self) -> str:
+        columns = self.report.columns
+        systems = join_names([*dict.fromkeys(column.system for column in columns)], None)
+        size = f" on {columns[0].size}" if len({column.size for column in columns}) == 1 else ""
+        source = "simulated" if self.report.is_simulated else "measured"
+        return f"{self.TITLE}: {systems}{size}, {source}"
+
+    @property
+    def verdict(self) -> Verdict:
+        """The worst verdict on the user's limits and on the systems' own guarantees."""
+        report, verdicts = self.report, self.limit_verdicts
+        runs = (run for case in report.cases for run in case.runs)
+        verdicts += (run.verdict for run in runs if run.verdict is Verdict.VIOLATED)
+        if report.missing or any(doubts(report)):
+            verdicts.append(Verdict.UNKNOWN)
+        return worst_verdict(verdicts)
+
+    def blocks(self) -> list[Block]:
+        """Return what every format shows."""
+        return [
+            *self._limits(),
+            *self.answer(),
+            *(Paragraph(text, "warning") for text in self.warnings()),
+            *self.results(),
+            Facts([(Span(label), text) for label, text in self.setup()]),
+            Paragraph([Span(" ".join([*self.method(), *self.report.unused]), "note")], "small"),
+        ]
+
+    def as_json(self) -> dict[str, Any]:
+        return {
+            "title": self.title,
+            "verdict": self.verdict,
+            "source": "simulated" if self.report.is_simulated else "measured",
+            "warnings": [*self.warnings()],
+            "columns": self.json_columns(),
+        }
+
+    def as_junit(self) -> str:
+        """Return a test suite for each column."""
+        root = Element("testsuites", name=self.title)
+        for position, column in enumerate(self.report.columns):
+            self.add_test_cases(SubElement(root, "testsuite", name=column.title), position)
+        return format_test_suites(root)
+
+    def _limits(self) -> Iterator[Block]:
+        columns = self.report.columns
+        phrases = []
+        for limit in dict.fromkeys(limit for column in columns for limit in column.limits):
+            owners = [column.title for column in columns if limit in column.limits]
+            only = f" (only {join_names(owners, None)})" if len(owners) < len(columns) else ""
+            phrases.append(limits.describe_limit(limit) + only)
+        if phrases:
+            yield Paragraph(f"Your limits: {join_names(phrases, None)}.", "conclusion")
+
+    def column_parts(self) -> Iterator[slice]:
+        """Yield the columns of each table, if there are too many for one."""
+        for start in range(0, len(self.report.columns), _COLUMNS_MAX):
+            yield slice(start, start + _COLUMNS_MAX)
+
+    def side_by_side(self, corner: str, rows: Sequence[Sequence[TableCell]]) -> Iterator[Block]:
+        """Yield rows that have a label and a cell for each column, in as many tables as needed."""
+        titles = [column.title for column in self.report.columns]
+        for part in self.column_parts():
+            own = [[label, *cells[part]] for label, *cells in rows]
+            yield Table([corner, *titles[part]], own, content="cells")
+
+    def warnings(self) -> Iterator[str]:
+        """Yield each violated guarantee, and whatever else could change a decision."""
+        report = self.report
+        yield from report.warnings
+        yield from doubts(report)
+        affected: dict[str, dict[str, None]] = {}
+        for case in report.cases:
+            for run in case.runs:
+                if run.verdict is Verdict.VIOLATED:
+                    yield f"{run.verdict_text}, in this run: {run.command}"
+                    break
+            for text in (text for run in report.shown_runs(case) for text in run.warnings):
+                affected.setdefault(text, {})[report.columns[case.column].title] = None
+        for text, titles in affected.items():
+            is_general = len(titles) == len(report.columns)
+            yield text if is_general else f"{join_names([*titles], None)}: {text}"
+
+    def describe_refusals(self, label_of: Callable[[Case], str]) -> Iterator[str]:
+        """Yield the reason for each case that cannot run."""
+        refused: dict[tuple[str, str], dict[str, None]] = {}
+        for case in (case for case in self.report.cases if case.refusal):
+            system = self.report.columns[case.column].system
+            label = f'"{label_of(case)}"'
+            refused.setdefault((system, case.refusal), {})[label] = None
+        for (system, reason), labels in refused.items():
+            verb = "is" if len(labels) == 1 else "are"
+            rows = join_names([*labels], None)
+            yield (f"For {system}, {rows} {verb} not available, because {reason}.")
+
+    def setup(self) -> list[tuple[str, str]]:
+        """Return the cluster, the clients and each column's settings, with their labels."""
+        columns = self.report.columns
+        entries = []
+        clusters, clients = {each.cluster for each in columns}, {each.clients for each in columns}
+        entries += [("Cluster", columns[0].cluster)] if len(clusters) == 1 else []
+        entries += [("Clients", columns[0].clients)] if len(clients) == 1 else []
+        for position, column in enumerate(columns):
+            parts = [column.cluster] if len(clusters) > 1 else []
+            parts.append(column.settings)
+            if places := dict.fromkeys(filter(None, (r.leader_place for r in self.runs(position)))):
+                parts.append(f"leader in {join_names([*places], None, 'or')}")
+            parts += [f"clients: {column.clients}"] if len(clients) > 1 else []
+            entries.append(
+                (column.title, ". ".join(filter(None, ["; ".join(parts), column.basis])))
+            )
+        return entries
+
+    def details(self, pages: Mapping[str, str]) -> list[Block]:
+        """Return the collapsed parts. ``pages`` has the path of each run that has a report."""
+        report = self.report
+        day = datetime.fromtimestamp(report.started_unix_ns / 1e9, UTC).date().isoformat()
+        source = "Simulated" if report.is_simulated else "Measured on real processes"
+        about = [Paragraph(f"{source} with replication {report.version} on {day}.")]
+        if report.defaults:
+            text = "The setup leaves these settings open, so the report chose them: "
+            about.append(Paragraph([Span(text), Span(" ".join(report.defaults), "code")]))
+        return [
+            Details("Each limit in each row", [*self.limit_tables()]),
+            Details("Source and further settings", about),
+            Details(
+                "Every run of this page and its command", [*self._list_runs(pages)], "page-runs"
+            ),
+        ]
+
+    def _list_runs(self, pages: Mapping[str, str]) -> Iterator[Block]:
+        for case in (case for case in self.report.cases if case.runs):
+            yield Heading(f"{self.report.columns[case.column].title}, {case.label} ({case.id})", 3)
+            for run in case.runs:
+                role = "whole run" if run.steady_ns else "interruption"
+                source = "simulated" if run.is_simulated else "measured"
+                line = [Span(f"{role}, {source}: "), Span(run.command, "code")]
+                if page := pages.get(run.folder):
+                    line += [Span(" "), Span("(report)", "note", page)]
+                yield Paragraph(line, "small")
+
+
+def limit_table(
+    verdicts: LimitVerdicts[Place], title: str, labels: Mapping[Place, Span]
+) -> Iterator[Table]:
+    """Yield the judgement of each limit in the rows with these ``labels``, if there are limits."""
+    by_limit = [verdicts.judgements(limit) for limit in verdicts.column.limits]
+    words = {Verdict.VALID: "met", Verdict.VIOLATED: "missed", Verdict.UNKNOWN: "undecided"}
+    rows: list[list[Span]] = []
+    for place in (place for place in labels if any(place in each for each in by_limit)):
+        rows.append([labels[place]])
+        for judgement in (each.get(place) for each in by_limit):
+            if judgement is None:
+                rows[-1].append(Span("does not apply", "note"))
+            else:
+                text = ", ".join(filter(None, [judgement.figure, words[judgement.verdict]]))
+                rows[-1].append(Span(text, STYLES[judgement.verdict]))
+    if by_limit:
+        headings = map(limits.describe_limit, verdicts.column.limits)
+        yield Table(["", *headings], rows, title, content="numbers")

@@ -1,0 +1,38 @@
+"""The words in which the cells of both reports give a figure."""
+
+from replication.checker.findings import Verdict
+from replication.report.documents.model import Span
+from replication.report.labels.wrong_data import WRONG_DATA
+from replication.setup_report import limits
+from replication.setup_report.figures import GIVEN_UP
+from replication.setup_report.records import Count
+from replication.wording.amounts import format_duration_ns
+from replication.wording.phrases import lower_first
+
+_MARKS = {
+    Verdict.VIOLATED: Span(" MISSED", "failed"),
+    Verdict.UNKNOWN: Span(" UNDECIDED", "unclear"),
+}
+_ANOMALIES = {
+    "lost-writes": "writes lost",
+    "lost-updates": "updates lost",
+    "stale-reads": "reads stale",
+    GIVEN_UP: "updates given up",
+}
+
+
+def describe_anomaly(metric: str, count: Count) -> str:
+    """Return "8 of 412 writes lost" or "missing items: 3"."""
+    if metric in _ANOMALIES:
+        return f"{count.count:,} of {count.total:,} {_ANOMALIES[metric]}"
+    label = "error in the total of all accounts" if metric == "money-left" else WRONG_DATA[metric]
+    return f"{lower_first(label)}: {count.count:,}"
+
+
+def format_duration(duration_ns: float) -> str:
+    return format_duration_ns(duration_ns, limits.duration_digits(duration_ns))
+
+
+def marks(verdict: Verdict) -> list[Span]:
+    """Return what follows a figure with this verdict on its limits."""
+    return [_MARKS[verdict]] if verdict in _MARKS else []

@@ -1,0 +1,94 @@
+"""Starts a report: decides whether it is measured or simulated, and which cases cannot run."""
+
+import time
+from collections.abc import Sequence
+
+from replication.batch.digests import digest_with_software
+from replication.batch.options import RunOptions
+from replication.errors import ConfigError
+from replication.plan.validation.model_limits import model_refusal
+from replication.setup_report import storage
+from replication.setup_report.records import Report
+from replication.setup_report.setup import Setup, describe_column
+from replication.setup_report.timing import Experiment
+from replication.simulation.execute import require_simulatable
+from replication.util.portability import is_linux
+from replication.version import VERSION
+
+
+def start_report(
+    name: str,
+    options: RunOptions,
+    setups: Sequence[Setup],
+    experiments: Sequence[Experiment],
+    unused: list[str],
+) -> Report:
+    """Return a report without runs; raise ConfigError if no case of a column can run."""
+    is_measured, warnings = _choose_source(experiments, wants_processes=options.real)
+    for column, setup in enumerate(setups):
+        cases = [each.case for each in experiments if each.case.column == column]
+        if all(case.refusal for case in cases):
+            raise ConfigError([f"{setup.backend.title} cannot run: {cases[0].refusal}"])
+    inputs = {"the setup": [(setup.plan.scenario, setup.limits) for setup in setups]}
+    return Report(
+        name,
+        options.command_line,
+        storage.resumable_options(options),
+        digest_with_software(inputs, {s.plan.backends[s.family].path: None for s in setups}),
+        VERSION,
+        time.time_ns(),
+        [describe_column(setup, setups) for setup in setups],
+        [experiment.case for experiment in experiments],
+        is_simulated=not is_measured,
+        unused=unused,
+        defaults=[*dict.fromkeys(each for setup in setups for each in setup.defaults)],
+        has_updates=any(setup.plan.update_kinds for setup in setups),
+        has_closed_loop=any(setup.plan.closed_loop for setup in setups),
+        has_one_setup=len({(s.family, *s.choices[0].values()) for s in setups})
+        == len({s.family for s in setups}),
+        warnings=warnings,
+    )
+
+
+def _choose_source(
+    experiments: Sequence[Experiment], *, wants_processes: bool
+) -> tuple[bool, list[str]]:
+    """Return whether the page is measured, and why it is not. Give each case its refusal."""
+    refusals = [_refusal(each, real=False) for each in experiments]
+    is_measured, warnings = wants_processes and is_linux(), []
+    if is_measured:
+        measured = [_refusal(each, real=True) for each in experiments]
+        reasons = [own for own, other in zip(measured, refusals, strict=True) if own and not other]
+        if reasons and all(map(can_be_simulated, experiments)):
+            is_measured = False
+            warnings.append(f"The whole page is simulated, because {reasons[0]}.")
+        else:
+            refusals = measured
+    elif wants_processes:
+        warnings.append("The whole page is simulated, because real processes need Linux.")
+    for experiment, refusal in zip(experiments, refusals, strict=True):
+        experiment.case.refusal = refusal
+    return is_measured, warnings
+
+
+def can_be_simulated(experiment: Experiment) -> bool:
+    backend = experiment.setup.backend
+    return not (backend.engine or backend.hosted or backend.system)
+
+
+def _refusal(experiment: Experiment, *, real: bool) -> str:
+    """Return why a case cannot run on real processes, or in the simulator; "" if it can."""
+    steady_ns, family = experiment.steady_ns(real=real), experiment.setup.family
+    try:
+        plan = experiment.scenario(steady_ns, real=real).plan
+        if refusal := model_refusal(plan, family, on_processes=real):
+            return refusal
+        if real:
+            from replication.cluster.execute import check_prerequisites  # needs Linux
+
+            check_prerequisites(plan, [family])
+        else:
+            require_simulatable(plan, [family])
+    except ConfigError as error:
+        return error.without_source()
+    return ""

@@ -1,0 +1,15 @@
+"""The built-in reports whose first page is Python, by the names of their suite files."""
+
+from collections.abc import Mapping
+
+from replication.batch.options import FAILOVER
+from replication.failover_report.page import FailoverPage
+from replication.setup_report.frame import Page
+from replication.setup_report.records import Report
+
+PAGES: Mapping[str, type[Page]] = {FAILOVER: FailoverPage}
+
+
+def page_of(report: Report) -> Page:
+    """Return the page of a report, with the runs that it has at present."""
+    return PAGES[report.name](report)

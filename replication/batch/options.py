@@ -13,7 +13,7 @@ from replication.util.portability import shell_join
 if TYPE_CHECKING:
     from replication.batch.workers import WorkerSpec
 
-FAILOVER = "failover"
+FAILOVER, CONFLICTS = "failover", "conflicts"
 MAIN = "main"  # for ``--section``: a first page, or a figure with its conclusions
 
 
@@ -51,7 +51,7 @@ class RunOptions:
         names = split_sources(self.scenarios)[0]
         path = find_suite(names[0]) if len(names) == 1 else None
         titles = [title.casefold() for title in self.sections] or [MAIN]
-        if path and is_shipped(path) and path.stem in (FAILOVER,) and MAIN in titles:
+        if path and is_shipped(path) and path.stem in (FAILOVER, CONFLICTS) and MAIN in titles:
             return path.stem
         return ""
 

@@ -56,7 +56,7 @@ def _needs_isolated_node(setup: Setup) -> bool:
     """
     places = (target.nodes for _, target in _places(setup))
     covered = {node for nodes in places if 2 * len(nodes) < len(setup.plan.nodes) for node in nodes}
-    if not _has_leader(setup):
+    if not setup.promises.has_leader:
         return not covered
     return any(target.nodes[0] not in covered for target in _nodes(setup))
 
@@ -64,7 +64,7 @@ def _needs_isolated_node(setup: Setup) -> bool:
 def _nodes(setup: Setup) -> list[Target]:
     plan = setup.plan
     first, busiest = topology.first_leader(plan), topology.node_with_most_clients(plan)
-    if _has_leader(setup):
+    if setup.promises.has_leader:
         leader = first or plan.nodes[0]
         targets = [Target(TargetRole.LEADER, "the leader", [leader], has_leader=True)]
         if busiest and not topology.has_leader_most_clients(plan):
@@ -94,17 +94,12 @@ def _places(setup: Setup) -> Iterator[tuple[Scope, Target]]:
         selector = name = place
         if place == TargetRole.LEADER_ZONE:
             place, name = placement.zones[first or plan.nodes[0]], "the leader's zone"
-            if not _has_leader(setup):
+            if not setup.promises.has_leader:
                 selector = name = place
         nodes = placement.members_in(place, plan.nodes)
-        has_leader = _has_leader(setup) and (not first or first in nodes)
+        has_leader = setup.promises.has_leader and (not first or first in nodes)
         scope: Scope = "zone" if place in placement.zones.values() else "region"
         yield scope, Target(selector, name, nodes, has_leader)
-
-
-def _has_leader(setup: Setup) -> bool:
-    settings = setup.plan.backends[setup.family].settings
-    return setup.backend.promises(settings, len(setup.plan.nodes)).has_leader
 
 
 def _nearest_node(plan: Plan, node: NodeId) -> NodeId:

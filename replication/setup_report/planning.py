@@ -4,7 +4,7 @@ import time
 from collections.abc import Sequence
 
 from replication.batch.digests import digest_with_software
-from replication.batch.options import RunOptions
+from replication.batch.options import FAILOVER, RunOptions
 from replication.errors import ConfigError
 from replication.plan.validation.model_limits import model_refusal
 from replication.setup_report import storage
@@ -37,12 +37,12 @@ def start_report(
         digest_with_software(inputs, {s.plan.backends[s.family].path: None for s in setups}),
         VERSION,
         time.time_ns(),
-        [describe_column(setup, setups) for setup in setups],
+        [describe_column(setup, setups, with_load=name == FAILOVER) for setup in setups],
         [experiment.case for experiment in experiments],
         is_simulated=not is_measured,
         unused=unused,
         defaults=[*dict.fromkeys(each for setup in setups for each in setup.defaults)],
-        has_updates=any(setup.plan.update_kinds for setup in setups),
+        has_updates=any(setup.has_updates for setup in setups),
         has_closed_loop=any(setup.plan.closed_loop for setup in setups),
         has_one_setup=len({(s.family, *s.choices[0].values()) for s in setups})
         == len({s.family for s in setups}),

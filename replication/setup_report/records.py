@@ -107,6 +107,7 @@ class Writing:
     way: Way
     load: Load
     changes: tuple[str, ...]  # the overrides that lead from its column's setup to this way
+    retries: int  # of an update that is refused because of a conflict
     is_own: bool  # the user's setup writes like this
     load_text: str  # the rate and the keys, and any partition
 

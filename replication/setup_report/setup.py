@@ -42,6 +42,7 @@ from replication.plan.validation.unused_settings import (
     used_settings,
 )
 from replication.plan.workloads.operations import GeneratedWorkload
+from replication.promises import Promises
 from replication.protocol import Backend, Family
 from replication.setup_report.limits import select_limits
 from replication.setup_report.records import Column, Limit
@@ -78,6 +79,15 @@ class Setup:
     @property
     def backend(self) -> Backend:
         return load_backend(self.plan.backends[self.family].path)
+
+    @property
+    def promises(self) -> Promises:
+        return self.backend.promises(self.plan.backends[self.family].settings, len(self.plan.nodes))
+
+    @property
+    def has_updates(self) -> bool:
+        workload = self.plan.workload
+        return isinstance(workload, GeneratedWorkload) and workload.reads_before_each_write
 
     def compile(self, overrides: Sequence[str]) -> Scenario:
         """Return the scenario with further overrides; raise ConfigError if it is invalid."""
@@ -302,24 +312,31 @@ def _describe_unused(
         yield f"{subject} no harm, so the report does not use {pronoun}: {'; '.join(texts)}."
 
 
-def describe_column(setup: Setup, setups: Sequence[Setup]) -> Column:
-    """Return the title and the settings of a setup's column."""
+def describe_column(setup: Setup, setups: Sequence[Setup], *, with_load: bool = True) -> Column:
+    """Return the title and the settings of a setup's column.
+
+    Without ``with_load``, it leaves out what the rows vary: the requests and the way of writing.
+    """
     plan, family, backend = setup.plan, setup.family, setup.backend
-    promises = backend.promises(plan.backends[family].settings, len(plan.nodes))
+    promises = setup.promises
     title, sizes = backend.title, [len(plan.nodes), None, None, None]
     if promises.n and not promises.one_order:
         r, w = effective_quorums(plan, family, promises)
         title += f" W=R={w}" if w == r else f" W={w} R={r}"
         sizes[1:] = promises.n, w, r
     outline = outline_setup(plan)
-    clients = [", ".join(outline.clients), f"they {describe_routing(plan, family)}"]
+    *load, timeout = outline.clients
+    clients = [
+        ", ".join([*load, timeout]) if with_load else timeout,
+        f"they {describe_routing(plan, family)}",
+    ]
     homes = {client.home for client in plan.clients}
     if "placement" in subtable(plan.scenario, "workload") and len(homes) < len(plan.nodes):
         clients.append(f"they are at {join_names([n for n in plan.nodes if n in homes], None)}")
     settings = [", ".join(setup_phrases(plan, family, backend))]
     if (driver := plan.drivers.get(family)) and driver.name:
         settings.append(f"clients like {driver.name}")
-    if isinstance(plan.workload, GeneratedWorkload) and plan.workload.write_fraction:
+    if with_load and isinstance(plan.workload, GeneratedWorkload) and plan.workload.write_fraction:
         settings.append(describe_write(plan, family, plan.workload))
     return Column(
         family,

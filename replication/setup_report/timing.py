@@ -101,20 +101,23 @@ class Experiment:
         if effect is Effect.RESTART and (engine := self.setup.backend.engine):
             system_ns += round(engine.package.start_s * SECOND_NS)
         longest_ns = max(system_ns, clients_ns, self._time_to_adapt_ns(real=real))
-        return _round_up(min(longest_ns, _TRANSITION_NS_MAX))
+        return round_up(min(longest_ns, _TRANSITION_NS_MAX))
 
     def _time_to_adapt_ns(self, *, real: bool) -> int:
         needed_ns = round(_REQUESTS_TO_ADAPT * SECOND_NS / _rate_per_s(self.setup.plan))
         return min(needed_ns, (MEASURED_NS_MAX if real else SIMULATED_NS_MAX) // 3)
 
-    def _fault_start_ns(self, *, real: bool) -> int:
+    def fault_start_ns(self, *, real: bool) -> int:
         plan = self.setup.plan
         start_ns = SECOND_NS if self.setup.backend.engine else SECOND_NS // 2
         # An update reads first, and some must have ended before the fault.
         update_ns = 2 * ROUND_TRIPS_PER_OPERATION_MAX * plan.longest_round_trip_ns
-        return _round_up(max(start_ns, self._time_to_adapt_ns(real=real)) + update_ns)
+        return round_up(max(start_ns, self._time_to_adapt_ns(real=real)) + update_ns)
 
-    def _needed_requests(self) -> dict[str, int]:
+    def warmup_ns(self, fault_start_ns: int) -> int:
+        return fault_start_ns * 2 // 5
+
+    def needed_requests(self) -> dict[str, int]:
         """Return the least number of writes and of reads in the steady state."""
         needed = {"writes": REQUESTS_OF_KIND, "reads": REQUESTS_OF_KIND}
         for limit in self.setup.limits:
@@ -136,13 +139,13 @@ class Experiment:
     def _steady_ns_max(self, *, real: bool) -> int:
         """Return the cap, which is longer if only a part of the clients is judged."""
         fraction = min(fraction for fraction, is_judged in self._client_fractions() if is_judged)
-        return _round_up((MEASURED_NS_MAX if real else SIMULATED_NS_MAX) / max(fraction, 0.5))
+        return round_up((MEASURED_NS_MAX if real else SIMULATED_NS_MAX) / max(fraction, 0.5))
 
     def steady_ns(self, *, real: bool) -> int:
         """Return the length of the steady state for a first attempt. Raises ConfigError."""
         plan = self.setup.plan
         if self.setup.duration_ns:
-            before_ns = self._fault_start_ns(real=real) + self.transition_ns(real=real)
+            before_ns = self.fault_start_ns(real=real) + self.transition_ns(real=real)
             if self.setup.duration_ns <= before_ns:
                 problem = f"run.duration ends before the steady state of {self.setup.backend.title}"
                 raise ConfigError([f"{problem}, which begins at {duration_text(before_ns)}"])
@@ -150,14 +153,14 @@ class Experiment:
         writes = _write_fraction(plan)
         shares = {"writes": writes, "reads": 1 - writes}
         of_kinds = (
-            _with_margin(n) / shares[k] for k, n in self._needed_requests().items() if shares[k]
+            _with_margin(n) / shares[k] for k, n in self.needed_requests().items() if shares[k]
         )
         of_judged = max(REQUESTS, *of_kinds)
         requests = max(
             (of_judged if is_judged else _with_margin(REQUESTS_OF_KIND)) / fraction
             for fraction, is_judged in self._client_fractions()
         )
-        needed_ns = _round_up(requests * SECOND_NS / _rate_per_s(plan))
+        needed_ns = round_up(requests * SECOND_NS / _rate_per_s(plan))
         return min(needed_ns, self._steady_ns_max(real=real))
 
     def _longer_steady_ns(self, run: Run, *, real: bool) -> int:
@@ -165,7 +168,7 @@ class Experiment:
         longest_ns = self._steady_ns_max(real=real)
         if self.setup.duration_ns or run.steady_ns >= longest_ns:
             return 0
-        needed, missing_ns = self._needed_requests(), 0.0
+        needed, missing_ns = self.needed_requests(), 0.0
         for figures in run.groups:
             if not (figures.is_judged and (steady := figures.steady)):
                 continue
@@ -175,7 +178,15 @@ class Experiment:
                     wanted = max(_with_margin(needed[kind]), REQUESTS / len(figures.outages))
                     per_request_ns = max(steady.duration_ns, _STEP_NS) / max(count, 1)
                     missing_ns = max(missing_ns, (wanted - count) * per_request_ns)
-        return min(run.steady_ns + _round_up(missing_ns), longest_ns) if missing_ns else 0
+        return min(run.steady_ns + round_up(missing_ns), longest_ns) if missing_ns else 0
+
+    def next_steady_ns(self, attempts: Sequence[Run], *, real: bool) -> int:
+        """Return the steady state of a seed's next attempt; 0 if it needs none."""
+        if not attempts:
+            return self.steady_ns(real=real)
+        if len(attempts) == _ATTEMPTS_MAX:
+            return 0
+        return self._longer_steady_ns(attempts[-1], real=real)
 
     def missing_runs(self, *, real: bool) -> Iterator[tuple[int, int]]:
         """Yield the seed and the length of the steady state of each run that is still needed."""
@@ -183,13 +194,8 @@ class Experiment:
             return
         done = [run for run in self.case.runs if run.is_simulated != real]
         first, *further = self.seeds or range(1, 1 + self._seed_count(real=real))
-        attempts = [run for run in done if run.steady_ns]
-        if not attempts:
-            yield first, self.steady_ns(real=real)
-        elif len(attempts) < _ATTEMPTS_MAX and (
-            longer_ns := self._longer_steady_ns(attempts[-1], real=real)
-        ):
-            yield first, longer_ns
+        if steady_ns := self.next_steady_ns([run for run in done if run.steady_ns], real=real):
+            yield first, steady_ns
         sampled = {run.seed for run in done if not run.steady_ns}
         if self.case.fault.effect is not Effect.NONE:
             seeds = [first, *further] if self.case.sampled_rate_per_s else further
@@ -211,14 +217,14 @@ class Experiment:
     def scenario(self, steady_ns: int, *, real: bool) -> Scenario:
         """Return the scenario of a run; without a steady state, it samples the interruption."""
         setup, fault = self.setup, self.case.fault
-        start_ns, transition_ns = self._fault_start_ns(real=real), self.transition_ns(real=real)
+        start_ns, transition_ns = self.fault_start_ns(real=real), self.transition_ns(real=real)
         length_ns = transition_ns + (steady_ns or _TAIL_NS)
         table = {**_FAULT_TABLES[fault.effect], "target": self.target.selector or "n1"}
         table["at"] = duration_text(start_ns)
         if fault.effect is not Effect.RESTART:
             table["for"] = duration_text(length_ns)
         overrides = [
-            f"run.warmup={duration_text(start_ns * 2 // 5)}",
+            f"run.warmup={duration_text(self.warmup_ns(start_ns))}",
             f"run.duration={duration_text(start_ns + length_ns)}",
             f"fault={toml_value([table])}",
         ]
@@ -274,5 +280,5 @@ def _with_margin(requests: int) -> float:
     return requests + 3 * sqrt(requests)
 
 
-def _round_up(duration_ns: float) -> int:
+def round_up(duration_ns: float) -> int:
     return ceil(duration_ns / _STEP_NS) * _STEP_NS

@@ -2,12 +2,13 @@
 
 from collections.abc import Mapping
 
-from replication.batch.options import FAILOVER
+from replication.batch.options import CONFLICTS, FAILOVER
+from replication.conflict_report.page import ConflictPage
 from replication.failover_report.page import FailoverPage
 from replication.setup_report.frame import Page
 from replication.setup_report.records import Report
 
-PAGES: Mapping[str, type[Page]] = {FAILOVER: FailoverPage}
+PAGES: Mapping[str, type[Page]] = {FAILOVER: FailoverPage, CONFLICTS: ConflictPage}
 
 
 def page_of(report: Report) -> Page:

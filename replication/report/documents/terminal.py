@@ -7,6 +7,7 @@ interpreted as markup.
 from collections.abc import Iterable
 from dataclasses import replace
 from io import StringIO
+from math import ceil
 
 import rich.box
 import rich.table
@@ -43,7 +44,7 @@ from replication.wording.printable import NO_BREAK_SPACE, escape_unprintable, jo
 WIDTH_MAX = 100  # longer lines are hard to follow across
 BARS = "▁▂▃▄▅▆▇█"
 _FACT_LABEL_WIDTH_MAX = 22  # the text of a longer label does not begin in the common column
-_CELL_LABEL_WIDTH, _CELL_WIDTH_MIN = 18, 27
+_CELL_LABEL_WIDTH, _CELL_WIDTH_MIN = 18, 20
 _STYLES = {"strong": "bold", "note": "dim", "held": "green", "failed": "red", "unclear": "yellow"}
 _STYLES |= {"lost": "bold red", "overwritten": "magenta", "given-up": "blue"}
 # Rich breaks lines at a no-break space too. This character is unprintable, so no text has it.
@@ -188,7 +189,11 @@ def _print_table(console: Console, table: Table) -> None:
             for line in [[], *block.lines] if position else block.lines:
                 console.print(_styled(line), soft_wrap=True)
     elif table.content == "cells":
-        count = max((width - _CELL_LABEL_WIDTH) // _CELL_WIDTH_MIN, 1)
+        fitting, total = (
+            max((width - _CELL_LABEL_WIDTH) // _CELL_WIDTH_MIN, 1),
+            len(table.columns) - 1,
+        )
+        count = ceil(total / ceil(total / fitting))  # four columns become two and two
         for start in range(1, len(table.columns), count):
             columns, *rows = (
                 [r[0], *r[start : start + count]] for r in (table.columns, *table.rows)
@@ -220,11 +225,11 @@ def _transposed(table: Table) -> Table:
 def _table_of_cells(table: Table, width: int) -> rich.table.Table:
     """Return a table whose columns have the same widths as those of every other such table."""
     printed = _wrapped_table(table)
-    printed.box, printed.show_edge, printed.padding = rich.box.SIMPLE_HEAD, False, (0, 0, 0, 0)
+    printed.box, printed.show_edge, printed.padding = rich.box.SIMPLE_HEAD, False, (0, 1, 0, 0)
     label, *columns = printed.columns
-    label.width = _CELL_LABEL_WIDTH
+    label.width = _CELL_LABEL_WIDTH - 1
     for column in columns:
-        column.width = max((width - _CELL_LABEL_WIDTH) // len(columns) - 1, 1)
+        column.width = max((width + 1 - _CELL_LABEL_WIDTH) // len(columns) - 2, 1)
     return printed
 
 

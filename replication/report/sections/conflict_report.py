@@ -135,12 +135,12 @@ def key_history_blocks(series: Series) -> Iterator[Block]:
         return
 
 
-def key_history_table(history: KeyHistory, side: SideFindings) -> Table:
+def key_history_table(history: KeyHistory, side: SideFindings | None = None) -> Table:
     """Return the events of an example, with times that count from the first of them."""
     start_ns = history.events[0].at_ns
     rows = [row for event in history.events for row in _event_rows(event, start_ns)]
     # Findings have listed the start of each read for as long as they have counted races.
-    note = _READS_AT_THEIR_END if side.conflicts.raced_count is None else ""
+    note = _READS_AT_THEIR_END if side and side.conflicts.raced_count is None else ""
     return Table(["Time", "Event", "Value", history.version_kind], rows, note=note)
 
 

@@ -1,0 +1,186 @@
+"""Plans the conflict report: every way of writing of every column, on each load."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from replication.batch.options import CONFLICTS, RunOptions
+from replication.conflict_report import loads
+from replication.conflict_report.loads import Stress, WritingExperiment
+from replication.conflict_report.ways import changed, method_of, ways_of
+from replication.errors import ConfigError
+from replication.plan.faults import TargetRole
+from replication.plan.load import overrides_any
+from replication.plan.outline import outline_setup
+from replication.plan.resolution.backend_settings import setting_names
+from replication.plan.workloads.operations import GeneratedWorkload
+from replication.protocol import Family
+from replication.setup_report import topology
+from replication.setup_report.limits import describe_limit, is_outage
+from replication.setup_report.planning import start_report
+from replication.setup_report.records import Case, Effect, Fault, Load, Method, Report, Way, Writing
+from replication.setup_report.setup import Setup, read_setups, require_used_settings
+from replication.setup_report.timing import Experiment, Target
+from replication.wording.amounts import format_exact_duration
+from replication.wording.phrases import join_names, pluralize
+
+_RETRIES = 10  # of a compare-and-set, unless the user has chosen them
+_KIND, _RETRIES_PATH = "workload.kind", "workload.conflict_retries"
+# With one of these, the user has said what a write is.
+_WRITE_SETTINGS = _KIND, "workload.mix", "workload.read_before_write", "workload.transactions"
+_LOAD_SETTINGS = "workload.arrival", "workload.keys", "workload.clients", "workload.initial_clients"
+_OVERWRITES = {
+    _KIND: "set",
+    "workload.update.leader": "put",
+    "workload.update.leaderless": "put",
+    "leaderless.dynamo.versions": "lww",
+}
+
+
+def plan_report(options: RunOptions) -> tuple[Report, list[Experiment]]:
+    """Return a report without runs, and the experiment of each case. Raises ConfigError."""
+    setups, unused = read_setups(options, _preferred_settings)
+    for setup in setups:
+        workload = setup.plan.workload
+        if not (isinstance(workload, GeneratedWorkload) and workload.write_fraction):
+            raise ConfigError(["the workload only reads, so it has no conflicts to report"])
+    if len(options.scenarios) == 1:
+        setups = [each for setup in setups for each in _with_both_quorums(setup)]
+    unused += _drop_outage_limits(setups)
+    uses_retries = any(
+        _RETRIES_PATH in setup.given or method_of(setup) is Method.COMPARE_AND_SET
+        for setup in setups
+    )
+    experiments: list[Experiment] = []
+    stresses = _stresses(setups)
+    for column, setup in enumerate(setups):
+        retries = setup.plan.conflict_retries if uses_retries else _RETRIES
+        for way, changes in ways_of(setup, retries).items():
+            for load in _loads(setup):
+                experiment = _experiment(setup, way, changes, load, stresses.get(load))
+                experiment.case.column = column
+                experiment.case.id += _variant(setup, setups)
+                experiments.append(replace(experiment, seeds=options.seed_numbers or ()))
+    require_used_settings(setups, options, (each.setup.plan for each in experiments))
+    return start_report(CONFLICTS, options, setups, experiments, unused), experiments
+
+
+def _preferred_settings(given: Mapping[str, Any], tables: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the defaults of this report. Its clients overwrite sets, unless the user's don't."""
+    preferred: dict[str, Any] = {}
+    if given.get("workload.arrival.kind") != "closed" and "workload.arrival.rate" not in given:
+        preferred["workload.arrival.spacing"] = "poisson"  # evenly spaced updates would never race
+    if not tables.get("workload") and given.keys().isdisjoint(_WRITE_SETTINGS):
+        preferred |= _OVERWRITES
+        if "compare-and-set" in (given.get(f"workload.update.{side}") for side in Family):
+            preferred[_RETRIES_PATH] = _RETRIES
+        if "type" in (given.get(f"workload.update.{side}") for side in Family):
+            del preferred["leaderless.dynamo.versions"]
+    return preferred
+
+
+def _is_users_workload(setup: Setup) -> bool:
+    return not overrides_any(setup.defaults, [_KIND])
+
+
+def _loads(setup: Setup) -> Iterator[Load]:
+    has_load = any(path.startswith(_LOAD_SETTINGS) for path in setup.given)
+    if has_load or setup.limits or setup.duration_ns or _is_users_workload(setup):
+        yield Load.OWN
+    if setup.has_updates:
+        yield Load.HOT_KEYS
+    if len(setup.plan.nodes) > 1:
+        yield Load.PARTITION
+
+
+def _with_both_quorums(setup: Setup) -> list[Setup]:
+    """Return a quorum system with majorities and with W=R=1, unless the user has chosen them."""
+    backend, promises = setup.backend, setup.promises
+    adjustable = backend.model.adjustable if backend.model else setting_names(backend.settings_type)
+    is_chosen = any(
+        path.endswith((".w", ".r"))
+        or path.startswith(("workload.consistency", "workload.replicas"))
+        for path in setup.given
+    )
+    if is_chosen or promises.n < 2 or promises.one_order or not {"w", "r"} <= {*adjustable}:
+        return [setup]
+    prefix = f"{setup.family}.{backend.name}"
+    sizes = promises.n // 2 + 1, 1
+    return [changed(setup, [f"{prefix}.w={size}", f"{prefix}.r={size}"]) for size in sizes]
+
+
+def _drop_outage_limits(setups: Sequence[Setup]) -> list[str]:
+    """Remove the limits on outages, and return a sentence that says so if there were any."""
+    dropped = [describe_limit(each) for setup in setups for each in setup.limits if is_outage(each)]
+    for setup in setups:
+        setup.limits = [limit for limit in setup.limits if not is_outage(limit)]
+    if not dropped:
+        return []
+    return [f"Only the failover report tests {join_names([*dict.fromkeys(dropped)], None)}."]
+
+
+def _variant(setup: Setup, setups: Sequence[Setup]) -> str:
+    """Return the end of a case's id: ".leaderless", or ".leaderless-2" for a further column."""
+    number = [id(each) for each in setups if each.family is setup.family].index(id(setup))
+    return f".{setup.family}" + (f"-{number + 1}" if number else "")
+
+
+def _stresses(setups: list[Setup]) -> dict[Load, Stress]:
+    with_updates = any(setup.has_updates for setup in setups)
+    return {
+        Load.HOT_KEYS: loads.hot_keys(setups),
+        Load.PARTITION: loads.partition(setups, _isolated(setups[0]), has_updates=with_updates),
+    }
+
+
+def _isolated(setup: Setup) -> Target:
+    """Return the leader's place if it has clients, and otherwise the place with most clients."""
+    plan, has_leader = setup.plan, setup.promises.has_leader
+    first = topology.first_leader(plan) or plan.nodes[0]
+    place = topology.place_with_clients(plan)
+    if not place:
+        selector = TargetRole.LEADER if setup.family is Family.LEADER else first
+        return Target(selector, "the leader" if has_leader else "a node", [first], has_leader)
+    if place == TargetRole.LEADER_REGION:
+        own = plan.member_placement.outermost[first]
+        nodes = plan.member_placement.members_in(own, plan.nodes)
+        if has_leader:
+            return Target(place, f"the leader's {plan.place_noun}", nodes, has_leader)
+        return Target(own, own, nodes)
+    nodes = plan.placement.expand([place], plan.nodes)
+    return Target(place, place, nodes, has_leader and first in nodes)
+
+
+def _experiment(
+    setup: Setup, way: Way, changes: Sequence[str], load: Load, stress: Stress | None
+) -> WritingExperiment:
+    own = changed(setup, changes)
+    fault, target = Fault(Effect.NONE), Target("", "", ())
+    if load is Load.PARTITION:
+        fault, target = Fault(Effect.PARTITION), _isolated(setup)
+    if stress:
+        text = _describe_stress(stress, setup, target)
+        own = loads.stressed(own, stress)
+    else:
+        text = ", ".join(outline_setup(setup.plan).clients[:-1])
+    is_described = _is_users_workload(setup) or any(
+        path.startswith("workload.update") or path.endswith(".versions") for path in setup.given
+    )
+    is_own = is_described and not changes
+    writing = Writing(way, load, tuple(changes), own.plan.conflict_retries, is_own, text)
+    name = f"{way.method}{'-synchronous' * bool(way.synchronous)}-{load.name.lower()}"
+    case = Case(name.replace("_", "-"), 0, fault, target.name, writing=writing)
+    return WritingExperiment(case, own, target, stress=stress)
+
+
+def _describe_stress(stress: Stress, setup: Setup, target: Target) -> str:
+    parts = [f"{stress.rate_per_s:g} {'updates' if setup.has_updates else 'writes'}/s"]
+    parts += [pluralize(stress.keys, "key")] if stress.keys else []
+    if stress.think_ns:
+        return ", ".join([*parts, f"{format_exact_duration(stress.think_ns)} from read to write"])
+    nodes, isolated = len(setup.plan.nodes), len(target.nodes)
+    duration = format_exact_duration(stress.duration_ns - stress.fault_start_ns)
+    verb = "is isolated with its" if isolated == 1 else "are isolated with their"
+    text = f"{isolated} of {nodes} nodes {verb} clients for {duration}"
+    text += ", which leaves no majority" * (2 * isolated == nodes)
+    return f"{text}; {', '.join(parts)}, evenly spaced"

@@ -1,0 +1,182 @@
+"""The answer of the report: whether each way of writing is safe, and meets the user's limits."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+
+from replication.analysis.records.guarantees import Answer, Condition, Guarantee, Reason, weakest
+from replication.checker.findings import Verdict
+from replication.conflict_report.cells import Cell
+from replication.report.documents.model import Line, Span
+from replication.report.labels.write_outcomes import LOSSES, WriteOutcome
+from replication.setup_report.records import (
+    Judgement,
+    Limit,
+    Load,
+    Method,
+    Report,
+    Run,
+    Way,
+    Writing,
+)
+from replication.setup_report.verdicts import LimitVerdicts
+from replication.wording.phrases import join_names
+
+_WHEN = {Load.OWN: "on your load", Load.HOT_KEYS: "on hot keys", Load.PARTITION: "in the partition"}
+_PHRASES = {
+    Method.BLIND_PUT: "blind puts",
+    Method.OVERWRITE: "overwrites",
+    Method.COMPARE_AND_SET: "compare-and-set",
+    Method.SIBLINGS: "siblings",
+    Method.IN_STORE: "updates in the store",
+    Method.TRANSACTION: "transactions",
+}
+_LOST = {
+    WriteOutcome.LOST_UPDATE: "updates",
+    WriteOutcome.LOST_WRITE: "acknowledged writes",
+    WriteOutcome.UNEXPLAINED_LOSS: "updates for an unknown cause",
+}
+# The name of the way of writing already gives these reasons.
+_OBVIOUS = {Reason.UNCONDITIONAL_PUTS, Reason.LAST_WRITE_WINS}
+
+
+@dataclass(frozen=True)
+class Result(LimitVerdicts[Load]):
+    """One way of writing in one column."""
+
+    way: Way
+    cells: Mapping[Load, Cell]
+    has_updates: bool
+
+    def judgements(self, limit: Limit) -> dict[Load, Judgement]:
+        found = {load: cell.judgement(limit) for load, cell in self.cells.items()}
+        return {load: judgement for load, judgement in found.items() if judgement}
+
+    def when(self, places: Sequence[Load]) -> str:
+        return join_names([_WHEN[load] for load in places], None) if places else ""
+
+    def all_runs(self) -> list[Run]:
+        return [run for cell in self.cells.values() for run in cell.runs]
+
+    @property
+    def writing(self) -> Writing:
+        """That of its first load."""
+        return next(iter(self.cells.values())).writing
+
+    @property
+    def phrase(self) -> str:
+        """The words that can follow "with"."""
+        return " and ".join([_PHRASES[self.way.method], *self.way.synchronous])
+
+    @property
+    def has_lost(self) -> bool:
+        return any(cell.count(*LOSSES) for cell in self.cells.values())
+
+    @property
+    def has_given_up(self) -> bool:
+        return any(cell.count(WriteOutcome.GIVEN_UP) for cell in self.cells.values())
+
+    def _guarantees(self) -> dict[str, Guarantee]:
+        """Return what the settings guarantee about "writes" and about any "updates"."""
+        metrics = {"writes": "lost-writes"} | (
+            {"updates": "lost-updates"} if self.has_updates else {}
+        )
+        found = {noun: self.guarantee(metric) for noun, metric in metrics.items()}
+        return {noun: guarantee for noun, guarantee in found.items() if guarantee}
+
+    @property
+    def is_safe(self) -> bool:
+        """Whether it guarantees to lose nothing, perhaps on a condition, and lost nothing."""
+        guarantees = self._guarantees().values()
+        return bool(guarantees) and not (self.has_lost or weakest(guarantees).reasons)
+
+    def safety(self) -> list[Line]:
+        """Return the answer of the guarantees, which a run can refute but never prove."""
+        if not (guarantees := self._guarantees()):
+            return [[Span("unknown without a run", "note")]]
+        whole = weakest(guarantees.values())
+        if whole.reasons == (Reason.UNDECLARED,) and not self.has_lost:
+            return [[Span("no guarantee declared", "unclear")]]
+        if whole.answer is Answer.NO:
+            nouns = [noun for noun, each in guarantees.items() if each.answer is Answer.NO]
+            answer = Span(f"CAN LOSE {' AND '.join(nouns).upper()}", "failed")
+            is_explained = whole.detail and not {*whole.reasons} <= _OBVIOUS
+            return [[answer], [Span(whole.detail)]] if is_explained else [[answer]]
+        if self.has_lost:
+            return [[Span("LOST DATA", "failed"), Span(" despite its guarantee")]]
+        others = tuple(
+            each for each in whole.conditions if each is not Condition.ONLY_COMPARE_AND_SET
+        )
+        conditions = ["all clients use it"] * (others != whole.conditions)
+        condition = " and ".join(filter(None, [*conditions, Guarantee(others).condition]))
+        lines: list[Line] = [[Span("safe", "held"), Span(f" if {condition}" if condition else "")]]
+        return [*lines, [Span(f"writes {whole.storage}")]] if whole.storage else lines
+
+    def describe_losses(self) -> Iterator[str]:
+        """Yield a clause for each kind of loss, with its count on each load."""
+        for outcome in LOSSES:
+            parts, cause = [], ""
+            for load, cell in self.cells.items():
+                if cell.run and cell.writes and (count := cell.count(outcome)):
+                    least = "at least " * (not cell.writes.is_exact)
+                    noun = f"{_LOST[outcome]} " * (not parts)
+                    parts.append(f"{least}{count:,} of {cell.writes.total:,} {noun}{_WHEN[load]}")
+                    cause = cell.run.loss_cause if outcome is WriteOutcome.LOST_WRITE else ""
+            if parts:
+                yield ", ".join(filter(None, [f"lost {join_names(parts, None)}", cause]))
+
+
+def build_results(report: Report) -> list[dict[Way, Result]]:
+    """Return the ways of writing of each column, first that of its setup."""
+    cells: list[dict[Way, dict[Load, Cell]]] = [{} for _ in report.columns]
+    for case in report.cases:
+        last_attempts = {run.seed: run for run in report.shown_runs(case)}
+        cell = Cell(case, [*last_attempts.values()])
+        cells[case.column].setdefault(cell.writing.way, {})[cell.writing.load] = cell
+    return [
+        {way: Result(column, way, own, report.has_updates) for way, own in by_way.items()}
+        for column, by_way in zip(report.columns, cells, strict=True)
+    ]
+
+
+def describe_column(results: Sequence[Result]) -> list[str]:
+    """Return the answer for one column. The first sentence continues its title."""
+    first, *others = results
+    own = f"with {first.phrase}"
+    sentences = []
+    if first.column.limits:
+        verdict, *details = *first.describe_limits(), *first.describe_conditions()
+        sentences += [f"{own} {verdict}", *details]
+    for loss in first.describe_losses():
+        sentences.append(f"It {loss}." if sentences else f"{own} {loss}.")
+    if not sentences:
+        sentences.append(f"{own} {_describe_no_loss(first)}")
+    if first.verdict is Verdict.VIOLATED:
+        remedies = [each.phrase for each in others if each.verdict is Verdict.VALID]
+        if remedies:
+            return [*sentences, f"It meets them with {join_names(remedies, None, 'or')}."]
+        return [*sentences, *["No other way of writing meets them."] * bool(others)]
+    safe = [each for each in others if each.is_safe]
+    if first.has_lost:
+        lead = "It lost none with"
+    elif not first.is_safe:
+        lead = "The remedy is"
+    else:
+        lead = "It gave up none with"
+        safe = [each for each in safe if first.has_given_up and not each.has_given_up]
+    if safe and first.all_runs():
+        sentences.append(f"{lead} {join_names([each.phrase for each in safe], None, 'or')}.")
+    return sentences
+
+
+def _describe_no_loss(result: Result) -> str:
+    if not result.all_runs():
+        return "has no finished run."
+    cells = result.cells.values()
+    is_exact = all(cell.writes.is_exact for cell in cells if cell.writes)
+    text = "lost nothing" if is_exact else "lost nothing that a read showed"
+    if not result.is_safe:
+        return f"{text} in these runs, but does not rule that out."
+    load, cell = max(result.cells.items(), key=lambda each: each[1].count(WriteOutcome.GIVEN_UP))
+    if cell.writes and (given_up := cell.count(WriteOutcome.GIVEN_UP)):
+        return f"{text}, but gave up {given_up:,} of {cell.writes.total:,} updates {_WHEN[load]}."
+    return f"{text}."

@@ -22,7 +22,7 @@ from replication.node.version_changes import (
 )
 from replication.protocol import Erase, NodeId, Put, Saved, Write
 from replication.v1 import control_pb2
-from replication.values.contents import keys_in_order
+from replication.values.contents import SMALL_STORE_KEYS_MAX, keys_in_order
 from replication.values.versions import (
     EMPTY_SIBLINGS,
     Siblings,
@@ -57,8 +57,10 @@ class ReplicaStore:
         self._decoded: dict[str, Siblings] = {}  # of some keys
         self.changed: dict[str, None] = {}  # since the last call of ``take_writes``
         self._dropped: set[str] = set()  # changed keys that were dropped; some may be stored again
-        # For ``contents``: each key's entry, and whether the key may be held for other nodes.
-        self._contents_cache: dict[str, tuple[control_pb2.KeyContents, bool]] = {}
+        # For ``contents``: each key's entry, and the listed keys that may be held for other nodes.
+        self._contents_cache: dict[str, control_pb2.KeyContents] = {}
+        self._foreign_keys: set[str] = set()
+        self._listing: list[control_pb2.KeyContents] | None = None  # those entries, sorted by key
         self._contents_cache_ring: Ring | None = None  # the ring that the cache is valid for
 
     def __len__(self) -> int:
@@ -146,6 +148,8 @@ class ReplicaStore:
         self.index.discard(key)
         self._decoded.pop(key, None)
         self._contents_cache.pop(key, None)
+        self._foreign_keys.discard(key)
+        self._listing = None
         self.changed[key] = None
         self._dropped.add(key)
         if self._version_changes is not None:
@@ -187,23 +191,39 @@ class ReplicaStore:
         ``primary`` owns never is. The yielded objects are cached: the caller must not modify them.
         """
         if ring is not self._contents_cache_ring:
-            self._contents_cache, self._contents_cache_ring = {}, ring
-        for key in keys_in_order(self._encoded):
-            entry, is_foreign = self._contents_cache.get(key, (None, True))
-            if entry is None or (is_foreign and entry.stand_in != is_fallback_copy(key)):
-                if key not in self._encoded:  # it was dropped during the listing
-                    continue
-                # Bypass ``siblings``, which would cache every decoded key.
-                siblings = self._decoded.get(key) or decode(self.encoded_versions(key))
-                entry = control_pb2.KeyContents(
-                    key=key,
-                    owners=ring.preference_list(key),
-                    versions=[without_value(version) for version in siblings.distinct_versions()],
-                    stand_in=is_fallback_copy(key),
-                )
-                # Another listing may have begun with a newer ring.
-                is_current = ring is self._contents_cache_ring
-                if is_current and len(self._contents_cache) < self._settings.contents_cache_keys:
-                    is_foreign = entry.stand_in or self.primary not in ring.owners(key)
-                    self._contents_cache[key] = entry, is_foreign
-            yield entry
+            self._contents_cache, self._foreign_keys, self._contents_cache_ring = {}, set(), ring
+        cache = self._contents_cache
+        work = len(self._encoded) - len(cache) + len(self._foreign_keys)
+        if work > SMALL_STORE_KEYS_MAX or len(self._encoded) > self._settings.contents_cache_keys:
+            # A key may be dropped during the listing.
+            keys = (key for key in keys_in_order(self._encoded) if key in self._encoded)
+            return (self._list_key(key, ring, is_fallback_copy) for key in keys)
+        # Replicas are compared again and again until they converge, so visit only what has changed.
+        changed = self._encoded.keys() - cache.keys() if len(cache) < len(self._encoded) else set()
+        for key in changed | self._foreign_keys:
+            self._list_key(key, ring, is_fallback_copy)
+        if self._listing is None:
+            self._listing = [*map(cache.__getitem__, sorted(cache))]
+        return iter(self._listing)
+
+    def _list_key(
+        self, key: str, ring: Ring, is_fallback_copy: Callable[[str], bool]
+    ) -> control_pb2.KeyContents:
+        cache = self._contents_cache
+        entry = cache.get(key)
+        if entry is None or (key in self._foreign_keys and entry.stand_in != is_fallback_copy(key)):
+            # Bypass ``siblings``, which would cache every decoded key.
+            siblings = self._decoded.get(key) or decode(self.encoded_versions(key))
+            entry = control_pb2.KeyContents(
+                key=key,
+                owners=ring.preference_list(key),
+                versions=[without_value(version) for version in siblings.distinct_versions()],
+                stand_in=is_fallback_copy(key),
+            )
+            has_room = key in cache or len(cache) < self._settings.contents_cache_keys
+            # Another listing may have begun with a newer ring.
+            if has_room and ring is self._contents_cache_ring:
+                cache[key], self._listing = entry, None
+                if entry.stand_in or self.primary not in ring.owners(key):
+                    self._foreign_keys.add(key)
+        return entry

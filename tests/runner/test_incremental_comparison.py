@@ -2,6 +2,8 @@
 
 from random import Random
 
+import pytest
+
 from replication.runner.convergence import IncrementalComparison, compare_replicas
 from replication.v1 import control_pb2
 
@@ -17,8 +19,9 @@ def random_entry(rng):
     return entry
 
 
-def test_samples_equal_those_of_a_full_comparison():
-    rng, comparison = Random(1), IncrementalComparison()
+@pytest.mark.parametrize("absent_differ", [False, True])
+def test_samples_equal_those_of_a_full_comparison(absent_differ):
+    rng, comparison = Random(1), IncrementalComparison(absent_differ=absent_differ)
     listings = {node: [] for node in NODES}
     for time_ns in range(500):
         entry = random_entry(rng)
@@ -26,5 +29,5 @@ def test_samples_equal_those_of_a_full_comparison():
             kept = [old for old in listings[node] if rng.random() < 0.8]
             listings[node] = [*kept, entry]
         contents = {node: None if rng.random() < 0.03 else listings[node] for node in NODES}
-        expected = compare_replicas(contents, time_ns, absent_differ=False)
+        expected = compare_replicas(contents, time_ns, absent_differ=absent_differ)
         assert comparison.compare(contents, time_ns) == expected

@@ -164,6 +164,8 @@ def test_contents_name_owners_and_carry_no_values() -> None:
 class ScriptedCluster:
     """Two nodes whose contents follow a script, with a clock that advances on each sample."""
 
+    simulated = True
+
     def __init__(self, script: Iterable[Mapping[str, list[control_pb2.KeyContents]]]) -> None:
         self.clock = self
         self.script = iter(script)

@@ -69,7 +69,7 @@ def plan_scope(
     """
     suite, place = fit_suite(load_suite(path), request), f"{path.name}: "
     is_built_in = is_shipped(path)
-    if is_built_in and suite.has_first_page:
+    if is_built_in and path.stem in _TOPICS:
         if full and not titles:
             request = replace(request, command=f"{without_scope(request.command)} --full")
         elif {title.casefold() for title in titles} <= {MAIN}:

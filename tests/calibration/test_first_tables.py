@@ -19,6 +19,9 @@ VERDICTS = ("check", "guarantee")
 IMPACT = {"lost-writes", "stale-reads"}
 for kind in ("write", "read"):
     IMPACT |= {f"unserved-{kind}s", f"slow-{kind}s", f"fault-{kind}-p50", f"{kind}-outage"}
+# The metrics behind the lines of a grid's cells, which test_quick.py recounts line by line.
+FAULT = {"write-outage", "unserved-writes", "lost-writes", "stale-reads"}
+CELLS = {"fault": FAULT, "isolated-clients": FAULT, "updates": {"lost-elements"}}
 
 
 def shown_metrics(suite):
@@ -36,7 +39,10 @@ def shown_metrics(suite):
     for row in figure["row"]:
         if row.get("draw") == "total":
             totals.add(row["metric"])
-        elif row.get("draw") not in VERDICTS and not row["label"].startswith("Clients in"):
+        elif "impact" in row:
+            for case in row["of"]:
+                metrics[case] |= CELLS[row["impact"]]
+        elif row.get("draw") not in VERDICTS and not row.get("metric", "").endswith("mean_ms"):
             for case, column in zip(row["of"], figure["column"], strict=True):
                 metrics[case].add((figure | column | row)["metric"])
     return {f"{suite}:{case}": own | totals for case, own in metrics.items() if case}

@@ -109,7 +109,7 @@ def test_compare_reports_a_failover_and_stores_all_its_files(tmp_path: Path) -> 
     expected = ExitCode.UNKNOWN if too_busy else ExitCode.MET
     assert done.returncode == expected, done.stdout + done.stderr
     assert done.stderr == "", "progress is only for terminals"
-    for part in ("leader killed (n", "The leader of Raft was n", "write outage", "/failover.html"):
+    for part in ("leader crashes (n", "The leader of Raft was n", "write outage", "/failover.html"):
         assert part in done.stdout
     record = findings(tmp_path)
     leader, leaderless = record["sides"]["leader"], record["sides"]["leaderless"]

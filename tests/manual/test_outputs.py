@@ -43,17 +43,17 @@ def test_the_published_table_has_the_current_rows_and_sentences_of_the_quick_sui
     command = PUBLISH.format("quick")
     advice = f"publish the table again, on an idle machine: {command}"
     # One expression for all texts would backtrack for minutes if the last one differs.
-    with_regions = "Clients in", "{setup.all-regions}"
-    labels = [row.label for row in quick.figure.row if not row.label.startswith(with_regions)]
-    for text in (*map(_wording, labels), quick.figure.caption):
+    answer, _, printed = printed.partition("─")
+    rows = [row for row in quick.figure.row if "mean" not in row.metric]
+    for text in (*(_wording(row.label) for row in rows), quick.figure.caption):
         found = re.search(pattern(text), printed)
         assert found, advice
         printed = printed[found.end() :]
-    sentences = r" Measured\."
+    sentences = f"{quick.title}: Raft and Dynamo, measured"
     for conclusion in quick.conclusion:
         sentences += " " + pattern(f"{conclusion.topic} {conclusion.text}")
         sentences += "".join(f"( {pattern(clause.text)})?" for clause in conclusion.clause)
-    is_current = re.fullmatch(sentences, printed) is not None
+    is_current = re.match(f"{sentences} Raft Dynamo W=R=2", answer) is not None
     assert is_current, advice
 
 

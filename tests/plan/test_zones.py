@@ -97,7 +97,7 @@ def test_labels_name_zones_only_if_the_scenario_has_them():
         plan = make_plan(cluster, "leader-region")
         outline = outline_setup(plan)
         assert (outline.place_noun, outline.cluster[0]) == (noun, f"6 nodes in 3 {noun}s")
-        assert label_fault(plan.faults[0]) == f"leader's {noun} killed"
+        assert label_fault(plan.faults[0], plan) == f"leader's {noun} is lost"
 
 
 @pytest.mark.parametrize("name", ["leader", "Follower", "all", "majority", "n1", "c1"])
@@ -105,7 +105,7 @@ def test_a_zone_that_is_named_like_a_role_or_a_node_is_a_target_of_its_own(name)
     cluster = {"zones": ["a", "b", name], "round_trips": {name: {"a": "4ms"}}}
     plan = make_plan(cluster, f"zone {name}")
     assert plan.round_trips[f"zone {name}", "a"] == 4 * MILLISECOND_NS
-    assert label_fault(plan.faults[0]) == f"zone {name} killed"
+    assert label_fault(plan.faults[0], plan) == f"zone {name} is lost"
     [fault] = simulate(plan, Family.LEADERLESS, load_only=True).history.faults
     assert list(fault.nodes) == ["n3", "n6"]
 

@@ -255,15 +255,16 @@ def test_a_client_uses_the_group_that_region_members_gives_its_node():
 @pytest.mark.parametrize(
     ("target", "nodes", "label"),
     [
-        ("frankfurt-B", ("n4", "n10"), "Frankfurt-b killed"),
-        ("leader-zone", ("n2", "n8"), "leader's zone killed"),
-        ("eu-central-1", ("n2", "n4", "n6", "n8", "n10", "n12"), "Frankfurt killed"),
-        ("leader-region", ("n2", "n4", "n6", "n8", "n10", "n12"), "leader's region killed"),
+        ("frankfurt-B", ("n4", "n10"), "Frankfurt-b is lost"),
+        ("leader-zone", ("n2", "n8"), "leader's zone is lost"),
+        ("eu-central-1", ("n2", "n4", "n6", "n8", "n10", "n12"), "Frankfurt is lost"),
+        ("leader-region", ("n2", "n4", "n6", "n8", "n10", "n12"), "leader's region is lost"),
     ],
 )
 def test_a_fault_names_either_level(target, nodes, label):
-    fault = resolved({"target": target}, {**TWO_BY_THREE, "nodes": 12})
-    assert (fault.nodes, label_fault(fault.planned)) == (nodes, label)
+    cluster = {**TWO_BY_THREE, "nodes": 12}
+    fault, plan = resolved({"target": target}, cluster), make_plan(cluster, {"target": target})
+    assert (fault.nodes, label_fault(fault.planned, plan)) == (nodes, label)
 
 
 @pytest.mark.parametrize("fault", [{"kind": "partition"}, {"kind": "loss", "loss": 1.0}], ids=str)

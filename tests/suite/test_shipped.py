@@ -161,7 +161,7 @@ def test_no_baseline_keeps_blind_writes_to_shared_keys_as_siblings(name):
 def test_a_protocol_without_settings_runs_every_quick_variant_that_needs_none():
     cases = plan_suite(shipped_suite("quick"), leaderless="tests.support.abd:backend")
     skipped = {case.id for case in cases if case.generic or not case.runs}
-    with_quorums = {case.id for case in cases if case.id.endswith("one")}
+    with_quorums = {case.id for case in cases if case.id.endswith(("one", "one-plain"))}
     assert skipped - {"writers.siblings", "writers.lww"} == with_quorums
 
 

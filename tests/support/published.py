@@ -27,7 +27,6 @@ from pathlib import Path
 from statistics import median
 
 from replication.analysis.metrics.lookup import find_worst_run
-from replication.report.documents.model import Paragraph
 from replication.report.documents.series import base_metric, estimate_metric, estimate_worst
 from replication.report.documents.terminal import blocks_to_text
 from replication.report.sections.catch_up import catch_up_table
@@ -35,8 +34,8 @@ from replication.setup_report.storage import read_report
 from replication.suite.claims import Outcome, judge_claim
 from replication.suite.definition.references import Reference, parse_reference
 from replication.suite.planner.section_filter import find_sections
-from replication.suite.report.charts import draw_charts, metrics_shown, plan_grid
-from replication.suite.report.statements import conclusion_lines
+from replication.suite.report.charts import metrics_shown, plan_grid
+from replication.suite.report.compose_first_page import first_page_blocks
 from replication.suite.results import read_results
 from tests.benchmarks.rounds import describe_rounds
 from tests.support.page_outputs import execute
@@ -158,10 +157,8 @@ def measurements(results):
 
 
 def quick_lines(results):
-    """Return the table and the sentences of an execution of the quick suite."""
-    blocks = draw_charts(results.suite.figure, results, brief=True)
-    blocks += (Paragraph(line, "conclusion") for line in conclusion_lines(results))
-    return blocks_to_text(blocks, WIDTH).splitlines()
+    """Return the page that an execution of the quick suite printed."""
+    return blocks_to_text(first_page_blocks(results, brief=True), WIDTH).strip().splitlines()
 
 
 def report_lines(name, folder):

@@ -22,20 +22,25 @@ Summary = Mapping[str, Any]
 
 QUORUMS = "leader", "leaderless", "one"
 ISOLATED = "partition.leader", "partition.majority", "partition.one"
+HANGING = "pause.leader", "pause.leaderless", "pause.one"
+SECOND_HALF = "windows.during.second_half"
 # A label, a metric, and the variants of the three columns.
 QUICK_ROWS = (
     ("Median write, one region", "write-p50", [f"steady.{each}" for each in QUORUMS]),
     ("Median write, three regions, far from the leader", "regions.2.writes.p50_ms",
      [f"wan.{each}" for each in QUORUMS]),
-    ("Leader killed: write outage", "write-outage", [f"crash.{each}" for each in QUORUMS]),
-    ("Leader paused: failed writes", "unserved-writes", [f"pause.{each}" for each in QUORUMS]),
-    ("Leader delayed by 120 ms: writes over 50 ms", "slow-writes",
+    ("Node crashes: write outage", "write-outage", [f"crash.{each}" for each in QUORUMS]),
+    ("Node hangs: write outage", "write-outage", HANGING),
+    ("Node hangs for 2 s: failed writes", "unserved-writes", HANGING),
+    ("The same, without health checks", "unserved-writes", [f"{each}-plain" for each in HANGING]),
+    ("Node is slow by 120 ms: lasting p90", f"{SECOND_HALF}.successes.p90_ms",
      [f"slow.{each}" for each in QUORUMS]),
-    ("Leader isolated with its clients: failed writes", "unserved-writes", ISOLATED),
-    ("Leader isolated: stale reads", "stale-reads", ISOLATED),
-    ("Concurrent updates lost, last write wins", "lost-elements-share",
+    ("Node is isolated for 2 s: failed writes", "unserved-writes", ISOLATED),
+    ("The same, without health checks", "unserved-writes", [f"{each}-plain" for each in ISOLATED]),
+    ("Node is isolated: stale reads", "stale-reads", ISOLATED),
+    ("Overwrite: concurrent updates lost", "lost-elements-share",
      ["writers.put", "writers.lww", "writers.one"]),
-    ("Concurrent updates lost, compare-and-set", "lost-elements-share",
+    ("Compare-and-set: concurrent updates lost", "lost-elements-share",
      ["writers.cas", "writers.paxos", "writers.paxos-one"]),
 )  # fmt: skip
 CAPACITY_ROWS = (
@@ -69,6 +74,11 @@ STATEMENTS = {
             f"partition.majority.{MINORITY} = 0",
             f"partition.one.{MINORITY} > 50%",
             "partition.one.stale-reads > 0",
+        ),
+        "Without health checks, writes keep failing in both designs, even with W=R=1": (
+            f"pause.leader-plain.{SECOND_HALF}.failed.writes > 0",
+            f"pause.leaderless-plain.{SECOND_HALF}.failed.writes > 0",
+            "partition.one-plain.unserved-writes > 0",
         ),
         "Both designs lose concurrent updates if clients overwrite values": (
             "writers.put.lost-elements-share > 0",
@@ -184,7 +194,7 @@ def quick_table(summaries: Sequence[Summary]) -> list[str]:
     rows = []
     for label, metric, cases in QUICK_ROWS:
         rows.append([label, *(format_cell(summaries, f"{case}.{metric}") for case in cases)])
-    headings = "", "Raft", "Dynamo, W=R=2", "Dynamo, W=R=1"
+    headings = "", "Raft", "Dynamo W=R=2", "Dynamo W=R=1"
     return [*table(headings, rows), "", describe_pooling(summaries)]
 
 

@@ -61,6 +61,9 @@ def partition_side_impacts(view: View, phases: Sequence[RunPhase]) -> list[Parti
             continue
         lost = sum(write.client in clients for write in losses.lost)
         own = PartitionSideImpact(name, fault.nodes[0] in members, _anomalies(view, clients), lost)
+        requests = view.cached(application_requests)
+        acknowledged = select_requests(view, clients=clients) & requests.write & requests.succeeded
+        own.acknowledged_writes = count_true(acknowledged)
         for phase in phases:
             if phase.has_fault:
                 selected = select_requests(view, phase.intervals_ns, clients)

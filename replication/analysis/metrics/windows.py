@@ -18,10 +18,13 @@ A control run has no faults, and is measured in the windows that they would have
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
+import numpy as np
+
 from replication.analysis.metrics.availability.application_requests import application_requests
 from replication.analysis.metrics.availability.downtime import client_downtime
 from replication.analysis.metrics.availability.latency import (
     SIDE_GROUPS,
+    nearest_rank,
     partition_sides,
     region_clients,
 )
@@ -34,12 +37,14 @@ from replication.analysis.metrics.availability.request_outcomes import (
 from replication.analysis.metrics.data.siblings import classify_siblings
 from replication.analysis.metrics.phase_counts import count_operations, count_stale_reads, mask_of
 from replication.analysis.records.phases import RequestOutcomes
+from replication.analysis.records.service import Percentiles
 from replication.analysis.records.windows import (
     AFTER,
     ALL_CLIENTS,
     BEFORE,
     DURING,
     RequestMetrics,
+    SecondHalf,
     WindowMetrics,
     window_name,
 )
@@ -190,11 +195,30 @@ def _add_failed_or_slow(
     window.lasting_failed_or_slow_share = fraction(
         count_true(lasting & affected), count_true(lasting)
     )
+    if window.period == DURING:
+        window.second_half = _count_second_half(view, lasting)
     bursts = [client_downtime(view, of_clients, affected, *each) for each in intervals]
     downtime_ns = sum(burst.duration_ns for burst in bursts)
     window.client_downtime_ns = downtime_ns if due or downtime_ns else None
     if any(burst.is_open for burst in bursts):
         window.lower_bounds.append("client_downtime_ns")
+
+
+def _count_second_half(view: View, selected: Mask) -> SecondHalf:
+    requests = view.cached(application_requests)
+    kinds = {"writes": selected & requests.write, "reads": selected & ~requests.write}
+    latencies_ns = np.sort(requests.latency_ns[selected & requests.succeeded & requests.served])
+    successes = Percentiles(len(latencies_ns))
+    if successes.count:
+        ranked_ms = (nearest_rank(latencies_ns, each) / 1e6 for each in (0.5, 0.9, 0.99))
+        successes.p50_ms, successes.p90_ms, successes.p99_ms = ranked_ms
+    causes = requests.cause[selected & ~requests.served].tolist()
+    return SecondHalf(
+        due={kind: count_true(own) for kind, own in kinds.items()},
+        failed={kind: count_true(own & ~requests.served) for kind, own in kinds.items()},
+        failed_at=sorted({view.columns.operations[at].node or "" for at in causes}),
+        successes=successes,
+    )
 
 
 def _sibling_mask(view: View) -> Mask:

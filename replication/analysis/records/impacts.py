@@ -61,6 +61,7 @@ class PartitionSideImpact:
     lost_writes: int  # those of the run's lost writes that these clients sent
     unexplained_losses: int | None = None  # likewise; None: unknown
     during: PhaseGroup | None = None  # their requests during the fault
+    acknowledged_writes: int | None = None  # of these clients, with the warm-up; None: unknown
 
 
 @dataclass(slots=True)

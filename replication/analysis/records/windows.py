@@ -33,6 +33,16 @@ class RequestMetrics:
 
 
 @dataclass(slots=True)
+class SecondHalf:
+    """The requests that were due in the second half of a fault, after its interruption."""
+
+    due: dict[str, int]  # number of "writes" and of "reads"
+    failed: dict[str, int]  # those of them that were not served
+    failed_at: list[str]  # the nodes at which those failed
+    successes: Percentiles  # latencies of the reads and writes that succeeded
+
+
+@dataclass(slots=True)
 class WindowMetrics:
     """Metrics of one group of clients before, during or after a fault."""
 
@@ -55,3 +65,4 @@ class WindowMetrics:
     failed_share: float | None = None  # fraction of the requests that failed or timed out
     slow_share: float | None = None  # fraction of the requests that were served, but slowly
     keys_read: int = 0  # the reads that could be stale: all successful ones, also within updates
+    second_half: SecondHalf | None = None  # only during a fault; None there: unknown

@@ -20,6 +20,7 @@ from replication.report.charts.requests import load_axis, request_legend, reques
 from replication.report.charts.svg import LinearScale
 from replication.report.documents.denominators import denominator_value
 from replication.report.documents.figure_cells import (
+    MEDIAN,
     RUNS_AFFECTED,
     TOTAL,
     FigureCell,
@@ -91,6 +92,7 @@ class Row:
     other_setup: bool = False  # its runs differ from their columns, so no row covers them
     # It makes the cells from ``series``, if they are not the values of the metric.
     make_cells: Callable[[Sequence[Series | None]], Sequence[FigureCell]] | None = None
+    is_part: bool = False  # it continues the row above it, for some of the clients
 
     @property
     def covers_column(self) -> bool:
@@ -116,6 +118,7 @@ class Grid:
     rows: Sequence[tuple[Row, Sequence[FigureCell]]]
     caption: str
     is_simulated: bool = False  # whether its title has to say so
+    is_first_page: bool = False  # the page has its title, and the table looks like a report's
 
     @property
     def column_groups(self) -> list[tuple[str, int]]:
@@ -129,8 +132,10 @@ def build_grid(
     rows: Sequence[Row],
     caption: str,
     pending: Sequence[Sequence[bool]] = (),
+    *,
+    is_first_page: bool = False,
 ) -> Grid:
-    """Return the cells of a grid. Its caption also gives the source.
+    """Return the cells of a grid. Its caption also gives the source, unless a title does.
 
     ``pending`` says for each cell of each row whether it still waits for a run.
     """
@@ -143,6 +148,8 @@ def build_grid(
     source = source_note(series for row in rows for series in row.series if series)
     # A picture of requests looks like a measurement, so its title names the source.
     is_simulated = source == "Simulated." and _draws_requests(columns, rows)
+    if is_first_page:
+        source = source.removeprefix("Simulated.").removeprefix("Measured.").strip()
     notes = [
         caption,
         "" if is_simulated else source,
@@ -156,7 +163,7 @@ def build_grid(
         for cell in own
     ):
         notes.append(UNKNOWN_OUTAGES)
-    return Grid(title, columns, cells, " ".join(filter(None, notes)), is_simulated)
+    return Grid(title, columns, cells, " ".join(filter(None, notes)), is_simulated, is_first_page)
 
 
 def comparable_rows(rows: Sequence[Row]) -> list[Row]:
@@ -322,14 +329,30 @@ def label_grid(grid: Grid) -> Grid:
     heads, labels = statistic_labels([column.title for column in grid.columns], rows)
     all_series = (series for row, _ in grid.rows for series in row.series if series)
     runs = describe_runs(all_series, (cell for _, cells in rows for cell in cells))
-    runs = ("simulated, " if grid.is_simulated else "") + (runs or "one run each")
-    title = f"{grid.title} ({runs})" if grid.title else upper_first(runs)
+    title, caption = grid.title, grid.caption
+    if grid.is_first_page:
+        has_lines = any(cell.lines or cell.strip for _, cells in rows for cell in cells)
+        caption = f"{caption} {_describe_pooling(runs, has_lines=has_lines)}".strip()
+    else:
+        runs = ("simulated, " if grid.is_simulated else "") + (runs or "one run each")
+        title = f"{title} ({runs})" if title else upper_first(runs)
     return Grid(
         title if rows else grid.title,
         [replace(column, title=head) for column, head in zip(grid.columns, heads, strict=True)],
         [(replace(r, label=label), own) for (r, own), label in zip(grid.rows, labels, strict=True)],
-        grid.caption,
+        caption,
+        is_first_page=grid.is_first_page,
     )
+
+
+def _describe_pooling(runs: str, *, has_lines: bool) -> str:
+    """Return a sentence on how the cells sum up ``runs``, which is from ``describe_runs``."""
+    if not runs:
+        return "Each experiment ran once."
+    text = f"The table shows {'the ' * runs.startswith(MEDIAN)}{runs}"
+    if has_lines:
+        text += "; for faults and conflicts, it shows the range of the outages and the worst run"
+    return f"{text}."
 
 
 def grid_chart(grid: Grid, *, brief: bool = False) -> Chart:
@@ -353,10 +376,12 @@ def grid_chart(grid: Grid, *, brief: bool = False) -> Chart:
     for group, members in groupby(grid.rows, key=lambda row: row[0].group):
         rows += [[Span(group, "strong"), *[""] * len(heads)]] if group else []
         for row, cells in members:
-            indent = int(bool(group))
+            indent = bool(group) + row.is_part
             label = Span(", ".join(filter(None, [row.label, row.note])), indent=indent)
             rows += table_lines(
                 label, [cell.without_interval() if brief else cell for cell in cells]
             )
-    data = Table(["", *heads], rows, content="numbers", groups=groups)
+    data = Table(
+        ["", *heads], rows, content="numbers", groups=groups, is_left_aligned=grid.is_first_page
+    )
     return Chart(grid.title, html, data, grid.caption)

@@ -5,7 +5,7 @@ are longer than a figure. Only columns that still don't fit follow below, in ano
 """
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import groupby, zip_longest
 
@@ -32,6 +32,7 @@ _WRAPPED_LABEL_WIDTH_MIN = 20  # with less room, a long label stands above its v
 FIGURE_WIDTH_MAX = 18  # a longer value is a phrase, which may be wrapped
 _HEADING_LINES_MAX = 4
 _AFTER_PUNCTUATION = re.compile(r"(?<=[a-z0-9][-_=,:/])(?=.)")  # where a long name may be broken
+_Alignment = Callable[[str, int], str]
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,8 +69,13 @@ def lay_out(table: Table, width: int) -> list[TextBlock]:
     for own in _split(columns, room):
         _widen_for_words(own, width - min(widest_label, _WRAPPED_LABEL_WIDTH_MIN))
         _widen_for_lines(own, width - widest_label)
+        if table.is_left_aligned:
+            _fill_width(own, width - widest_label)
         label_width = max(min(widest_label, width - _total_width(own)), 0)
-        headings = _heading_lines(table.columns[0], own, label_width)
+        align = align_left if table.is_left_aligned else align_right
+        headings = _heading_lines(table.columns[0], own, label_width, align)
+        if table.is_left_aligned:
+            headings.append([Span("─" * (label_width + _total_width(own)))])
         rows = [_row_lines(table, row, own, label_width, width) for row in table.rows]
         blocks.append(TextBlock(headings, rows))
     return blocks
@@ -152,6 +158,23 @@ def _widen_for_lines(columns: Sequence[_Column], room: int) -> None:
         _widen(members[0], cell_len(name) + GAP - _total_width(members), columns, room)
 
 
+def _fill_width(columns: Sequence[_Column], room: int) -> None:
+    """Share the rest of ``room`` among the columns, beginning with the narrowest."""
+    while columns and _total_width(columns) < room:
+        min(columns, key=lambda column: column.width).width += 1
+
+
+def _wrap_value(text: str, width: int, *, is_left_aligned: bool) -> list[str]:
+    """Wrap a line of a cell. On the left, an indent shows which lines continue another."""
+    lines = wrap_cells(text, width)
+    if not is_left_aligned or len(lines) < 2:
+        return lines
+    clause, comma, rest = text.partition(", ")
+    if comma and cell_len(clause) < width:
+        lines = [f"{clause},", rest]
+    return [lines[0], *(f" {line}" for line in wrap_cells(" ".join(lines[1:]), width - 1))]
+
+
 def _wrap_heading(text: str, width: int) -> list[str]:
     lines = []
     for line in wrap_cells(text, max(width, _longest_word([text]))):
@@ -175,7 +198,9 @@ def _wrap_long_line(line: str, width: int) -> list[str]:
     return [*filter(None, lines)]
 
 
-def _heading_lines(corner: Cell, columns: Sequence[_Column], label_width: int) -> list[Line]:
+def _heading_lines(
+    corner: Cell, columns: Sequence[_Column], label_width: int, align: _Alignment
+) -> list[Line]:
     """Return the names of the groups, and below them the headings of the columns."""
     groups = []
     for name, members in _groups(columns):
@@ -188,7 +213,7 @@ def _heading_lines(corner: Cell, columns: Sequence[_Column], label_width: int) -
     for column in columns:
         texts = [line for text in column.heading for line in _wrap_heading(text, column.width)]
         own.append((texts, column.width))
-    texts = [*_bottom_aligned(groups), *_bottom_aligned(own)]
+    texts = [*_bottom_aligned(groups, align), *_bottom_aligned(own, align)]
     labels = wrap_cells(" ".join(_texts(corner)), max(label_width, 1))
     rows = [*zip_longest(labels[::-1], texts[::-1], fillvalue="")]
     return [[_span(align_left(label, label_width) + text, "strong")] for label, text in rows[::-1]]
@@ -200,11 +225,13 @@ def _with_rule(text: str, width: int) -> str:
     return f"{'─' * (length // 2)} {text} {'─' * (length - length // 2)}" if length > 1 else text
 
 
-def _bottom_aligned(headings: Sequence[tuple[Sequence[str], int]]) -> Iterator[str]:
+def _bottom_aligned(
+    headings: Sequence[tuple[Sequence[str], int]], align: _Alignment
+) -> Iterator[str]:
     for depth in range(max((len(texts) for texts, _ in headings), default=0), 0, -1):
         line = ""
         for texts, width in headings:
-            line += align_right(texts[-depth] if depth <= len(texts) else "", GAP + width)
+            line += " " * GAP + align(texts[-depth] if depth <= len(texts) else "", width)
         yield line.rstrip()
 
 
@@ -216,25 +243,30 @@ def _row_lines(
         lines: list[Line] = [[_span(text, style)] for text in _wrap_label(row[0], width)]
         begins_section = row is not table.rows[0] and not indent_of(row[0])
         return [[], *lines] if table.is_spaced and begins_section else lines
-    values = []
+    values: list[list[str]] = []
     for column in columns:
-        texts = _texts(row[column.position])
-        values.append([line for text in texts for line in wrap_cells(text, column.width)])
+        values.append([])
+        for text in _texts(row[column.position]):
+            values[-1] += _wrap_value(text, column.width, is_left_aligned=table.is_left_aligned)
     # A label may also use the padding of the first value.
     first = max(map(cell_len, values[0]), default=0) if columns else 0
-    room = label_width + (columns[0].width - first if columns else 0)
+    room = label_width + (columns[0].width - first if columns and not table.is_left_aligned else 0)
     *above, last = _wrap_label(row[0], room if room >= _WRAPPED_LABEL_WIDTH_MIN else width)
+    labels = [last]
     if cell_len(last) > room:
-        above, last = [*above, last], ""
+        above, labels = [*above, last], []
+    elif table.is_left_aligned and all(cell_len(text) <= room for text in above):
+        above, labels = [], [*above, last]
     lines = [[_span(text, style)] for text in above]
-    for label, *figures in zip_longest([last], *values, fillvalue=""):
+    for label, *figures in zip_longest(labels, *values, fillvalue=""):
         line = [_span(label, style)]
         end, used = label_width, cell_len(label)
         for column, text in zip(columns, figures, strict=True):
             end += GAP + column.width
             if text:
-                line.append(_span(align_right(text, end - used), _style(row[column.position])))
-                used = end
+                stop = end - column.width + cell_len(text) if table.is_left_aligned else end
+                line.append(_span(align_right(text, stop - used), _style(row[column.position])))
+                used = stop
         lines.append(line)
     return lines
 

@@ -134,6 +134,7 @@ class Table:
     groups: Sequence[str] = ()
     is_spaced: bool = False  # a terminal leaves a line empty above each outermost heading
     is_attached: bool = False  # a terminal leaves no line empty above the table
+    is_left_aligned: bool = False  # a terminal prints these numbers like a table of cells
 
     @property
     def column_groups(self) -> list[tuple[str, int]]:

@@ -5,7 +5,7 @@ from replication.wording.phrases import join_names
 
 
 def fault_label(run: RunFindings, number: int) -> str:
-    """Return a label such as "leader killed". It says so if a system did not have the fault."""
+    """Return a label such as "leader crashes". It says so if a system did not have the fault."""
     labels, affected = [], []
     for side in run.sides.values():
         records = [fault for fault in side.faults if fault.number == number]

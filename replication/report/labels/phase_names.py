@@ -70,7 +70,7 @@ def phase_name(runs: Sequence[RunFindings], phase: RunPhase, phases: Sequence[Ru
 
 
 def phase_heading(runs: Sequence[RunFindings], phase: RunPhase, phases: Sequence[RunPhase]) -> str:
-    """Return "Fault 1, 2.5 to 5.5 s: leader killed (n4)", without what differs between runs."""
+    """Return "Fault 1, 2.5 to 5.5 s: leader crashes (n4)", without what differs between runs."""
     heading = ", ".join(
         filter(None, [phase_name(runs, phase, phases), _describe_time(runs, phase)])
     )
@@ -94,7 +94,7 @@ def _all(runs: Sequence[RunFindings], first: int) -> list[int]:
 
 
 def describe_fault(runs: Sequence[RunFindings], number: int) -> str:
-    """Return "leader killed (n4)"; "" if the runs have different faults with this number."""
+    """Return "leader crashes (n4)"; "" if the runs have different faults with this number."""
     labels: set[str] = set()
     nodes: set[tuple[str, ...]] = set()
     for run in [run for run in runs if not run.control] or runs:

@@ -21,6 +21,7 @@ from replication.report.documents.model import (
 )
 from replication.report.documents.series import Series, comparable
 from replication.report.documents.tables import metric_label, series_by_column
+from replication.report.labels.write_outcomes import WriteOutcome
 from replication.wording.amounts import format_duration_ns
 
 UPDATE_METRICS = (
@@ -44,8 +45,8 @@ CONFLICT_METRICS = (
     ("Kept: siblings from blind writes", "blind-siblings"),
     ("Merged: sibling sets that a client resolved", "sibling-sets-resolved"),
     ("Unresolved: keys with siblings at the end", "siblings-left"),
-    ("Lost updates: overwritten by a client that had not read them", "lost-updates"),
-    ("Lost writes: dropped by the store", "lost-writes"),
+    (WriteOutcome.LOST_UPDATE.label, "lost-updates"),
+    (WriteOutcome.LOST_WRITE.label, "lost-writes"),
     ("Updates acknowledged, including the warm-up", "acknowledged-updates"),
     ("Result: items missing at the end", "lost-elements"),
     ("Result: percentage of acknowledged items missing", "lost-elements-share"),

@@ -113,8 +113,8 @@ These facts are whole phrases, which are shown here with examples:
                          slow
     client-nodes         the nodes of all regions, like etcd's Go client
                          (only for a plain client with regions)
-    fault                Leader killed
-    node-fault           Node killed
+    fault                Leader crashes
+    node-fault           Node crashes
     role                 leader
 
 ``one-region`` and ``all-regions`` are the same as ``location``, but each exists only in its own

@@ -32,8 +32,13 @@ ChartKind = Literal[
     "read-latency", "write-latency", "writes", "conflicts",
     "availability", "phases", "products", "impact", "remedies",
 ]  # fmt: skip
-Impact = Literal["failed", "slow", "outage", "unserved-isolated"]
+Impact = Literal[
+    "fault", "isolated-clients", "updates", "failed", "slow", "outage", "unserved-isolated"
+]
 _IMPACT_METRICS: dict[Impact, str] = {
+    "fault": "write-outage",
+    "isolated-clients": "windows.during_minority_side.writes.ok_share",
+    "updates": "lost-elements",
     "failed": "unserved-writes",
     "slow": "slow-writes",
     "outage": "write-outage",
@@ -423,7 +428,7 @@ class RowTable(Section):
         "",
         "its name, by default that of its first variant; the row is left out if its label "
         "quotes a fact that its first variant lacks",
-        "Leader killed",
+        "Leader crashes",
     )
     note: str = schema_field("", "a line below the name", "for {setup.fault-duration}")
     group: str = schema_field(
@@ -457,8 +462,8 @@ class RowTable(Section):
     )
     impact: Impact | None = schema_field(
         None,
-        "instead of a metric, what became of the writes: failed, slow, outage, or "
-        "unserved-isolated for those of isolated clients",
+        "instead of a metric, the lines of a report's cell (fault, isolated-clients, or updates "
+        "of a set), or one figure on the writes (failed, slow, outage, or unserved-isolated)",
         "failed",
     )
     text: list[str] = schema_field(
@@ -723,8 +728,8 @@ class Suite(Section):
     )
     first_page: bool = schema_field(
         False,
-        "whether a grid in figure is the report's first page; the terminal then prints "
-        "sections and claims only with --full",
+        "whether a grid in figure is the report's first page, with the setup below it; the "
+        "terminal then prints sections and claims only with --full",
     )
     diagram: bool = schema_field(
         False,

@@ -99,8 +99,9 @@ def plan_grid(chart: ChartTable, results: Results, pending: Set[str] = frozenset
         rows.append(replace(row, series=shown))
         waits.append([is_waiting if row.covers_column else each in pending for each in case_ids])
     title, caption = grid_title(chart, results), grid_caption(chart, results)
-    grid = build_grid(title, grid_columns(chart, results), rows, caption, waits)
-    return without_columns(grid, omitted) if _is_first_page(chart, results) else grid
+    columns, is_first_page = grid_columns(chart, results), _is_first_page(chart, results)
+    grid = build_grid(title, columns, rows, caption, waits, is_first_page=is_first_page)
+    return without_columns(grid, omitted) if is_first_page else grid
 
 
 def _is_first_page(chart: ChartTable, results: Results) -> bool:
@@ -145,7 +146,7 @@ def grid_caption(chart: ChartTable, results: Results) -> str:
     A variant that places its leader is left out, because its row has a note if that failed.
     """
     if _is_first_page(chart, results) and chart.kind == "grid":
-        # The setup above it names the leader's region.
+        # The setup below it names the leader's region.
         return f"{plain_label(chart.caption, results)} {_left_out_note(chart, results)}".strip()
     shown = results.suite.case_ids(chart.selectors) if chart is results.suite.figure else []
     shown = [case_id for case_id in shown if case_id not in results.left_out_of_answer]
@@ -262,7 +263,11 @@ def _row(row: RowTable, chart: ChartTable, results: Results) -> Row:
     if row.text:
         cells = text_cells(row, chart, results)
         return replace(built, draw="text", make_cells=lambda _: cells)
-    return replace(built, make_cells=partial(impact_cells, row.impact)) if row.impact else built
+    if not row.impact:
+        return built
+    has_main_row = any(each.impact == "fault" and each.of == row.of for each in chart.row)
+    is_part = row.impact == "isolated-clients" and has_main_row
+    return replace(built, make_cells=partial(impact_cells, row.impact), is_part=is_part)
 
 
 def _leader_notes(row: RowTable, results: Results) -> Iterator[str]:

@@ -1,14 +1,17 @@
-"""Composes the first page: its source, its setup, its warnings, and then its results."""
+"""Composes the first page: its answer, its warnings, its results and its setup."""
 
 from dataclasses import replace
 
-from replication.report.documents.model import Block, Facts, Paragraph, Span
-from replication.suite.report.charts import draw_charts
+from replication.report.charts.grid import grid_chart
+from replication.report.documents.model import Block, Facts, Heading, Paragraph, Span
+from replication.suite.definition.schema import ChartTable
+from replication.suite.report.charts import draw_charts, plan_grid
 from replication.suite.report.first_page.conflicts import conflict_top
 from replication.suite.report.first_page.mechanisms import describe_runs
 from replication.suite.report.first_page.opening import (
     describe_source,
     describe_unverified_models,
+    page_title,
     setup_list,
 )
 from replication.suite.report.first_page_warnings import first_page_warnings
@@ -31,6 +34,8 @@ def first_page_blocks(results: Results, *, brief: bool = False) -> list[Block]:
     assert figure is not None, "the figure has the results of the first page"
     source, setup = describe_source(results), setup_list(results)
     blocks: list[Block] = [Paragraph(source, "small"), setup]
+    if figure.kind == "grid":
+        return _grid_page(figure, results, brief=brief)
     if figure.kind == "remedies":
         facts = {label.text: text for label, text in setup.entries}
         for name, text in describe_runs(figure, results).items():
@@ -45,3 +50,17 @@ def first_page_blocks(results: Results, *, brief: bool = False) -> list[Block]:
     blocks += first_page_warnings(results)
     blocks += (Paragraph(line, "conclusion") for line in conclusion_lines(results))
     return [*blocks, *draw_charts(figure, results, brief=brief)]
+
+
+def _grid_page(figure: ChartTable, results: Results, *, brief: bool) -> list[Block]:
+    """Return the answer, the warnings, the table, the setup and the method, as every report has."""
+    blocks: list[Block] = []
+    if brief:
+        blocks += [Heading(page_title(results)), Paragraph("")]
+    blocks += (Paragraph(line, "conclusion") for line in conclusion_lines(results))
+    if results.is_running and not brief:
+        blocks.append(Paragraph(_STILL_RUNNING, "warning"))
+    blocks += first_page_warnings(results)
+    chart = grid_chart(plan_grid(figure, results), brief=brief)
+    method = Paragraph([Span(chart.caption, "note")], "small")
+    return [*blocks, replace(chart, caption=""), setup_list(results), method]

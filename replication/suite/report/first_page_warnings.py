@@ -58,7 +58,7 @@ def _notes_of_cases(results: Results, case_ids: Sequence[str]) -> Iterator[Note]
 
 
 def _name_runs(members: Sequence[str], shown: Sequence[str], results: Results) -> str:
-    """Return "Raft" or "Raft (leader paused)"; "" if the members are all that are shown."""
+    """Return "Raft" or "Raft (leader hangs)"; "" if the members are all that are shown."""
     if len(members) == len(shown):
         return ""
     names = []

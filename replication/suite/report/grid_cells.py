@@ -8,6 +8,7 @@ from replication.report.documents.model import Span
 from replication.report.documents.series import Series
 from replication.report.sections.request_rows import GIVEN_UP
 from replication.suite.definition.schema import ChartTable, RowTable
+from replication.suite.report.fault_cells import fault_cells, update_cells
 from replication.suite.report.impact_columns import (
     UNSERVED_ISOLATED,
     WRITE_OUTAGE,
@@ -32,6 +33,10 @@ _IMPACTS: dict[str, tuple[ImpactColumn, Sequence[ImpactColumn]]] = {
 
 def impact_cells(impact: str, all_series: Sequence[Series | None]) -> list[FigureCell]:
     """Return the cells of a row with an ``impact``. A worse outcome that occurred is a detail."""
+    if impact == "updates":
+        return update_cells(all_series)
+    if impact not in _IMPACTS:
+        return fault_cells(all_series, is_isolated=impact == "isolated-clients")
     column, worse = _IMPACTS[impact]
     ran = [series for series in all_series if series and series.runs]
     occurred = [other for other in worse if any(_is_above_zero(other, series) for series in ran)]

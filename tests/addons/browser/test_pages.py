@@ -284,8 +284,9 @@ def test_lab_10_compares_the_solutions_that_are_saved_in_the_browser(site: LabSi
     assert site.page.inner_text(".error") == ""
     assert "no log.py" in site.page.inner_text("#message")
     report = site.page.frame_locator(".reading iframe").locator("body").inner_text()
-    assert "(Raft and Quorum): 5 nodes" in report
-    assert "No write failed on Quorum when a node was killed" in report
+    assert "Raft and Quorum, simulated" in report
+    assert "5 nodes" in report
+    assert "No write failed on Quorum when a node crashed" in report
 
 
 def test_a_shared_scenario_gives_the_history_of_the_command_line(

@@ -103,11 +103,15 @@ def test_the_command_of_the_sheet_compares_the_solutions_and_blames_neither() ->
     command = [sys.executable, "-m", "replication", *shlex.split(arguments), "--workers=1"]
     done = subprocess.run(command, cwd="choose", capture_output=True, encoding="utf-8")
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "\n  3 regions, from us-east" in done.stdout  # indented, although its note is wrapped
-    slow = done.stdout.partition("writes slower than")[2]
-    assert re.search(r"Leader killed +[1-9]\d* of \d+ +0 of", slow), done.stdout
-    isolated = r"isolated with its clients +[1-9]\d* of \d+ +[1-9]\d* of"
-    assert re.search(isolated, done.stdout.removesuffix(slow)), done.stdout
+    # The table has a figure of both protocols for each guess.
+    for row in (
+        r"From eu-west.* \d+ ms +\d+ ms",
+        r"Node crashes +\d+ ms outage.* p90 ",
+        r"Node is slow(?=.* p90 [\d.]+ ms\n)(.*\n)?.* p90 \d{3} ms",
+        r"  isolated clients +all requests fail +\w",
+        r"Overwrite +[1-9]\d* of \d+ lost +[1-9]\d* of \d+ lost",
+    ):
+        assert re.search(f"\n  {row}", done.stdout), done.stdout
     # The commands under "See also" would run the quorum store on too few nodes.
     assert "See also" not in done.stdout
     assert "no effect" not in done.stderr

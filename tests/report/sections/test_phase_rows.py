@@ -68,8 +68,8 @@ def test_each_fault_has_its_rows_and_no_isolated_client_is_served():
     run, _ = crash_then_partition()
     names = [heading.partition(",")[0] for heading in headings(run)]
     assert names == ["Before the faults", "Fault 1", "After fault 1", "Fault 2", "Afterwards"]
-    assert headings(run)[1].endswith(": n2 killed")
-    assert ": Paris isolated" in headings(run)[3]
+    assert headings(run)[1].endswith(": n2 crashes")
+    assert ": Paris is isolated" in headings(run)[3]
     assert ": no request failed" in headings(run)[2]
     shown = figures(run)
     for kind in "write", "read":
@@ -144,9 +144,9 @@ def test_repeated_faults_share_a_row_and_both_sides_have_the_same_denominators()
     faults.append(fault("delay", "n1", 1700, 300, delay="2ms"))
     run, _ = run_plan(make_plan(*faults))
     _, repeated, between, third, _ = headings(run)
-    assert repeated == "Faults 1 and 2: n1 delayed 1ms"
+    assert repeated == "Faults 1 and 2: n1 is slow by 1ms"
     assert between.startswith("After faults 1 and 2")
-    assert third == "Fault 3, 1.7 to 2 s: n1 delayed 2ms"
+    assert third == "Fault 3, 1.7 to 2 s: n1 is slow by 2ms"
     for phase in "Faults 1 and 2", "Fault 3":
         leader, leaderless = figures(run)[f"{phase} / writes failed"]
         assert leader == leaderless
@@ -155,7 +155,7 @@ def test_repeated_faults_share_a_row_and_both_sides_have_the_same_denominators()
 @pytest.mark.long
 def test_a_fault_of_one_side_divides_the_other_sides_run_too():
     run, _ = run_plan(make_plan(fault("pause", "all", 1000, 700, side="leader")))
-    assert headings(run)[1].endswith(": all nodes paused (Raft only)")
+    assert headings(run)[1].endswith(": all nodes hang (Raft only)")
     shown = figures(run)
     leader, leaderless = counts(shown["Fault 1 / writes failed"])
     assert leader[1] > leader[0] > 0
@@ -226,7 +226,7 @@ def test_a_cluster_has_not_recovered_while_a_few_clients_fail():
 def test_repetitions_with_irregular_numbers_are_not_abbreviated():
     pauses = [fault("pause", "n2", at_ms, 100) for at_ms in (400, 1000, 1300, 1600)]
     plan = make_plan(pauses[0], fault("pause", "n3", 700, 100), *pauses[1:])
-    assert "Faults 1, 3, 4 and 5: n2 paused" in headings(run_plan(plan)[0])
+    assert "Faults 1, 3, 4 and 5: n2 hangs" in headings(run_plan(plan)[0])
 
 
 @pytest.mark.long

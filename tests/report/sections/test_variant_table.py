@@ -79,7 +79,7 @@ def test_a_fault_keeps_its_name_in_a_variant_whose_target_is_pinned(runs):
     assert "fault[1].target" in runs[1].again
     for shown in (runs, [runs[0], api.analyse(runs[1].folder)]):
         assert reports.setup_of(*shown)["Faults"] == (
-            "follower isolated at 0.2 s for 0.5 s (clients on both sides)"
+            "follower is isolated at 0.2 s for 0.5 s (clients on both sides)"
         )
 
 

@@ -4,16 +4,22 @@ import sys
 
 import pytest
 
+from replication.analysis.metrics.lookup import metric_value
 from replication.batch.capacity import UTILISATION_MAX, Resources
 from replication.cli import suites
-from replication.plan.outline import fault_schedule
+from replication.failover_report.cells import Row
+from replication.setup_report.records import Effect, Fault
 from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.report.charts import grid_columns, grid_rows
+from replication.suite.report.fault_cells import fault_cells
 from replication.suite.schedule import Schedule
 from replication.suite.user_setup.request import Request
+from tests.support.harness.fault_cells import check_fault_cell, lines_of
 from tests.support.harness.sentences import chosen_results, printed_sentences
-from tests.support.harness.small_suite import invoke
-from tests.support.harness.suites import part_of_suite, plan_suite, run_suite, shipped_suite
+from tests.support.harness.small_suite import findings_only, invoke
+from tests.support.harness.suites import part_of_suite, run_suite, shipped_suite
+from tests.support.oracle.compare import find_observed
+from tests.support.oracle.run import observing_simulations
 
 pytestmark = pytest.mark.long
 REGIONS = 'cluster.regions=["Tokyo","Seoul","Singapore"]'
@@ -33,25 +39,65 @@ def test_every_cell_has_a_run_with_the_settings_that_its_column_names():
     for row in results.suite.figure.row:
         for case_id, (title, _) in zip(row.of, headings(results), strict=True):
             if not case_id:
-                assert (title, row.label.partition(":")[0]) == ("Raft", "Siblings")
+                assert (title, row.label) == ("Raft", "Keep siblings")
                 continue
             setup = results.cases[case_id].setup
             assert title == f"{setup['system']} {setup['quorums']}".strip(), case_id
 
 
-def test_the_table_has_few_rows_under_three_topics_and_names_its_faults_as_a_run_does():
+def test_each_fault_has_one_row_for_each_client_and_the_name_of_the_failover_report():
     results = chosen_results("quick")
-    rows = [row for _, row in grid_rows(results.suite.figure, results)]
-    assert len(rows) == 16
-    topics = dict.fromkeys(row.group.partition(":")[0] for row in rows)
+    rows = grid_rows(results.suite.figure, results)
+    topics = dict.fromkeys(row.group.partition(":")[0] for _, row in rows)
     assert [*topics] == ["Latency", "Faults", "Conflicts"]
-    failed, slow = (
-        [r.label for r in rows if r.metric == f"{h}-writes"] for h in ("unserved", "slow")
-    )
-    assert failed == slow
-    for label, case in zip(failed, ("crash", "pause", "slow", "partition"), strict=True):
-        [planned] = plan_suite(part_of_suite("quick", [f"{case}.leader"]))[:1]
-        assert label.lower().startswith(fault_schedule(planned.scenario.plan)[0].label)
+    labels = {"default client": [], "plain client": []}
+    for written, row in rows:
+        if written.impact == "fault":
+            [client] = {results.cases[case_id].setup["client"] for case_id in written.of}
+            labels[client].append(row.label)
+    effects = Effect.CRASH, Effect.HANG, Effect.SLOW, Effect.PARTITION
+    names = [Row(Fault(effect)).label for effect in effects]
+    assert labels == {"default client": names, "plain client": names[1::2]}
+
+
+def test_the_cells_of_a_hang_and_a_partition_equal_a_recount_with_both_clients(tmp_path):
+    rows = [row for row in shipped_suite("quick").figure.row if row.impact]
+    rows = [row for row in rows if row.of[0].startswith(("pause", "partition"))]
+    suite = part_of_suite("quick", [*dict.fromkeys(each for row in rows for each in row.of)])
+    with findings_only(), observing_simulations() as observed:
+        results = run_suite(suite, tmp_path, [], [1])
+    lines = {}
+    for row in rows:
+        all_series = [results.series[case_id] for case_id in row.of]
+        is_isolated = row.impact == "isolated-clients"
+        cells = fault_cells(all_series, is_isolated=is_isolated)
+        for case_id, series, cell in zip(row.of, all_series, cells, strict=True):
+            runs = [find_observed(observed, run.side) for run in series.runs]
+            outage = check_fault_cell(cell, runs, is_isolated=is_isolated)
+            assert (outage != "none") == (series.family == "leader" and not is_isolated)
+            lines[case_id, is_isolated] = " ".join(lines_of(cell))
+    assert "fail" not in lines["partition.one", False] + lines["partition.one", True]
+    assert "writes fail" in lines["partition.one-plain", False]
+
+
+@pytest.mark.parametrize(
+    ("case_id", "rate", "name"),
+    [("partition.one", 25, "median"), ("crash.one", 50, "p90"), ("crash.one", 320, "p99")],
+)
+def test_a_cell_names_the_highest_percentile_that_its_requests_allow(case_id, rate, name, tmp_path):
+    suite = part_of_suite("quick", [case_id])
+    results = run_suite(suite, tmp_path, [f"workload.arrival.rate={rate}/s"], [1])
+    [cell] = fault_cells([results.series[case_id]], is_isolated=False)
+    assert lines_of(cell)[0].startswith(f"{name} ")
+
+
+def test_an_outage_that_ends_in_the_second_half_is_not_counted_as_a_steady_state(tmp_path):
+    series = run_suite(part_of_suite("quick", ["pause.leader"]), tmp_path, [], [1]).series
+    [run] = series["pause.leader"].runs
+    for window in run.side.windows:
+        window.duration_ns = round(1.5 * metric_value(run.side, "write-outage"))
+    [cell] = fault_cells([series["pause.leader"]], is_isolated=False)
+    assert lines_of(cell)[1:] == ["too short for a steady state"]
 
 
 def test_the_headings_follow_the_settings_and_no_sentence_is_about_majorities():
@@ -85,19 +131,19 @@ def test_a_crash_without_an_outage_is_stated_with_its_failed_writes(w, has_failu
 def test_the_labels_and_notes_name_the_regions_that_ran():
     results = chosen_results("quick", overrides=[REGIONS])
     labels = [row.label for _, row in grid_rows(results.suite.figure, results)]
-    assert labels[1:4] == [f"Clients in {name}, mean" for name in ("Tokyo", "Seoul", "Singapore")]
+    assert labels[1:4] == [f"From {name}" for name in ("Tokyo", "Seoul", "Singapore")]
     text = " ".join([*labels, *printed_sentences(results)])
     assert "Seoul" in text
     assert not any(word in text for word in ("us-east", "eu-west", "data centre"))
 
 
 @pytest.mark.needs("linux")
-def test_two_slow_cores_measure_the_suite_in_twelve_rounds(monkeypatch, tmp_path):
+def test_two_slow_cores_measure_the_suite_in_fourteen_rounds(monkeypatch, tmp_path):
     monkeypatch.setattr("replication.batch.capacity.core_speed", lambda: 1)
     suite, request = shipped_suite("quick"), Request("", True, {})
     cases = plan_cases(suite, request)
     rounds = Schedule(suite, request, cases).rounds(Resources(2 * UTILISATION_MAX, 4096))
-    assert [len(each.runs) for each in rounds] == [3] * 7 + [1] + [2] * 4
+    assert [len(each.runs) for each in rounds] == [3] * 9 + [1] + [2] * 4
 
 
 def test_variants_that_are_skipped_for_one_reason_share_a_warning(monkeypatch, tmp_path):

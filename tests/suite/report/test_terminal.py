@@ -129,7 +129,7 @@ def test_a_built_in_suite_prints_its_first_page_without_sections_and_claims(resu
     assert heading in " ".join(answer(results).split())
     results.request = replace(results.request, sources=["comparison"])
     text = " ".join(answer(results, force_terminal=True, height=10).split())
-    assert text.index("Simulated") < text.index("Cluster") < text.index("Figure")
+    assert text.index(", simulated") < text.index("Figure") < text.index("Cluster")
     assert heading not in text
     assert "Second table" not in text
 

@@ -13,10 +13,8 @@ import pytest
 from rich.console import Console
 
 from replication.batch.options import RunOptions
-from replication.history import Outcome
 from replication.protocol import Family
 from replication.report.documents.markdown import compose_markdown
-from replication.report.sections.request_rows import GIVEN_UP
 from replication.suite.execute import Execution
 from replication.suite.pipeline import make_request
 from replication.suite.planner.section_filter import (
@@ -33,13 +31,20 @@ from replication.suite.report.terminal import AnswerPrinter
 from replication.suite.results import start_results
 from replication.suite.schedule import Schedule
 from replication.suite.user_setup.request import Request
+from tests.support.harness.fault_cells import (
+    UNITS_NS,
+    check_fault_cell,
+    check_update_cell,
+    has_succeeded,
+    lines_of,
+)
 from tests.support.harness.small_suite import findings_only
 from tests.support.harness.suites import plan_suite, shipped_suite
 from tests.support.oracle.compare import SOURCES, find_observed
 from tests.support.oracle.outages import outage_truth_of_gaps
 from tests.support.oracle.run import observing_simulations
 from tests.support.oracle.truth import MS
-from tests.support.recount import healed_ns, recount, recount_requests, sides_of
+from tests.support.recount import recount, recount_requests
 
 pytestmark = pytest.mark.long
 DIMENSIONS = (
@@ -47,7 +52,6 @@ DIMENSIONS = (
     "Use case", "Example systems",
 )  # fmt: skip
 ONE_FIGURE = re.compile(r"[≥≤]?[\d,.]+( (of [\d,]+|µs|ms|s)|/s)?|none|yes|no|not run|")
-UNITS_NS = {"µs": 1e3, "ms": 1e6, "s": 1e9}
 REGIONS = """
 cluster = { nodes = 3, regions = ["Paris", "London", "Frankfurt"] }
 leaderless.dynamo = { w = 2, r = 1, versions = "lww" }
@@ -95,32 +99,6 @@ def run_first_page(folder, setup="", **options):
     return results, observed
 
 
-def has_succeeded(request):
-    return request.operation.outcome is Outcome.OK
-
-
-def writes_of(run):
-    return [request for request in recount_requests(run.history) if request.is_write]
-
-
-def isolated_writes(run):
-    history = run.history
-    [fault] = history.faults
-    writes = []
-    for request in writes_of(run):
-        [side] = sides_of(history, fault, request.operation.client)
-        is_during = fault.injected_ns <= request.phase_ns < healed_ns(history, fault)
-        if is_during and fault.nodes[0] in fault.sides[side]:
-            writes.append(request)
-    return writes
-
-
-def check_count(text, seeds, has_outcome):
-    counts = [(sum(map(has_outcome, requests)), len(requests)) for requests in seeds]
-    highest, _ = max(counts)
-    assert text in [f"{count:,} of {total:,}" for count, total in counts if count == highest]
-
-
 def check_rounded(text, expected):
     """Check a figure with two significant digits. A duration is in nanoseconds."""
     number, _, unit = text.removesuffix("/s").replace(",", "").partition(" ")
@@ -135,7 +113,9 @@ def check_outage(text, runs):
         return
     number, unit = text.split()
     most_ns = max(truth.high for truth in truths)
-    assert 0.99 * least_ns - 5 * MS <= float(number) * UNITS_NS[unit] <= 1.01 * most_ns + 5 * MS
+    margin_ns = 5 * MS + UNITS_NS[unit] / 10 ** len(number.partition(".")[2]) / 2  # for rounding
+    shown_ns = float(number) * UNITS_NS[unit]
+    assert least_ns - margin_ns <= shown_ns <= most_ns + margin_ns
 
 
 def check_anomaly(text, runs, metric):
@@ -170,17 +150,8 @@ def throughput_per_s(run):
 
 
 def check_cell(metric, cell, runs):
-    text, writes = cell.value.text, [*map(writes_of, runs)]
-    slow_ns = runs[0].history.slow_request_ns
-    if metric == "unserved-writes":
-        check_count(text, writes, lambda request: request.has_failed)
-    elif metric == "slow-writes":
-        check_count(text, writes, lambda each: has_succeeded(each) and each.latency_ns > slow_ns)
-    elif metric.startswith("windows."):
-        check_count(text, [*map(isolated_writes, runs)], lambda request: not request.is_served)
-    elif metric == "write-outage":
-        check_outage(text, runs)
-    elif metric in ("stale-reads", "lost-writes", "lost-updates", "lost-elements"):
+    text = cell.value.text
+    if metric in ("stale-reads", "lost-writes", "lost-updates"):
         check_anomaly(text, runs, metric)
     elif metric == "messages":
         check_rounded(text, max(map(messages_per_request, runs)))
@@ -188,20 +159,18 @@ def check_cell(metric, cell, runs):
         check_rounded(text, max(map(throughput_per_s, runs)))
     else:
         check_rounded(text, max(latency_ns(run, metric) for run in runs))
-    if metric in ("unserved-writes", "slow-writes"):
-        check_worse_outcomes(metric, cell, writes)
 
 
-def check_worse_outcomes(metric, cell, writes):
-    """Check that a count of writes has a further row for each worse outcome that occurred."""
-    outcomes = {GIVEN_UP: lambda request: request.operation.is_refused_conflict}
-    if metric == "slow-writes":
-        outcomes["failed"] = lambda request: request.has_failed
-    for label, has_outcome in outcomes.items():
-        if label in cell.details:
-            check_count(cell.details[label].text, writes, has_outcome)
-        else:
-            assert not any(has_outcome(request) for own in writes for request in own)
+def check_lines(metric, cell, runs):
+    """Check a cell that has a line for each fact."""
+    if not runs:
+        assert cell.value.text in ("not available", "not run", "")
+    elif metric == "lost-elements":
+        check_update_cell(cell, runs)
+    elif metric == "write-outage":
+        check_outage(check_fault_cell(cell, runs, is_isolated=False), runs)
+    else:
+        check_fault_cell(cell, runs, is_isolated=True)
 
 
 def check_page(results, observed):
@@ -212,10 +181,14 @@ def check_page(results, observed):
             if row.draw == "text":
                 assert row.label.endswith("*")
                 continue
+            has_runs = series and series.runs and row.draw != "guarantee"
+            runs = [find_observed(observed, run.side) for run in series.runs] if has_runs else []
+            assert len(runs) in (0, len(results.request.seeds))
+            if row.make_cells:
+                check_lines(row.metric, cell, runs)
+                continue
             assert ONE_FIGURE.fullmatch(cell.value.text), row.label
-            if series and series.runs and row.draw != "guarantee":
-                runs = [find_observed(observed, run.side) for run in series.runs]
-                assert len(runs) == len(results.request.seeds)
+            if runs:
                 check_cell(row.metric, cell, runs)
                 if " of " in cell.value.text:
                     count, total = map(int, cell.value.text.split(" of "))
@@ -229,14 +202,15 @@ def check_formats(results, grid):
     console = Console(file=StringIO(), width=80, color_system=None)
     AnswerPrinter(results, console).print_answer(Path("report.html"))
     printed, markdown = console.file.getvalue(), compose_markdown(compose(results), full=False)
-    assert len(printed.splitlines()) <= 60
+    assert len(printed.splitlines()) <= 75
     for row, cells in grid.rows:
-        texts = [row.label, *(cell.value.text for cell in cells)]
+        texts = [row.label, *(line for cell in cells for line in lines_of(cell))]
         pattern = ".{0,20}".join(re.escape(text.replace("*", "")) for text in texts)
-        for output in (printed, markdown):
-            assert re.search(pattern, " ".join(re.sub(r"\(#run[^)]*\)", "", output).split())), (
-                row.label
-            )
+        assert re.search(pattern, " ".join(re.sub(r"\(#run[^)]*\)", "", markdown).split())), texts
+        # A terminal wraps the label and the cells of a row, so it has their beginnings in one line.
+        texts = [row.label, *(cell.value.text for cell in cells)]
+        beginnings = [re.escape(word) for text in texts for word in text.split()[:1]]
+        assert re.search(rf"^ +{'.* '.join(beginnings)}", printed, re.MULTILINE), texts
 
 
 def dimensions_of(grid):
@@ -262,11 +236,11 @@ def test_with_regions_the_second_column_has_the_quorums_of_the_file_in_every_row
     assert not any(row.metric.endswith("p50") for row, _ in grid.rows)
 
 
-def test_an_update_counts_once_and_those_that_were_given_up_have_a_row(tmp_path):
+def test_an_update_counts_once_and_those_that_were_given_up_have_a_line(tmp_path):
     results, observed = run_first_page(tmp_path, RETRIES, sides=(Family.LEADER,))
     grid = check_page(results, observed)
-    [[delayed]] = (cells for row, cells in grid.rows if row.metric == "slow-writes")
-    assert not delayed.details[GIVEN_UP].text.startswith("0 ")
+    [[slow]] = (cells for row, cells in grid.rows if row.label == "Node is slow")
+    assert any(line.endswith("updates given up") for line in lines_of(slow))
 
 
 @pytest.mark.extended

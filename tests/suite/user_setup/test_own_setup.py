@@ -177,9 +177,9 @@ def test_the_quick_table_has_only_the_setup_with_all_its_regions_and_the_copies_
     figure = results.suite.figure
     rows = grid_rows(figure, results)
     assert [row.label for _, row in rows[:3]] == [
-        "All regions, mean",
-        "Clients in Paris, mean",
-        "Clients in Stockholm, mean",
+        "All regions",
+        "From Paris",
+        "From Stockholm",
     ]
     assert all("mean" in row.metric for _, row in rows[:3])
     assert {case.partition(".")[0] for written, _ in rows for case in written.of}.isdisjoint(
@@ -195,11 +195,11 @@ def test_the_quick_table_has_only_the_setup_with_all_its_regions_and_the_copies_
 @pytest.mark.parametrize(
     ("text", "fault"),
     [
-        (WITNESS, "London isolated"),
-        (WITNESS.replace('priority = "London"', 'priority = "Dublin"'), "Dublin isolated"),
-        (WITNESS.replace('priority = "London"', 'priority = "Paris"'), "London isolated"),
-        ('cluster.nodes = 3\nworkload.placement = ["n2", "n3"]', "n2 isolated"),
-        ("cluster.nodes = 3", "Node isolated"),
+        (WITNESS, "London is isolated"),
+        (WITNESS.replace('priority = "London"', 'priority = "Dublin"'), "Dublin is isolated"),
+        (WITNESS.replace('priority = "London"', 'priority = "Paris"'), "London is isolated"),
+        ('cluster.nodes = 3\nworkload.placement = ["n2", "n3"]', "n2 is isolated"),
+        ("cluster.nodes = 3", "Node is isolated"),
     ],
 )
 def test_the_conflict_report_isolates_and_names_a_place_with_clients(tmp_path, text, fault):

@@ -17,7 +17,8 @@ export function drawLoss(section, lost, staleReads, totals) {
   const reads = `${staleReads.length} ${staleReads.length === 1 ? "stale read" : "stale reads"}`;
   section.classList.toggle("lost", lost.length > 0);
   section.classList.toggle("stale", staleReads.length > 0 && !lost.length);
-  const kind = lost.every(write => write.overwritten) ? "OVERWRITTEN" : "LOST", read = staleReads.at(-1);
+  const noun = lost.every(write => write.overwritten) ? "UPDATE" : "WRITE", read = staleReads.at(-1);
+  const kind = `LOST ${noun}${lost.length === 1 ? "" : "S"}`;
   if (lost.length) box.replaceChildren(span("count", `✕ ${lost.length} ${kind}`), span("reads", read ? reads : ""), span("details", describeLoss(lost)));
   else if (read) box.replaceChildren(span("count", reads), span("details", `${read.n} ${read.brief}`));
   else box.replaceChildren(span("count", "Nothing lost"));

@@ -78,8 +78,7 @@ def _race_history(view: View, race: Race) -> KeyHistory:
         )
     else:
         outcome += (
-            f"Both writes were acknowledged, but {loser.client}'s update was overwritten, "
-            "and lost without an error."
+            f"Both writes were acknowledged, but {loser.client}'s update was lost without an error."
         )
     return KeyHistory(loser.key, outcome, _WRITE_ID, _key_events(view, steps, {}))
 
@@ -256,7 +255,7 @@ def _describe_discard(view: View, loser: Operation, winner: Operation) -> str:
     noun = "write" if loser in view.cached(classify_losses).lost else "update"
     loss = f"{loser.client}'s acknowledged {noun} was lost without an error"
     if loser.index not in view.cached(classify_losses).causes:
-        loss = f"{loser.client}'s write was overwritten, as it could be on a single node"
+        loss = f"{loser.client}'s put was replaced, as it could be on a single node"
     elif elements.is_collection_workload(view):
         kept = set(_items(winner))
         if missing := [item for item in _items(loser) if item not in kept]:

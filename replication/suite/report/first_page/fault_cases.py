@@ -17,11 +17,11 @@ from replication.wording.phrases import join_names
 
 # By the kind and the scope of a fault. Other faults have the name that their setup gives them.
 _FAULT_NAMES = {
-    (FaultKind.KILL.value, "node"): "Node crash",
-    (FaultKind.PAUSE.value, "node"): "Node hang",
-    (FaultKind.DELAY.value, "node"): "Slow node",
-    (FaultKind.KILL.value, "zone"): "Zone loss",
-    (FaultKind.KILL.value, "region"): "Region loss",
+    (FaultKind.KILL.value, "node"): "Node crashes",
+    (FaultKind.PAUSE.value, "node"): "Node hangs",
+    (FaultKind.DELAY.value, "node"): "Node is slow",
+    (FaultKind.KILL.value, "zone"): "Zone is lost",
+    (FaultKind.KILL.value, "region"): "Region is lost",
 }
 _ROLES = {
     TargetRole.LEADER.value: "the leader",
@@ -49,11 +49,12 @@ class FaultCase:
 
     @property
     def fault_name(self) -> str:
-        """The kind of the fault, such as "Node crash" or "Slow node, by 200 ms"."""
+        """The kind of the fault, such as "Node crashes" or "Node is slow, by 200 ms"."""
         if self.fault is None:
             return "No fault"
         if self.isolates:
-            return "Network partition"
+            scope = self.fault.scope
+            return "Nodes are isolated" if scope == "nodes" else f"{scope.title()} is isolated"
         name = self.stored.setup.get("node-fault", self.fault.kind)
         name = _FAULT_NAMES.get((self.fault.kind, self.fault.scope), name)
         if self.fault.delay_ns:

@@ -52,6 +52,17 @@ def describe_source(results: Results) -> str:
     return upper_first(f"{text} on {day.day} {_MONTHS[day.month - 1]} {day.year}.")
 
 
+def page_title(results: Results) -> str:
+    """Return a title such as "Comparison: Raft and Dynamo, simulated"."""
+    shown = [results.series[case_id] for case_id in first_page_cases(results)]
+    sides = (side for side in SIDES if side in results.request.sides)
+    systems = join_names([*dict.fromkeys(map(results.system, sides))], None)
+    sources = dict.fromkeys(run.provenance for series in comparable(shown) for run in series.runs)
+    title = results.suite.title
+    subject = f"{title}{'' if title.endswith(('?', '.', '!')) else ':'} {systems}"
+    return ", ".join(filter(None, [subject, " and ".join(sources)]))
+
+
 def _describe_provenance(all_series: Iterable[Series]) -> str:
     sources = dict.fromkeys(run.provenance for series in all_series for run in series.runs)
     return " and ".join(_SOURCES.get(source, source) for source in sources)
@@ -132,6 +143,9 @@ def _describe_clients(case_ids: Sequence[str], results: Results) -> Iterator[tup
         if len(by_workload) > 1 and (position or not is_grid):
             names = (headings.get(each) or each.partition(".")[0] for each in members)
             label = upper_first(join_names([*dict.fromkeys(names)]))
+            faults = {case.setup.get("node-fault") for case in cases}
+            if is_grid and None not in faults:
+                label = "In a fault" if len(faults) > 1 else str(faults.pop())
         yield label, text
     if results.suite.figure.kind != "remedies":
         yield "Routing", _describe_routing([results.cases[each] for each in case_ids])

@@ -55,7 +55,7 @@ SETUPS = {
 }
 SEEDS = {"asynchronous": range(1, 3)}
 FAULTS = ["crash.leader", "crash.leaderless", "slow.leader", "isolation", "region"]
-ROWS = {"kill": "Node crash", "delay": "Slow node, by 120 ms"}
+ROWS = {"kill": "Node crashes", "delay": "Node is slow, by 120 ms"}
 ANOMALIES = {
     "lost writes": "lost-writes",
     "lost updates": "lost-updates",
@@ -67,7 +67,8 @@ ANOMALIES = {
 class Recount:
     """The requests of some clients during the fault of a run; in a control, at the same time."""
 
-    def __init__(self, run, is_isolated):
+    def __init__(self, run, is_isolated, scope):
+        self.scope = scope
         self.run, self.is_isolated, history = run, is_isolated, run.history
         if history.faults:
             [fault] = history.faults
@@ -96,7 +97,7 @@ class Recount:
         side = Side.MAJORITY if size > others else Side.MINORITY
         if size == others:
             side = Side.ISOLATED_HALF if self.is_isolated else Side.OTHER_HALF
-        return f"Network partition, {side}"
+        return f"{self.scope.title()} is isolated, {side}"
 
     def is_slow(self, request):
         return has_succeeded(request) and request.latency_ns > self.run.history.slow_request_ns
@@ -177,7 +178,10 @@ def test_the_impact_tables_equal_a_recount(setup, tmp_path):
     for case, own in observed:
         for shown, run in zip(case.series.runs, own, strict=True):
             for is_isolated in requests_in_fault(run.history) if case.fault else [None]:
-                recount, checked = Recount(run, is_isolated), checked + 1
+                recount, checked = (
+                    Recount(run, is_isolated, case.fault and case.fault.scope),
+                    checked + 1,
+                )
                 key = shown.href, recount.heading
                 [row] = (each for each in writes if (each.href, each.fault) == key)
                 check_requests(row.cells, recount, True, statistic)

@@ -105,10 +105,10 @@ def test_a_table_that_lacks_a_measurement_is_wholly_simulated_or_has_gaps(tmp_pa
     crash = results.series["crash.leader"]
     crash.measured = [*map(as_measured, crash.simulated)]
     crash.controls = [*crash.controls, *map(as_measured, crash.controls)]
-    assert sources() == {"No fault": False, "Node crash": False, "Node hang": False}
+    assert sources() == {"No fault": False, "Node crashes": False, "Node hangs": False}
     assert describe_source(results).startswith("Simulated")
     simulated, crash.simulated = crash.simulated, []  # as for a real database
-    assert sources() == {"No fault": True, "Node crash": True}
+    assert sources() == {"No fault": True, "Node crashes": True}
     pause = results.series["pause.leader"]
     assert pause.name in draw_charts(results.suite.figure, results)[-1].note
     # It became busy only before the control run.

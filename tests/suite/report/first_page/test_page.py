@@ -146,5 +146,7 @@ def test_a_warning_about_many_variants_names_only_the_worst(tmp_path):
     only.append("isolation.follower")
     results, _ = run_main_table(tmp_path, "failover", text, only)
     page = " ".join(first_page_text(results).split())
-    assert re.search(r"busy client in 5 variants, and most in this one: Raft, leader \w+\.", page)
+    assert re.search(
+        r"busy client in 5 variants, and most in this one: Raft, leader [\w ]+\.", page
+    )
     assert "1 node each in zone-1, zone-2 and zone-3" in page

@@ -34,6 +34,7 @@ from replication.report.storage.run_directory import PAGE, RUNS, find_run
 from replication.setup_report import outputs, storage
 from replication.setup_report.execute import Status
 from replication.setup_report.setup import chosen_systems
+from replication.setup_report.timing import Job
 from replication.suite import pipeline
 from replication.suite.first_pages import PAGES, page_of
 from replication.suite.report.compose import compose
@@ -142,7 +143,11 @@ def _analyse_again(report: SetupReport) -> None:
                 replace_findings(folder, findings)
                 history = read_history(folder / column.family)
                 case.runs[position] = PAGES[page.name].observe(
-                    case, column.limits, findings, history, run.steady_ns
+                    case,
+                    column.limits,
+                    findings,
+                    history,
+                    Job(run.seed, run.steady_ns, run.is_reduced),
                 )
                 case.runs[position].folder = run.folder
     if unchanged:

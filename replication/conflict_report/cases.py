@@ -19,6 +19,7 @@ from replication.setup_report import topology
 from replication.setup_report.limits import describe_limit, is_outage
 from replication.setup_report.planning import start_report
 from replication.setup_report.records import Case, Effect, Fault, Load, Method, Report, Way, Writing
+from replication.setup_report.saturation import require_servable_rate
 from replication.setup_report.setup import Setup, read_setups, require_used_settings
 from replication.setup_report.timing import Experiment, Target
 from replication.wording.amounts import format_exact_duration
@@ -62,6 +63,7 @@ def plan_report(options: RunOptions) -> tuple[Report, list[Experiment]]:
                 experiment.case.id += _variant(setup, setups)
                 experiments.append(replace(experiment, seeds=options.seed_numbers or ()))
     require_used_settings(setups, options, (each.setup.plan for each in experiments))
+    require_servable_rate(setups, options)
     return start_report(CONFLICTS, options, setups, experiments, unused), experiments
 
 

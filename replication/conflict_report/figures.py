@@ -13,19 +13,20 @@ from replication.report.labels.write_outcomes import LOSSES, WriteOutcome
 from replication.setup_report import figures
 from replication.setup_report.limits import counts_requests
 from replication.setup_report.records import Case, Limit, Load, Run, Writes
+from replication.setup_report.timing import Job
 
 # These count from the final values, so they also cover the updates that the store applies.
 MISSING_METRICS = ("lost-elements", "lost-increments")
 
 
 def observe(
-    case: Case, all_limits: Sequence[Limit], findings: RunFindings, history: History, steady_ns: int
+    case: Case, all_limits: Sequence[Limit], findings: RunFindings, history: History, job: Job
 ) -> Run:
     """Return the figures of a run. In a stress test, only the limits on data apply."""
     assert case.writing is not None, "the case is one of the conflict report"
     if case.writing.load is not Load.OWN:
         all_limits = [limit for limit in all_limits if not counts_requests(limit)]
-    run = figures.observe(case, all_limits, findings, history, steady_ns)
+    run = figures.observe(case, all_limits, findings, history, job)
     [side] = findings.sides.values()
     run.writes = count_writes(side)
     return run

@@ -31,7 +31,7 @@ from replication.protocol import MILLISECOND_NS, SECOND_NS
 from replication.setup_report.limits import limited_kind
 from replication.setup_report.records import Case, Effect, Fault, Load, Run
 from replication.setup_report.setup import Setup
-from replication.setup_report.timing import Experiment, Target, round_up
+from replication.setup_report.timing import Experiment, Job, Target, round_up
 
 UPDATES = 250
 _UPDATES_PER_S, _LIBRARY_UPDATES_PER_S = 75, 4  # raftos commits one write per heartbeat
@@ -148,13 +148,13 @@ class WritingExperiment(Experiment):
             return self.stress.duration_ns - self.stress.fault_start_ns
         return super().steady_ns(real=real)
 
-    def missing_runs(self, *, real: bool) -> Iterator[tuple[int, int]]:
+    def missing_runs(self, *, real: bool) -> Iterator[Job]:
         for seed in () if self.case.refusal else self.seeds or [1]:
             attempts = [r for r in self.case.runs if (r.seed, r.is_simulated) == (seed, not real)]
             if steady_ns := self.next_steady_ns(attempts, real=real):
-                yield seed, steady_ns
+                yield Job(seed, steady_ns)
 
-    def turn(self, seed: int, steady_ns: int) -> tuple[int, ...]:
+    def turn(self, job: Job) -> tuple[int, ...]:
         # All latencies of one load are compared, so their runs get equal shares of the machine.
         assert self.case.writing is not None, "the case is one of the conflict report"
-        return seed, [*Load].index(self.case.writing.load)
+        return job.seed, [*Load].index(self.case.writing.load)

@@ -72,6 +72,11 @@ class Result(LimitVerdicts[Load]):
         return any(cell.count(*LOSSES) for cell in self.cells.values())
 
     @property
+    def has_wrong_data(self) -> bool:
+        """Whether a run had an anomaly that is no loss, such as a removed item that came back."""
+        return any(cell.anomalies() for cell in self.cells.values())
+
+    @property
     def has_given_up(self) -> bool:
         return any(cell.count(WriteOutcome.GIVEN_UP) for cell in self.cells.values())
 
@@ -85,9 +90,9 @@ class Result(LimitVerdicts[Load]):
 
     @property
     def is_safe(self) -> bool:
-        """Whether it guarantees to lose nothing, perhaps on a condition, and lost nothing."""
-        guarantees = self._guarantees().values()
-        return bool(guarantees) and not (self.has_lost or weakest(guarantees).reasons)
+        """Whether it guarantees to lose nothing, perhaps on a condition, and harmed no data."""
+        guarantees, has_harmed = self._guarantees().values(), self.has_lost or self.has_wrong_data
+        return bool(guarantees) and not (has_harmed or weakest(guarantees).reasons)
 
     def safety(self) -> list[Line]:
         """Return the answer of the guarantees, which a run can refute but never prove."""
@@ -103,6 +108,8 @@ class Result(LimitVerdicts[Load]):
             return [[answer], [Span(whole.detail)]] if is_explained else [[answer]]
         if self.has_lost:
             return [[Span("LOST DATA", "failed"), Span(" despite its guarantee")]]
+        if self.has_wrong_data:
+            return [[Span("WRONG DATA", "failed"), Span(" although no write is lost")]]
         others = tuple(
             each for each in whole.conditions if each is not Condition.ONLY_COMPARE_AND_SET
         )
@@ -174,6 +181,8 @@ def _describe_no_loss(result: Result) -> str:
     cells = result.cells.values()
     is_exact = all(cell.writes.is_exact for cell in cells if cell.writes)
     text = "lost nothing" if is_exact else "lost nothing that a read showed"
+    if result.has_wrong_data:
+        return f"{text}, but had wrong data."
     if not result.is_safe:
         return f"{text} in these runs, but does not rule that out."
     load, cell = max(result.cells.items(), key=lambda each: each[1].count(WriteOutcome.GIVEN_UP))

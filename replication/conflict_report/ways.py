@@ -8,7 +8,8 @@ from replication.backends.registry import LIKE
 from replication.errors import ConfigError
 from replication.history import OperationKind
 from replication.plan.resolution.backend_settings import setting_names
-from replication.plan.resolution.plan_parts import NATIVE_TYPE_UPDATE
+from replication.plan.resolution.model_settings import subtable
+from replication.plan.resolution.plan_parts import NATIVE_TYPE_UPDATE, TRANSACTIONAL_WORKLOADS
 from replication.setup_report.records import Method, Way
 from replication.setup_report.setup import Setup
 
@@ -48,7 +49,11 @@ def ways_of(setup: Setup, retries: int) -> dict[Way, list[str]]:
     """
     own = method_of(setup)
     ways: dict[Way, list[str]] = {Way(own): []}
-    for method in _REMEDIES if setup.has_updates else ():
+    # These remedies protect one key at a time.
+    is_single_key = (
+        subtable(setup.plan.scenario, "workload").get("kind") not in TRANSACTIONAL_WORKLOADS
+    )
+    for method in _REMEDIES if setup.has_updates and is_single_key else ():
         if method is not own and (changes := _changes_for(method, setup)):
             if method is Method.COMPARE_AND_SET and retries != setup.plan.conflict_retries:
                 changes.append(f"workload.conflict_retries={retries}")

@@ -1,40 +1,84 @@
 """Chooses the faults of a column, and for each the targets at which it can cost most."""
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Hashable, Iterator, Sequence
+from dataclasses import replace
 
+from replication.batch.estimate import simulation_seconds
 from replication.batch.options import FAILOVER, RunOptions
+from replication.batch.runs import PlannedRun
 from replication.plan.faults import TargetRole
 from replication.plan.plan import Plan
 from replication.protocol import Family, NodeId
 from replication.setup_report import topology
 from replication.setup_report.planning import start_report
 from replication.setup_report.records import Case, Effect, Fault, Report, Scope
+from replication.setup_report.saturation import require_servable_rate
 from replication.setup_report.setup import Setup, read_setups, require_used_settings
-from replication.setup_report.timing import Experiment, Target, sampled_rate_per_s
+from replication.setup_report.timing import (
+    Experiment,
+    Target,
+    rate_of,
+    reduced_setup,
+    sampled_rate_per_s,
+    splits_clients,
+)
 
 NODE_EFFECTS = Effect.CRASH, Effect.HANG, Effect.SLOW, Effect.RESTART
+_CPU_S_WITHOUT_PREVIEW = 300
 
 
 def plan_report(options: RunOptions) -> tuple[Report, list[Experiment]]:
     """Return a report without runs, and the experiment of each case. Raises ConfigError."""
     setups, unused = read_setups(options)
     require_used_settings(setups, options)
-    experiments, numbers = [], Counter[str]()
+    require_servable_rate(setups, options)
+    experiments: list[Experiment] = []
+    numbers = Counter[str]()
     for column, setup in enumerate(setups):
+        reduced, first_cases = reduced_setup(setup), dict[Hashable, Case]()
         for fault, target in faults_of(setup, setups):
             name = fault.effect if fault.scope == "node" else f"{fault.scope}-{fault.effect}"
             name = f"{name}.{setup.family}"
             numbers[name] += 1
             name += f"-{numbers[name]}" if numbers[name] > 1 else ""
             case = Case(name, column, fault, target.name, sampled_rate_per_s(setup))
-            experiments.append(Experiment(case, setup, target, options.seed_numbers or ()))
-    return start_report(FAILOVER, options, setups, experiments, unused), experiments
+            first = first_cases.setdefault(_identity(setup, fault, target), case)
+            case.same_as = "" if first is case else first.id
+            seeds = options.seed_numbers or ()
+            experiments.append(Experiment(case, setup, target, seeds, reduced))
+    report = start_report(FAILOVER, options, setups, experiments, unused)
+    rates = (rate_of(each.reduced.plan) for each in experiments if each.reduced)
+    report.reduced_rate_per_s = max(rates, default=0)
+    if report.reduced_rate_per_s and _cpu_seconds(experiments) > _CPU_S_WITHOUT_PREVIEW:
+        experiments = [replace(each, has_preview=bool(each.reduced)) for each in experiments]
+    return report, experiments
+
+
+def _identity(setup: Setup, fault: Fault, target: Target) -> Hashable:
+    """Return what two cases have in common if one run shows both, such as a node and its zone."""
+    is_leader = target.selector == TargetRole.LEADER
+    is_known = is_leader and setup.promises.has_leader and topology.first_leader(setup.plan)
+    nodes = (
+        (*target.nodes,) if is_known or target.selector not in [*TargetRole] else target.selector
+    )
+    return fault.effect, splits_clients(fault), nodes
+
+
+def _cpu_seconds(experiments: Sequence[Experiment]) -> float:
+    """Return an estimate for simulating every case once at the user's rate."""
+    runs = []
+    for each in experiments:
+        if not (each.case.refusal or each.case.same_as):
+            scenario = each.scenario(each.steady_ns(real=False), real=False)
+            runs.append(PlannedRun(scenario, families=[each.setup.family]))
+    return simulation_seconds(runs, cores=1)
 
 
 def faults_of(setup: Setup, setups: Sequence[Setup]) -> Iterator[tuple[Fault, Target]]:
     """Yield each fault of one of the ``setups`` with each of its targets, first no fault."""
-    plan, nodes, places = setup.plan, _nodes(setup), [*_places(setup)]
+    plan, nodes, places = setup.plan, _unlike(setup, _nodes(setup)), [*_places(setup)]
+    places = [(s, t) for s, t in places if t in _unlike(setup, [e for k, e in places if k == s])]
     yield Fault(Effect.NONE), Target("", "", ())
     for effect in NODE_EFFECTS:
         yield from ((Fault(effect), target) for target in nodes)
@@ -47,6 +91,18 @@ def faults_of(setup: Setup, setups: Sequence[Setup]) -> Iterator[tuple[Fault, Ta
         if {*plan.nodes} - {*target.nodes} not in splits:
             splits.append({*target.nodes})
             yield Fault(Effect.PARTITION, scope), target
+
+
+def _unlike(setup: Setup, targets: Sequence[Target]) -> list[Target]:
+    """Return the targets without those that an earlier one stands for by symmetry."""
+    leader = topology.first_leader(setup.plan) if setup.family is Family.LEADER else ""
+    if setup.family is Family.LEADER and not (leader and setup.promises.has_leader):
+        return [*targets]  # any of them may have a leader
+    kept: list[Target] = []
+    for target in targets:
+        if not any(topology.are_alike(setup.plan, e.nodes, target.nodes, leader) for e in kept):
+            kept.append(target)
+    return kept
 
 
 def _needs_isolated_node(setup: Setup) -> bool:

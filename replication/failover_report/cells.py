@@ -27,6 +27,7 @@ from replication.setup_report.records import (
     Limit,
     Outage,
     Report,
+    Run,
     SteadyState,
 )
 from replication.setup_report.timing import REQUESTS_OF_KIND
@@ -73,6 +74,7 @@ class Outcome:
 
     case: Case
     runs: Sequence[Figures]
+    shown_runs: Sequence[Run]
 
     @cached_property
     def steady_run(self) -> Figures | None:
@@ -215,7 +217,7 @@ def _build_cell(report: Report, row: Row, column: int) -> Cell | None:
         runs = report.shown_runs(case)
         own = [figures for run in runs for figures in run.groups if figures.clients is row.clients]
         if own:
-            outcomes.append(Outcome(case, own))
+            outcomes.append(Outcome(case, own, runs))
         if not any(run.steady_ns for run in runs):
             gaps.append(case)
     outcomes.sort(key=lambda outcome: outcome.cost, reverse=True)
@@ -280,7 +282,9 @@ def _describe_interruption(outcome: Outcome) -> Iterator[Line]:
         parts.append(f"{format_outages(outages)} {noun}")
     elif outcome.is_outage_unknown:
         parts.append("outage not measured")
-    worst = max(outcome.interruptions, key=lambda run: run.failed_at_first.count, default=None)
+    # The number of failed requests depends on the rate, so a reduced one counts only in a preview.
+    runs = [run for run in outcome.interruptions if not run.is_reduced] or outcome.interruptions
+    worst = max(runs, key=lambda run: run.failed_at_first.count, default=None)
     failed = worst.failed_at_first if worst else Count(0)
     # If requests go on failing as often, their number depends on the length of the transition.
     if worst and failed.count > 2 * outcome.failed_fraction() * (failed.total or 0):
@@ -349,7 +353,7 @@ def _describe_latency(outcome: Outcome) -> Iterator[Line]:
 def _describe_anomalies(outcome: Outcome) -> Iterator[Line]:
     for metric, count in outcome.anomalies.items():
         yield Line(metric, describe_anomaly(metric, count))
-    for label in dict.fromkeys(label for run in outcome.case.runs for label in run.withheld):
+    for label in dict.fromkeys(label for run in outcome.shown_runs for label in run.withheld):
         yield Line("gap", f"{label.removeprefix('the ')} not modelled", is_harm=False)
 
 

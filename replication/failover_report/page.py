@@ -199,6 +199,8 @@ class FailoverPage(Page):
             rate = join_names([f"{each:,g}" for each in rates], None, "or")
             yield "The request rate is too low to show an interruption, so outages and their failed"
             yield f"requests were sampled at {rate} operations/s."
+        if any(run.is_reduced and not run.steady_ns for run in self.runs()):
+            yield "Further runs sampled the outages with at most 100 writes/s."
         if report.has_closed_loop:
             yield "A client that waits sends nothing, so few requests fail in an outage."
 

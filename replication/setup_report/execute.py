@@ -33,10 +33,12 @@ from replication.report.storage.run_directory import RUNS
 from replication.runner.execute import Progress
 from replication.setup_report import storage
 from replication.setup_report.frame import Page
-from replication.setup_report.planning import can_be_simulated
+from replication.setup_report.planning import is_simulatable
 from replication.setup_report.records import Case, Report
-from replication.setup_report.timing import Experiment
+from replication.setup_report.timing import Experiment, Job
 from replication.util.portability import interrupts_postponed, usable_cores
+
+_EARLY_PAGE_S = 60  # if the remaining runs take longer, a preliminary page is written first
 
 
 class Status(NamedTuple):
@@ -49,9 +51,9 @@ class Status(NamedTuple):
     clusters: Sequence[tuple[str, Progress]] = ()  # those that run, with their titles
 
 
-class _Job(NamedTuple):
+class _Task(NamedTuple):
     experiment: Experiment
-    steady_ns: int
+    job: Job
 
 
 @dataclass
@@ -64,6 +66,7 @@ class Execution:
     options: RunOptions
     folder: Path
     errors: list[str] = field(default_factory=list)
+    on_preliminary: Callable[[], None] | None = None  # called once, if the rest takes long
     _failed: set[str] = field(default_factory=set)  # the ids of the cases with a failed run
     _done: int = 0
     _is_measuring: bool = False  # also after a busy machine has made the page a simulated one
@@ -76,7 +79,7 @@ class Execution:
             self._store()
             self._run_all(on_status, real=real)
             if report.was_too_busy:
-                report.is_simulated = all(map(can_be_simulated, self.experiments))
+                report.is_simulated = all(is_simulatable(each.setup) for each in self.experiments)
                 report.warnings.append(self._describe_busy_machine())
                 if report.is_simulated:
                     self._run_all(on_status, real=False)
@@ -97,41 +100,39 @@ class Execution:
 
     def _run_all(self, on_status: Callable[[Status], None], *, real: bool) -> None:
         pace = Pace()
-        while not (real and self.report.was_too_busy) and (jobs := self._plan_runs(real=real)):
-            self._execute(jobs, on_status, pace)
+        while not (real and self.report.was_too_busy) and (tasks := self._plan_runs(real=real)):
+            self._execute(tasks, on_status, pace)
 
-    def _plan_runs(self, *, real: bool) -> dict[PlannedRun, _Job]:
+    def _plan_runs(self, *, real: bool) -> dict[PlannedRun, _Task]:
         """Return the missing runs, first those with a steady state, and row by row."""
-        jobs = {}
+        tasks = {}
         for experiment in self.experiments:
             case, sides = experiment.case, [experiment.setup.family]
-            for seed, steady_ns in (
-                () if case.id in self._failed else experiment.missing_runs(real=real)
-            ):
-                scenario = experiment.scenario(steady_ns, real=real)
+            for job in () if case.id in self._failed else experiment.missing_runs(real=real):
+                seed, scenario = job.seed, experiment.scenario_of(job, real=real)
                 title = f"{self.page_type.TITLE}: {self._name(case)}"
                 scenario = replace(scenario, plan=replace(scenario.plan, title=title))
                 verb = "run" if real else "simulate"
                 command = format_reproduce_command(verb, scenario, sides, str(seed))
-                turn = experiment.turn(seed, steady_ns)
+                turn = experiment.turn(job)
                 run = PlannedRun(scenario, seed, sides, command, real, key=object(), turn=turn)
                 run = replace(run, wanted=[limit.name for limit in experiment.setup.limits])
-                if not (real or steady_ns or experiment.reads_back_every_seed):
+                if not (real or job.steady_ns or experiment.reads_back_every_seed):
                     run = replace(run, load_only=True, detailed=False)
-                jobs[replace(run, needs_steady_disk=True)] = _Job(experiment, steady_ns)
-        if real and jobs and (scheduler := self.options.hosts):
-            plans = [(run.scenario.plan, run.families) for run in jobs]
+                tasks[replace(run, needs_steady_disk=True)] = _Task(experiment, job)
+        if real and tasks and (scheduler := self.options.hosts):
+            plans = [(run.scenario.plan, run.families) for run in tasks]
             workers = load_addon("hosts.discovery:find_hosts")(scheduler, plans)
-            jobs = {place_on_hosts(run, scheduler, workers): job for run, job in jobs.items()}
-        return dict(sorted(jobs.items(), key=lambda each: each[0].turn))  # type: ignore[arg-type, return-value]
+            tasks = {place_on_hosts(run, scheduler, workers): task for run, task in tasks.items()}
+        return dict(sorted(tasks.items(), key=lambda each: each[0].turn))  # type: ignore[arg-type, return-value]
 
     def _name(self, case: Case) -> str:
         return f"{self.report.columns[case.column].title}, {case.label}"
 
     def _execute(
-        self, jobs: dict[PlannedRun, _Job], on_status: Callable[[Status], None], pace: Pace
+        self, tasks: dict[PlannedRun, _Task], on_status: Callable[[Status], None], pace: Pace
     ) -> None:
-        options, waiting = self.options, dict(jobs)
+        options, waiting = self.options, dict(tasks)
         batch = Batch(self.folder / RUNS, options.workers, serial=options.serial)
         batch.clusters, batch.is_wanted = self.folder / CLUSTERS, waiting.__contains__
         if not options.keep_runs:
@@ -139,7 +140,7 @@ class Execution:
         simulated: list[Simulation] = []
         batch.on_simulation = simulated.append
         capacity = Resources() if options.serial else machine_capacity()
-        rounds = plan_rounds([run for run in jobs if run.real], {}, capacity)
+        rounds = plan_rounds([run for run in tasks if run.real], {}, capacity)
         cores = usable_cores()
         cores = min(options.workers or cores, cores) if isinstance(options.workers, int) else cores
         running: dict[PlannedRun, Progress] = {}
@@ -151,7 +152,7 @@ class Execution:
             name = self._name(next(iter(waiting.values())).experiment.case) if waiting else ""
             columns = self.report.columns
             clusters = [
-                (columns[jobs[r].experiment.case.column].title, p) for r, p in running.items()
+                (columns[tasks[r].experiment.case.column].title, p) for r, p in running.items()
             ]
             left_s = pace.corrected(planned_s()) + START_S * (not self._done)
             on_status(Status(self._done, self._done + len(waiting), left_s, name, clusters))
@@ -163,17 +164,17 @@ class Execution:
         batch.on_run_progress = on_run_progress
         show()
         since_s, left_s = time.monotonic(), planned_s()
-        with closing(batch.attempt([*jobs])) as outcomes:
+        with closing(batch.attempt([*tasks])) as outcomes:
             for run, outcome in outcomes:
                 with interrupts_postponed():
                     running.pop(run, None)
                     waiting.pop(run, None)
                     history = (
-                        simulated.pop().histories[jobs[run].experiment.setup.family]
+                        simulated.pop().histories[tasks[run].experiment.setup.family]
                         if simulated
                         else None
                     )
-                    self._record(jobs[run], outcome, history)
+                    self._record(tasks[run], outcome, history)
                     if run.real and self.report.was_too_busy:
                         waiting.clear()
                     self._store()
@@ -181,12 +182,18 @@ class Execution:
                 if left_s < before_s:
                     pace.record(before_s - left_s, time.monotonic() - since_s)
                     since_s = time.monotonic()
+                self._publish_early(pace.corrected(left_s))
                 show()
         # A lost machine ends the batch, and its remaining runs must not be tried again.
-        self._failed.update(job.experiment.case.id for job in waiting.values())
+        self._failed.update(task.experiment.case.id for task in waiting.values())
 
-    def _record(self, job: _Job, outcome: Outcome, history: History | None) -> None:
-        case = job.experiment.case
+    def _publish_early(self, left_s: float) -> None:
+        if self.on_preliminary and left_s > _EARLY_PAGE_S and self.report.is_preliminary:
+            publish, self.on_preliminary = self.on_preliminary, None
+            publish()
+
+    def _record(self, task: _Task, outcome: Outcome, history: History | None) -> None:
+        case = task.experiment.case
         self._done += 1
         if not isinstance(outcome, RunFindings):
             self._fail(case, str(outcome))
@@ -202,10 +209,10 @@ class Execution:
             return
         history = history or read_history(folder / side.family)
         limits = self.report.columns[case.column].limits
-        run = self.page_type.observe(case, limits, outcome, history, job.steady_ns)
+        run = self.page_type.observe(case, limits, outcome, history, task.job)
         case.runs.append(run)
         # Runs finish in any order.
-        case.runs.sort(key=lambda each: (each.is_simulated, not each.steady_ns, each.seed))
+        case.runs.sort(key=lambda r: (r.is_simulated, not r.steady_ns, not r.is_reduced, r.seed))
         if not self.options.keep_runs:
             if not has_failed(outcome):
                 delete_node_data(folder)

@@ -26,6 +26,7 @@ from replication.analysis.withheld import (
 from replication.checker.findings import Verdict
 from replication.checker.view import Mask, View
 from replication.history import History, Phase
+from replication.plan.metrics import Unit, metric_unit
 from replication.report.labels.failover_steps import observed_steps, successor
 from replication.report.labels.verdicts import describe_side_verdict
 from replication.report.labels.wrong_data import WRONG_DATA
@@ -46,7 +47,7 @@ from replication.setup_report.records import (
     Run,
     SteadyState,
 )
-from replication.setup_report.timing import splits_clients
+from replication.setup_report.timing import Job, splits_clients
 
 GIVEN_UP = "refused-conflicts"  # the metric of the updates whose last attempt was refused
 STRIP_INTERVALS = 40
@@ -70,9 +71,10 @@ class _Group:
 
 
 def observe(
-    case: Case, all_limits: Sequence[Limit], findings: RunFindings, history: History, steady_ns: int
+    case: Case, all_limits: Sequence[Limit], findings: RunFindings, history: History, job: Job
 ) -> Run:
-    """Return the figures of a run whose last ``steady_ns`` were planned as its steady state."""
+    """Return the figures of a run that was planned as ``job``."""
+    steady_ns = job.steady_ns
     [side] = findings.sides.values()
     view = without_withheld_reads(View(history))
     groups = [*_groups(case, view)]
@@ -81,6 +83,7 @@ def observe(
     is_read_back = steady_ns > 0 or any(op.phase is Phase.FINAL for op in history.operations)
     for group in groups:
         figures, start_ns = _count_requests(view, group, steady_ns)
+        figures.is_reduced = job.is_reduced
         figures.anomalies = _anomalies(view, side, group, is_first=group is groups[0])
         if not is_read_back:
             figures.anomalies = harms_of(figures)
@@ -119,6 +122,7 @@ def observe(
         leader_place=next(iter(side.leader_regions), ""),
         loss_cause=describe_causes(side, "") if metric_value(side, LOST_WRITES) else "",
         warnings=warnings,
+        is_reduced=job.is_reduced,
         withheld={figure_label(k): v for k, v in side.withheld.items() if k in (READS, STALENESS)},
     )
 
@@ -138,9 +142,13 @@ def _applies(limit: Limit, case: Case, figures: Figures) -> bool:
     """Return whether a limit on requests is judged in this run of a case."""
     if not limits.counts_requests(limit):
         return False
-    if figures.steady is None:
-        return limits.is_outage(limit) or not (limits.is_steady(limit) or case.sampled_rate_per_s)
-    return True
+    if limits.is_outage(limit):
+        return True
+    if limits.is_steady(limit):
+        is_rate = metric_unit(limit.name) is Unit.RATE
+        return figures.steady is not None and not (figures.is_reduced and is_rate)
+    # A number of requests needs the user's rate.
+    return not (figures.is_reduced or (figures.steady is None and case.sampled_rate_per_s))
 
 
 def _is_certain(judgement: Judgement) -> bool:

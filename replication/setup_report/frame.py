@@ -25,7 +25,7 @@ from replication.report.documents.model import Cell as TableCell
 from replication.report.pages.junit import format_test_suites
 from replication.setup_report import limits
 from replication.setup_report.records import Case, Limit, Report, Run
-from replication.setup_report.timing import Experiment
+from replication.setup_report.timing import Experiment, Job
 from replication.setup_report.verdicts import LimitVerdicts, Place, doubts
 from replication.wording.phrases import join_names
 
@@ -56,7 +56,7 @@ class Page(ABC):
         all_limits: Sequence[Limit],
         findings: RunFindings,
         history: History,
-        steady_ns: int,
+        job: Job,
     ) -> Run:
         """Return the figures of a finished run of a case."""
 

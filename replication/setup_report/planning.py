@@ -59,7 +59,7 @@ def _choose_source(
     if is_measured:
         measured = [_refusal(each, real=True) for each in experiments]
         reasons = [own for own, other in zip(measured, refusals, strict=True) if own and not other]
-        if reasons and all(map(can_be_simulated, experiments)):
+        if reasons and all(is_simulatable(each.setup) for each in experiments):
             is_measured = False
             warnings.append(f"The whole page is simulated, because {reasons[0]}.")
         else:
@@ -71,8 +71,8 @@ def _choose_source(
     return is_measured, warnings
 
 
-def can_be_simulated(experiment: Experiment) -> bool:
-    backend = experiment.setup.backend
+def is_simulatable(setup: Setup) -> bool:
+    backend = setup.backend
     return not (backend.engine or backend.hosted or backend.system)
 
 

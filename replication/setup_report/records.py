@@ -183,6 +183,7 @@ class Figures:
     strip: list[Interval]
     anomalies: dict[str, Count] = field(default_factory=dict)  # by metric, in the whole run
     judgements: list[Judgement] = field(default_factory=list)
+    is_reduced: bool = False  # as in its ``Run``
 
 
 @dataclass(frozen=True, slots=True)
@@ -224,6 +225,7 @@ class Run:
     loss_cause: str  # why it lost writes, as a clause that begins with "because"
     warnings: list[str]
     withheld: dict[str, str]  # why a model cannot give "the reads" or "stale reads"
+    is_reduced: bool = False  # it had only the few requests per second that sample a timer
     writes: Writes | None = None  # only in the conflict report
 
 
@@ -254,6 +256,7 @@ class Case:
     sampled_rate_per_s: float = 0  # at which the interruption is sampled; 0: the setup's own
     refusal: str = ""  # why it cannot run, as a clause that can follow "because"
     runs: list[Run] = field(default_factory=list)
+    same_as: str = ""  # the id of a case with the same experiment, whose runs it shares
     writing: Writing | None = None  # only in the conflict report
 
     @property
@@ -289,8 +292,21 @@ class Report:
     warnings: list[str] = field(default_factory=list)  # on the execution
     missing: int = 0  # runs that failed, have not finished, or found the machine too busy
     was_too_busy: bool = False
+    reduced_rate_per_s: float = 0  # the highest of the runs that have a reduced rate
     has_sections: bool = False  # ``suite.json`` has the sections of the full report
     format: int = FORMAT
 
     def shown_runs(self, case: Case) -> list[Run]:
-        return [run for run in case.runs if run.is_simulated == self.is_simulated]
+        owner = next(each for each in self.cases if each.id == (case.same_as or case.id))
+        return [run for run in owner.runs if run.is_simulated == self.is_simulated]
+
+    @property
+    def is_preliminary(self) -> bool:
+        """Whether runs are missing, although every cell has its figures."""
+
+        def has_figures(case: Case) -> bool:
+            kinds = {run.steady_ns > 0 for run in self.shown_runs(case)}
+            needs_sample = case.sampled_rate_per_s and case.fault.effect is not Effect.NONE
+            return kinds >= ({True, False} if needs_sample else {True})
+
+        return self.missing > 0 and all(case.refusal or has_figures(case) for case in self.cases)

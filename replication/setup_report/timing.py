@@ -8,6 +8,10 @@ The *steady state* is as long as its requests need. The first seed runs all of t
 seeds end soon after the transition, because they only sample the interruption. In a simulation
 they also skip the wait for convergence and the final reads, unless a loss depends on the timers.
 
+Those seeds need only about 100 writes and 100 reads per second, so a much higher rate is *reduced*
+for them. If the runs at the user's rate would take many minutes, one whole run at the reduced rate
+comes first, as a preview.
+
 The rate of a closed loop is known only afterwards. A run whose steady state had too few requests is
 therefore repeated with a longer one, as is a run whose outage lasted into it.
 """
@@ -16,7 +20,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from math import ceil, sqrt
-from typing import get_args
+from typing import NamedTuple, get_args
 from zlib import crc32
 
 from replication.batch.runs import CONTROL_OVERRIDE
@@ -25,6 +29,7 @@ from replication.plan.guarantees import effective_guarantees
 from replication.plan.load import overrides_any
 from replication.plan.plan import Plan
 from replication.plan.regions import ROUND_TRIPS_PER_OPERATION_MAX
+from replication.plan.resolution.model_settings import subtable
 from replication.plan.scenario import Scenario
 from replication.plan.units import duration_text, rate_text, toml_value
 from replication.plan.workloads.operations import GeneratedWorkload, OpenArrival
@@ -40,6 +45,7 @@ ABOVE_PERCENTILE = 3  # requests above a percentile that has a limit, so 300 for
 MEASURED_NS_MAX, SIMULATED_NS_MAX = 8 * SECOND_NS, 300 * SECOND_NS  # of the steady state
 # Below this rate, an outage can end long before the next write shows it.
 WRITES_PER_S_MIN, _SAMPLED_RATE_PER_S_MAX = 20, 1000
+_REDUCED_PER_S = 100  # of the writes, and of the reads
 _REQUESTS_TO_ADAPT = 30  # from which clients learn the usual latency, or that a node has failed
 _CLOSED_LOOP_LATENCY_NS = 2 * MILLISECOND_NS
 _STEP_NS, _TAIL_NS = 100 * MILLISECOND_NS, 500 * MILLISECOND_NS
@@ -69,6 +75,14 @@ class Target:
     has_leader: bool = False
 
 
+class Job(NamedTuple):
+    """A run that a case needs."""
+
+    seed: int
+    steady_ns: int  # 0: it samples only the interruption
+    is_reduced: bool = False
+
+
 @dataclass(frozen=True, eq=False)
 class Experiment:
     """A case, with what is needed to plan its runs."""
@@ -77,6 +91,8 @@ class Experiment:
     setup: Setup
     target: Target
     seeds: Sequence[int] = ()  # those that the user chose
+    reduced: Setup | None = None  # see ``reduced_setup``
+    has_preview: bool = False
 
     @property
     def reads_back_every_seed(self) -> bool:
@@ -104,7 +120,7 @@ class Experiment:
         return round_up(min(longest_ns, _TRANSITION_NS_MAX))
 
     def _time_to_adapt_ns(self, *, real: bool) -> int:
-        needed_ns = round(_REQUESTS_TO_ADAPT * SECOND_NS / _rate_per_s(self.setup.plan))
+        needed_ns = round(_REQUESTS_TO_ADAPT * SECOND_NS / rate_of(self.setup.plan))
         return min(needed_ns, (MEASURED_NS_MAX if real else SIMULATED_NS_MAX) // 3)
 
     def fault_start_ns(self, *, real: bool) -> int:
@@ -160,7 +176,7 @@ class Experiment:
             (of_judged if is_judged else _with_margin(REQUESTS_OF_KIND)) / fraction
             for fraction, is_judged in self._client_fractions()
         )
-        needed_ns = round_up(requests * SECOND_NS / _rate_per_s(plan))
+        needed_ns = round_up(requests * SECOND_NS / rate_of(plan))
         return min(needed_ns, self._steady_ns_max(real=real))
 
     def _longer_steady_ns(self, run: Run, *, real: bool) -> int:
@@ -188,24 +204,40 @@ class Experiment:
             return 0
         return self._longer_steady_ns(attempts[-1], real=real)
 
-    def missing_runs(self, *, real: bool) -> Iterator[tuple[int, int]]:
-        """Yield the seed and the length of the steady state of each run that is still needed."""
-        if self.case.refusal:
+    def missing_runs(self, *, real: bool) -> Iterator[Job]:
+        """Yield each run that is still needed."""
+        case = self.case
+        if case.refusal or case.same_as:
             return
-        done = [run for run in self.case.runs if run.is_simulated != real]
+        done = [run for run in case.runs if run.is_simulated != real]
         first, *further = self.seeds or range(1, 1 + self._seed_count(real=real))
-        if steady_ns := self.next_steady_ns([run for run in done if run.steady_ns], real=real):
-            yield first, steady_ns
+        attempts = [run for run in done if run.steady_ns and not run.is_reduced]
+        if self.has_preview and not real:
+            seed = further.pop(0) if further else first
+            if not any(run.steady_ns and run.is_reduced for run in done):
+                yield Job(seed, self._at_reduced_rate().steady_ns(real=real), is_reduced=True)
+        if steady_ns := self.next_steady_ns(attempts, real=real):
+            yield Job(first, steady_ns)
         sampled = {run.seed for run in done if not run.steady_ns}
-        if self.case.fault.effect is not Effect.NONE:
-            seeds = [first, *further] if self.case.sampled_rate_per_s else further
-            yield from ((seed, 0) for seed in seeds if seed not in sampled)
+        if case.fault.effect is not Effect.NONE:
+            seeds = [first, *further] if case.sampled_rate_per_s else further
+            yield from (Job(s, 0, self.reduced is not None) for s in seeds if s not in sampled)
 
-    def turn(self, seed: int, steady_ns: int) -> tuple[int, ...]:
+    def _at_reduced_rate(self) -> "Experiment":
+        assert self.reduced is not None, "the setup's rate is high"
+        return replace(self, setup=self.reduced)
+
+    def turn(self, job: Job) -> tuple[int, ...]:
         """Return the place of a run in the order. Those with the same are measured together."""
-        fault = self.case.fault
+        fault, first = self.case.fault, (self.seeds or [1])[0]
+        if not job.steady_ns:
+            return (1, job.seed, len(Effect)) if job.seed == first else (2, job.seed)
         row = [*Effect].index(fault.effect), get_args(Scope).index(fault.scope)
-        return (0, seed, *row) if steady_ns else (1, seed)
+        return (0, 0, *row) if job.is_reduced else (1, job.seed, *row)
+
+    def scenario_of(self, job: Job, *, real: bool) -> Scenario:
+        experiment = self._at_reduced_rate() if job.is_reduced else self
+        return experiment.scenario(job.steady_ns, real=real)
 
     def _seed_count(self, *, real: bool) -> int:
         effect = self.case.fault.effect
@@ -258,10 +290,33 @@ def sampled_rate_per_s(setup: Setup) -> float:
     if plan.closed_loop or setup.backend.hosted:
         return 0
     needed = min(ceil(WRITES_PER_S_MIN / (_write_fraction(plan) or 1)), _SAMPLED_RATE_PER_S_MAX)
-    return needed if needed > _rate_per_s(plan) else 0
+    return needed if needed > rate_of(plan) else 0
 
 
-def _rate_per_s(plan: Plan) -> float:
+def reduced_setup(setup: Setup) -> Setup | None:
+    """Return the setup with at most 100 writes/s and 100 reads/s; None if that saves little."""
+    plan, writes = setup.plan, _write_fraction(setup.plan)
+    if plan.closed_loop or not isinstance(plan.workload, GeneratedWorkload):
+        return None
+    rate_per_s, mix = rate_of(plan), subtable(plan.scenario, "workload").get("mix")
+    overrides = []
+    if mix:
+        rates = {kind: rate_per_s * share for kind, share in mix.items()}
+        for kind in rates:
+            of_same_kind = rate_per_s * (1 - writes if kind == "get" else writes)
+            rates[kind] *= _REDUCED_PER_S / max(of_same_kind, _REDUCED_PER_S)
+        reduced_per_s = sum(rates.values())
+        shares = {kind: round(rate / reduced_per_s, 8) for kind, rate in rates.items()}
+        overrides.append(f"workload.mix={toml_value(shares)}")
+    else:
+        reduced_per_s = _REDUCED_PER_S / (writes or 1)
+    if 2 * reduced_per_s > rate_per_s:
+        return None
+    overrides.append(f"workload.arrival.rate={rate_text(round(reduced_per_s))}")
+    return replace(setup, scenario=setup.compile(overrides), duration_ns=0)
+
+
+def rate_of(plan: Plan) -> float:
     """Return the rate of an open loop, or an estimate of the highest rate of a closed one."""
     arrival = getattr(plan.workload, "arrival", None)
     if isinstance(arrival, OpenArrival):

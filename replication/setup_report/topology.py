@@ -1,7 +1,7 @@
 """Decides where a suite puts the leader, and which nodes and places it is worth failing."""
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from replication.backends.registry import load_backend
 from replication.plan.faults import ALL_TARGETS, PLACE_ROLES, TargetRole, parse_target
@@ -17,6 +17,32 @@ _SILENCING = FaultKind.KILL, FaultKind.PAUSE, FaultKind.PARTITION
 def are_nodes_alike(plan: Plan) -> bool:
     """Return whether all nodes have about as many clients, and the same distances to the others."""
     return _has_even_clients(plan) and _has_even_distances(plan)
+
+
+def are_alike(
+    plan: Plan, first: Sequence[NodeId], second: Sequence[NodeId], leader: NodeId
+) -> bool:
+    """Return whether a fault of the ``second`` nodes costs no more than one of the ``first``.
+
+    They must have the same distances to the other nodes and to any ``leader``, and places of the
+    same sizes. Clients are assigned round-robin, so each node may have one more than another.
+    """
+    placement, homes = plan.member_placement, Counter(client.home for client in plan.clients)
+
+    def position(node: NodeId) -> tuple[object, ...]:
+        place_of = placement.innermost
+        trips_ns = {
+            n: plan.round_trips.get((place_of.get(node, ""), place_of.get(n, "")), 0)
+            for n in plan.nodes
+        }
+        levels = filter(None, [placement.regions, placement.zones])
+        sizes = [[*level.values()].count(level[node]) for level in levels]
+        return node == leader, trips_ns.get(leader), sizes, sorted(trips_ns.values())
+
+    if sorted(map(position, first)) != sorted(map(position, second)):
+        return False
+    clients, others = (sum(homes[node] for node in nodes) for nodes in (first, second))
+    return others <= (clients and clients + len(second))
 
 
 def _has_even_clients(plan: Plan) -> bool:

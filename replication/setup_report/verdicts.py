@@ -108,7 +108,14 @@ class LimitVerdicts(ABC, Generic[Place]):
 
 def doubts(report: Report) -> Iterator[str]:
     """Yield a sentence for each reason, other than a limit, why the verdict is unknown."""
-    if report.missing and not report.was_too_busy:
+    if report.is_preliminary and not report.was_too_busy:
+        text = f"This page is preliminary, because it lacks {pluralize(report.missing, 'run')}."
+        whole_runs = ([r for r in report.shown_runs(case) if r.steady_ns] for case in report.cases)
+        if any(runs and runs[-1].is_reduced for runs in whole_runs):
+            rate = f"{report.reduced_rate_per_s:,g} operations/s"
+            text += f" Its steady states have not all run at your rate yet, but only at {rate}."
+        yield text
+    elif report.missing and not report.was_too_busy:
         yield f"The report lacks {pluralize(report.missing, 'run')}, so it is incomplete."
     for position, column in enumerate(report.columns):
         cases = (case for case in report.cases if case.column == position)

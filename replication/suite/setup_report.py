@@ -18,7 +18,7 @@ from replication.batch.report_folder import (
 )
 from replication.checker.findings import Verdict
 from replication.errors import ConfigError
-from replication.report.storage.run_directory import PAGE_FILE, find_run
+from replication.report.storage.run_directory import PAGE, PAGE_FILE, find_run
 from replication.setup_report import outputs, storage
 from replication.setup_report.execute import Execution, Status
 from replication.setup_report.records import Report
@@ -109,7 +109,12 @@ class SetupReport:
             PAGES[page.name], page, self.experiments, options, folder, self.errors
         )
 
+        def publish() -> None:
+            outputs.write_page(folder, page_of(page))
+            notify(f"A preliminary page is ready, and Ctrl-C keeps it: {folder / PAGE}")
+
         def execute() -> None:
+            execution.on_preliminary = publish
             with progress as on_status:
                 execution.run(on_status)
 

@@ -96,6 +96,7 @@ def test_a_cell_has_the_wrong_data_that_is_no_loss(tmp_path, workload, metric):
     page = simulate(tmp_path, text, ["siblings-hot"])
     cell = result(page, "Keep siblings").cells[Load.HOT_KEYS]
     assert cell.anomalies()[metric].count > 0
+    assert not result(page, "Keep siblings").is_safe
     # A transfer counts once, although it writes two keys.
     assert cell.count(*LOSSES) <= cell.writes.raced <= cell.writes.total
 

@@ -124,6 +124,10 @@ class WritingExperiment(Experiment):
 
     stress: Stress | None = None  # None: the user's load, for as long as its updates need
 
+    @property
+    def needs_idle_machine(self) -> bool:
+        return self.case.fault.effect is Effect.NONE
+
     def warmup_ns(self, fault_start_ns: int) -> int:
         return 0
 
@@ -155,6 +159,5 @@ class WritingExperiment(Experiment):
                 yield Job(seed, steady_ns)
 
     def turn(self, job: Job) -> tuple[int, ...]:
-        # All latencies of one load are compared, so their runs get equal shares of the machine.
         assert self.case.writing is not None, "the case is one of the conflict report"
         return job.seed, [*Load].index(self.case.writing.load)

@@ -118,6 +118,13 @@ class Result(LimitVerdicts[Load]):
         lines: list[Line] = [[Span("safe", "held"), Span(f" if {condition}" if condition else "")]]
         return [*lines, [Span(f"writes {whole.storage}")]] if whole.storage else lines
 
+    def describe_given_up(self) -> str:
+        """Return a clause on the first load on which updates were given up; "" if none was."""
+        for load, cell in self.cells.items():
+            if cell.writes and (count := cell.count(WriteOutcome.GIVEN_UP)):
+                return f"gave up {count:,} of {cell.writes.total:,} updates {_WHEN[load]}"
+        return ""
+
     def describe_losses(self) -> Iterator[str]:
         """Yield a clause for each kind of loss, with its count on each load."""
         for outcome in LOSSES:
@@ -155,6 +162,8 @@ def describe_column(results: Sequence[Result]) -> list[str]:
         sentences += [f"{own} {verdict}", *details]
     for loss in first.describe_losses():
         sentences.append(f"It {loss}." if sentences else f"{own} {loss}.")
+    if sentences and (given_up := first.describe_given_up()):
+        sentences.append(f"It {given_up}.")
     if not sentences:
         sentences.append(f"{own} {_describe_no_loss(first)}")
     if first.verdict is Verdict.VIOLATED:
@@ -185,7 +194,5 @@ def _describe_no_loss(result: Result) -> str:
         return f"{text}, but had wrong data."
     if not result.is_safe:
         return f"{text} in these runs, but does not rule that out."
-    load, cell = max(result.cells.items(), key=lambda each: each[1].count(WriteOutcome.GIVEN_UP))
-    if cell.writes and (given_up := cell.count(WriteOutcome.GIVEN_UP)):
-        return f"{text}, but gave up {given_up:,} of {cell.writes.total:,} updates {_WHEN[load]}."
-    return f"{text}."
+    given_up = result.describe_given_up()
+    return f"{text}, but {given_up}." if given_up else f"{text}."

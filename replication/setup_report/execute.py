@@ -119,6 +119,7 @@ class Execution:
                 run = replace(run, wanted=[limit.name for limit in experiment.setup.limits])
                 if not (real or job.steady_ns or experiment.reads_back_every_seed):
                     run = replace(run, load_only=True, detailed=False)
+                run = replace(run, needs_idle_machine=experiment.needs_idle_machine)
                 tasks[replace(run, needs_steady_disk=True)] = _Task(experiment, job)
         if real and tasks and (scheduler := self.options.hosts):
             plans = [(run.scenario.plan, run.families) for run in tasks]

@@ -1,8 +1,8 @@
 """Refuses a request rate that our own nodes cannot serve, before a report spends minutes on it.
 
-A short simulation without a fault shows whether requests queue up at a node that has no CPU time
-left. A busy node alone proves nothing, because its batches grow with the rate. The simulator's
-costs are fitted to the real nodes, so the result also stands for a measured report.
+A short simulation without a fault shows whether requests queue up or are shed at a node that has no
+CPU time left. A busy node alone proves nothing, because its batches grow with the rate. The
+simulator's costs are fitted to the real nodes, so the result also stands for a measured report.
 """
 
 from collections.abc import Sequence
@@ -14,6 +14,7 @@ from replication.batch.options import RunOptions
 from replication.batch.runs import PlannedRun
 from replication.checker.view import end_ns
 from replication.errors import ConfigError
+from replication.history import Outcome
 from replication.plan.load import overrides_any
 from replication.plan.units import duration_text, rate_text
 from replication.protocol import MILLISECOND_NS, SECOND_NS
@@ -25,6 +26,7 @@ _RATE = "workload.arrival.rate"
 _RATE_PER_S_MIN = 1000  # a report with a lower rate is short, and warns if a node is saturated
 _RATE_PER_S_MAX = 32_000  # a higher rate is simulated only if the nodes can serve this one
 _DURATION_NS = 300 * MILLISECOND_NS
+_SHED_FRACTION_MAX = 0.01
 _BUSY = 0.9  # of a node's CPU time
 # The last third of the requests has queued up if its mean latency exceeds the first third's so.
 _GROWTH_FACTOR, _GROWTH_NS = 1.25, 5 * MILLISECOND_NS
@@ -81,9 +83,12 @@ def _is_overloaded(setup: Setup, rate_per_s: float) -> bool:
     cpu_s = max(history.node_cpu_seconds.values(), default=0)
     if cpu_s < _BUSY * scenario.plan.cpu_share * _DURATION_NS / SECOND_NS:
         return False
-    if history.driver.node_utilisation is not None:  # the nodes have shed requests
-        return True
     operations = sorted(history.operations, key=lambda each: each.intended_ns)
+    shed = sum(
+        each.outcome is not Outcome.OK and not each.is_refused_conflict for each in operations
+    )
+    if shed > _SHED_FRACTION_MAX * len(operations):
+        return True
     latencies_ns = [end_ns(each) - each.intended_ns for each in operations]
     third = max(len(latencies_ns) // 3, 1)
     return fmean(latencies_ns[-third:]) > _GROWTH_FACTOR * fmean(latencies_ns[:third]) + _GROWTH_NS

@@ -95,6 +95,11 @@ class Experiment:
     has_preview: bool = False
 
     @property
+    def needs_idle_machine(self) -> bool:
+        """Whether its latency is compared with those of runs that don't fit next to it."""
+        return False
+
+    @property
     def reads_back_every_seed(self) -> bool:
         """Whether even the runs that sample the interruption need convergence and final reads.
 

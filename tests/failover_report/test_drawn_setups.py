@@ -9,7 +9,6 @@ import pytest
 
 from replication.analysis.metrics.lookup import metric_value
 from replication.failover_report.cells import describe_anomaly
-from replication.failover_report.exports import as_json, as_junit
 from replication.failover_report.page import FailoverPage as Page
 from replication.failover_report.page import cell_lines
 from replication.report.documents.html import to_html
@@ -91,7 +90,7 @@ def test_no_anomaly_is_missing_and_all_formats_agree(tmp_path, seed):
     assert max(map(len, terminal.splitlines())) <= 80
     assert not re.search(r"≤ ?\d|partial|normal", terminal)
     visible = html.unescape(re.sub(r"<[^>]+>", "", as_html))
-    exported, suites = as_json(page), fromstring(as_junit(page))
+    exported, suites = page.as_json(), fromstring(page.as_junit())
     for answer, column, suite in zip(page.answers, exported["columns"], suites, strict=True):
         outputs_of_cases = "\n".join(suite.itertext())
         for cell, stored in zip(answer.cells, column["cells"], strict=True):

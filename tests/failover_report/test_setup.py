@@ -175,10 +175,10 @@ def test_the_transition_outlasts_the_timeouts_of_the_system_and_of_its_clients(t
 
 def test_further_seeds_sample_only_the_interruption(tmp_path):
     _, _, (control, crash, *_) = plan(tmp_path, seeds=range(4, 7))
-    assert [seed for seed, _ in control.missing_runs(real=False)] == [4]
-    (first, steady_ns), *further = crash.missing_runs(real=False)
-    assert (first, further) == (4, [(5, 0), (6, 0)])
-    assert steady_ns > 0
+    assert [job.seed for job in control.missing_runs(real=False)] == [4]
+    first, *further = crash.missing_runs(real=False)
+    assert (first.seed, further) == (4, [(5, 0, False), (6, 0, False)])
+    assert first.steady_ns > 0
 
 
 def test_a_run_can_be_repeated_without_the_file(tmp_path):

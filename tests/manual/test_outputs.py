@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from replication.failover_report.cells import Row
-from replication.setup_report.records import Effect, Fault
+from replication.setup_report.records import Effect, Fault, Load, Method
 from tests.support.harness.suites import shipped_suite
 from tests.support.page_outputs import OUTPUT, with_current_outputs
 from tests.support.pages import all_pages, page_id
@@ -65,6 +65,5 @@ def test_a_published_report_has_the_current_rows_of_its_suite(name: str) -> None
     if name == "failover":
         rows = [*(Row(Fault(effect)).label for effect in Effect), "3 nodes, measured"]
     else:
-        labels = (row.label for row in shipped_suite(name).figure.row if "{" not in row.label)
-        rows = [*labels, "Measured on real processes"]
+        rows = [Method.OVERWRITE.label, Method.SIBLINGS.label, Load.HOT_KEYS, "3 nodes, measured"]
     assert all(row in printed for row in rows), advice

@@ -14,8 +14,7 @@ from click.testing import CliRunner, Result
 from replication.analysis.metrics.lookup import metric_value
 from replication.cli import main
 from replication.report.storage.run_directory import read_findings
-from tests.support.harness import failover_page
-from tests.support.harness.own_setup import plan_main_table
+from tests.support.harness import conflict_report, failover_page
 from tests.support.harness.suites import plan_suite, shipped_suite
 from tests.support.paths import ROOT
 from tests.support.published import SCALING_SHARE, TIMED_COMMAND
@@ -111,14 +110,10 @@ def test_the_scenario_means_the_same_alone_and_in_the_failover_report(tmp_path: 
 @pytest.mark.long
 def test_the_scenario_means_the_same_alone_and_in_the_conflict_report(tmp_path: Path) -> None:
     assert command("compare conflicts mine.toml")
-    results, _ = plan_main_table(tmp_path, "conflicts", example("toml"))
-    others = results.left_out_of_answer  # the hot keys have their own load
-    own = [case for name, case in results.cases.items() if case.setup and name not in others]
-    assert {case.family for case in own} == {"leader", "leaderless"}
-    for case in own:
-        # The file leaves the leader's zone open, so a report places it among the clients.
-        placed = {"leader.raft.priority": '"n1"'} if case.family == "leader" else {}
-        assert (case.added, case.replaced) == (placed, {})
+    _, report, _ = conflict_report.plan(tmp_path, example("toml"))
+    own = {case.writing.way.method for case in report.cases if case.writing.is_own}
+    assert own == {"compare-and-set", "siblings"}
+    assert report.defaults == ["leader.raft.priority=n1"]
 
 
 def test_the_source_map_names_folders_that_exist() -> None:

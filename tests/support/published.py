@@ -306,7 +306,7 @@ def read_measured(execution):
 
 
 def require_measured_page(execution):
-    """Raise SystemExit unless all runs of a failover report's first page were measured."""
+    """Raise SystemExit unless all runs of a report's first page were measured."""
     page = read_report(execution.path)
     if page.missing:
         raise SystemExit(f"`{execution.command}` did not finish; resume it on an idle machine")
@@ -323,7 +323,7 @@ def store_part(stored, part, executions):
         return
     if part in SAMPLE_PAGES:
         [execution] = executions
-        (require_measured_page if part == "failover" else read_measured)(execution)
+        (read_measured if part == "recovery" else require_measured_page)(execution)
         stored["reports"][part] = report_lines(part, execution.path)
         return
     measured = [*map(read_measured, executions)]

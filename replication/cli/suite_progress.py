@@ -18,7 +18,7 @@ from replication.report.documents.model import Line, Span, Table, plain_text
 from replication.report.documents.terminal import WIDTH_MAX
 from replication.suite.execute import SuiteProgress
 from replication.suite.report.terminal import AnswerPrinter
-from replication.suite.results import Results, control_id
+from replication.suite.results import Results
 
 _LOG_LINES = 3
 _STATUS_LINES = 5  # below a table: the status, three clusters and the cursor
@@ -53,7 +53,6 @@ class SuiteDisplay:
     def _update(self, progress: SuiteProgress) -> None:
         pending = {case_id for case_id in self._shown_cases if case_id in progress.pending}
         measured = {case_id for case_id in pending if self._results.series[case_id].measured}
-        pending |= progress.pending & {*map(control_id, self._shown_cases)}
         state = pending, measured
         has_news = state != self._state
         if has_news:

@@ -31,8 +31,7 @@ from replication.report.storage import run_directory
 from replication.runner.execute import Progress, Stage
 from replication.suite.folder import write_first_page
 from replication.suite.planner.cases import Case
-from replication.suite.report.compose_first_page import has_first_page
-from replication.suite.results import RUNS, Results, Role, control_id, write_results
+from replication.suite.results import RUNS, Results, Role, write_results
 from replication.suite.schedule import Schedule
 from replication.util.portability import interrupts_postponed, usable_cores
 from replication.wording.notes import Note
@@ -50,7 +49,7 @@ class SuiteProgress:
     total: int
     simulated_seconds_left: float
     real_seconds_left: float
-    pending: Set[str] = frozenset()  # the id or the ``control_id`` of each case with a run to come
+    pending: Set[str] = frozenset()  # the cases that wait for a run other than a control run
     running: Sequence[tuple[str, Progress]] = ()  # the case id and the progress of each cluster
     first_page: Path | None = None  # the report, if it has been written before the last run
 
@@ -86,7 +85,9 @@ class Execution:
         self._postponed: set[PlannedRun] = set()  # measurements for which the machine was too busy
         self._has_lost_machine = False
         self._first_page: Path | None = None
-        self._early = schedule.simulations_before_measurements() if has_first_page(results) else []
+        self._early = (
+            schedule.simulations_before_measurements() if results.suite.has_first_page else []
+        )
 
         # The estimate of the remaining time.
         self._done = 0
@@ -193,7 +194,7 @@ class Execution:
 
     def _write_first_page_if_ready(self) -> None:
         """Write the page once, as soon as only other experiments remain to be run."""
-        if self._first_page or not has_first_page(self._results):
+        if self._first_page or not self._results.suite.has_first_page:
             return
         left = self._runs_left()
         if left and not any(map(self._schedule.is_for_main_chart, left)):
@@ -265,8 +266,7 @@ class Execution:
         role: Role = "controls" if key.control else "measured" if key.real else "simulated"
         self._positions[name] = key.real, key.seed, key.choice
         for served in self._schedule.served_cases(run):
-            has_only_control = key.control and served.refusal and served.shows_control
-            if has_only_control or (served.measure if key.real else served.simulate):
+            if served.measure if key.real else served.simulate:
                 others = self._results.cases[served.id].runs.get(role, ())
                 position = sum(self._positions[other] < self._positions[name] for other in others)
                 self._results.add_run(served.id, role, name, findings, position)
@@ -291,10 +291,8 @@ class Execution:
         measurements_s = seconds_left(self._expected_rounds, self._waiting)
         if left and not self._done:
             simulations_s += START_S
-        pending = set()
-        for run in left:
-            for case in self._schedule.served_cases(run):
-                pending.add(control_id(case.id) if self._schedule.keys[run].control else case.id)
+        keys = (self._schedule.keys[run] for run in left)
+        pending = {key.case_id for key in keys if not key.control}
         return SuiteProgress(
             self._activity(),
             self._done,

@@ -11,7 +11,6 @@ from msgspec import to_builtins
 
 from replication.analysis.findings import RunFindings, SideFindings, Verdict, indented_json
 from replication.analysis.migration import recover_guarantees
-from replication.backends.models import Model, load_models
 from replication.backends.registry import load_backend
 from replication.batch.digests import VERSION_INPUT
 from replication.checker.findings import worst_verdict
@@ -44,11 +43,6 @@ FORMAT = run_directory.SUITE_FORMAT
 _FIRST_PAGE = "main:"
 RUNS = "runs"  # the subfolder that holds the individual runs
 Role = Literal["measured", "simulated", "controls"]  # the list of a ``Series`` that a run is in
-
-
-def control_id(case_id: str) -> str:
-    """Return the name of a case's control runs among the ids of cases."""
-    return f"{case_id}.control"
 
 
 @dataclass(slots=True)
@@ -205,11 +199,6 @@ class Results:
         """Return the title of the system on one side."""
         return self.main_case(side).system
 
-    def model(self, side: str) -> Model | None:
-        """Return the model that the user chose for one side, also if it refused all runs."""
-        title = self.system(side)
-        return next((model for model in load_models().values() if model.title == title), None)
-
     def chosen_backends(self) -> set[str]:
         """Return the names of the systems that the user chose, as far as they ran."""
         chosen = (self.series[key] for key, case in self.cases.items() if not case.fixed_system)
@@ -340,7 +329,7 @@ def read_results(folder: Path) -> Results:
     try:
         record = json.loads(path.read_text(encoding="utf-8"))
         check_format(str(path), record.get("format"), FORMAT)
-        places = upgrade_to_format_8(record) if record["format"] < 8 else {}
+        places = upgrade_to_format_8(record, folder / RUNS) if record["format"] < 8 else {}
         for key in {"cases", "finished"} & record.keys():
             record[key] = {k: v for k, v in record[key].items() if not k.startswith(_FIRST_PAGE)}
         isolating = {key for key, case in record["cases"].items() if case.pop("isolates", False)}

@@ -28,7 +28,6 @@ from replication.batch.runs import (
 )
 from replication.batch.sides import is_leaderless_first
 from replication.plan.scenario import Scenario
-from replication.plan.validation.model_limits import model_refusal
 from replication.protocol import Family
 from replication.suite.definition.references import parse_condition
 from replication.suite.definition.schema import ExperimentTable, Suite
@@ -82,9 +81,7 @@ class Schedule:
 
     def is_for_main_chart(self, run: PlannedRun) -> bool:
         """Return whether the suite's summary or its figure shows the result of a run."""
-        if self.keys[run].control:
-            return any(case.shows_control for case in self.served_cases(run))
-        return self.case(run).priority <= _FIGURE_PRIORITY
+        return not self.keys[run].control and self.case(run).priority <= _FIGURE_PRIORITY
 
     def simulations_before_measurements(self) -> list[PlannedRun]:
         """Return the simulations that the main results need even if every measurement succeeds."""
@@ -111,9 +108,9 @@ class Schedule:
 
         def priority(run: PlannedRun) -> tuple[int, int]:
             key, level = self.keys[run], self.case(run).priority
-            if key.control and not any(case.shows_control for case in self.served_cases(run)):
+            if key.control:
                 level = _CONTROL_PRIORITY
-            elif not key.control and _runs_only_in_pairs(self.case(run)):
+            elif _runs_only_in_pairs(self.case(run)):
                 level = min(self.case(other).priority for other in runs if other.turn == run.turn)
             return level if key.seed == first_seed else max(level, 1), key.seed
 
@@ -147,23 +144,15 @@ class Schedule:
                 yield from (self._plan_run(experiment, key, turn=keys) for key in keys)
             # A control run is obtained in the same way as the runs that it is compared with. The
             # order of the file keeps the two designs adjacent, so that little drift lies between.
-            for case in (c for c in cases if c.id in seeds or self._runs_only_control(c, real)):
+            for case in (case for case in cases if case.id in seeds):
                 # Further elections need no further controls.
-                is_repeated = case.control_depends_on_seed or case.id in tested_controls
-                as_control = replace(case, measured_runs=1, depends_on_seed=is_repeated)
+                as_control = replace(case, measured_runs=1, depends_on_seed=True)
                 own = self._seeds(experiment, as_control, real=real)
-                for seed, _ in own if case.shows_control or case.id in tested_controls else own[:1]:
+                for seed, _ in own if case.id in tested_controls else own[:1]:
                     if case.control and (case.id, seed) not in controlled:
                         controlled.update((c.id, seed) for c in self._sharing_control[case.id])
                         key = RunKey(case.id, real, True, seed, 0)
                         yield self._plan_run(experiment, key, turn=key)
-
-    def _runs_only_control(self, case: Case, real: bool) -> bool:
-        """Return whether a model refuses a case's fault, but can show its run without a fault."""
-        if not (case.refusal and case.shows_control and case.control):
-            return False
-        is_refused = model_refusal(case.control.plan, case.family, on_processes=real)
-        return real == self._request.real and not is_refused
 
     def _seeds(
         self, experiment: ExperimentTable, case: Case, *, real: bool

@@ -1,7 +1,7 @@
 """Plans the part of a suite that a command prints.
 
-The built-in reports that have a first page run only that page, unless the user asks for the full
-report or for sections. Every other suite runs whole, even if it includes one of them.
+The comparison runs only its first page, unless the user asks for the full report or for sections.
+Every other suite runs whole, even if it includes the comparison.
 """
 
 import re
@@ -15,8 +15,9 @@ from replication.batch.options import MAIN
 from replication.batch.rounds import seconds_left
 from replication.errors import ConfigError
 from replication.plan.load import is_shipped
-from replication.suite.definition.load import load_suite
+from replication.suite.definition.load import DEFAULT_SUITE, load_suite
 from replication.suite.definition.schema import Suite
+from replication.suite.planner.base_plan import forget_compiled_plans
 from replication.suite.planner.cases import Case
 from replication.suite.planner.empty_charts import empty_chart_notes
 from replication.suite.planner.section_filter import (
@@ -26,18 +27,13 @@ from replication.suite.planner.section_filter import (
     select_sections,
     without_own_setup,
 )
-from replication.suite.planner.setup_variants import fit_suite
 from replication.suite.planner.suite_plan import plan_cases, plan_experiments, simulated_baselines
 from replication.suite.results import Remainder, Results, start_results
 from replication.suite.schedule import Schedule
 from replication.suite.user_setup.request import Request
 from replication.util.portability import usable_cores
 
-# What the sections of each built-in report are about.
-_TOPICS = {
-    "comparison": "the textbook's claims, other protocols and clients",
-    "conflicts": "other workloads, such as shopping carts and counters",
-}
+_TOPICS = "the textbook's claims, other protocols and clients"  # of the comparison's sections
 _SCOPE_OPTION = re.compile(rf" --(full|section {MAIN})(?= |$)", re.IGNORECASE)
 
 
@@ -67,14 +63,15 @@ def plan_scope(
 
     Raises ConfigError if the suite is invalid or lacks one of the sections.
     """
-    suite, place = fit_suite(load_suite(path), request), f"{path.name}: "
+    forget_compiled_plans()
+    suite, place = load_suite(path), f"{path.name}: "
     is_built_in = is_shipped(path)
-    if is_built_in and path.stem in _TOPICS:
+    if is_built_in and path.stem == DEFAULT_SUITE:
         if full and not titles:
             request = replace(request, command=f"{without_scope(request.command)} --full")
         elif {title.casefold() for title in titles} <= {MAIN}:
             request = replace(request, command=without_scope(request.command))
-            return _plan_first_page(suite, request, place, _TOPICS[path.stem])
+            return _plan_first_page(suite, request, place)
     return plan_sections(suite, request, titles, place, is_built_in=is_built_in)
 
 
@@ -104,39 +101,35 @@ def without_scope(command: str) -> str:
     return _SCOPE_OPTION.sub("", command)
 
 
-def _plan_first_page(whole: Suite, request: Request, place: str, topics: str) -> Scope:
+def _plan_first_page(whole: Suite, request: Request, place: str) -> Scope:
     names = experiments_of_sections(whole, find_sections(whole, [MAIN]))
     cases = [*_without_hidden_runs(whole, plan_experiments(whole, request, place, names))]
     suite, cases = select_sections(whole, cases, [MAIN])
     suite = suite.model_copy(update={"introduction": whole.introduction, "diagram": whole.diagram})
-    if suite.first_page and request.setup:
+    if request.setup:
         cases = without_own_setup(cases, suite)
     baselines = simulated_baselines(suite, cases)
     cases = [replace(case, is_simulated_baseline=case.id in baselines) for case in cases]
     try:
         all_cases = plan_cases(whole, request)
     except ConfigError:  # the user sees the problem when they ask for the full report
-        remainder = Remainder(topics, [section.title for section in whole.section], None)
+        remainder = Remainder(_TOPICS, [section.title for section in whole.section], None)
     else:
         running = {case.id for case in all_cases if case.runs}
         named = {each.title: cases_named_by(each, whole) for each in whole.section}
         titles = [title for title, ids in named.items() if ids & running or not ids]
         seconds = _seconds(whole, request, all_cases) - _seconds(suite, request, cases)
-        remainder = Remainder(topics, titles, max(round(seconds), 0))
+        remainder = Remainder(_TOPICS, titles, max(round(seconds), 0))
     return Scope(suite, request, cases, is_built_in=True, remainder=remainder)
 
 
 def _without_hidden_runs(suite: Suite, cases: Sequence[Case]) -> Iterator[Case]:
-    """Yield the cases without the baselines and control runs that only the sections need.
-
-    The built-in first pages have no ratios, and show a control run only if it has a row.
-    """
+    """Yield the cases without the baselines and control runs, which only the sections need."""
     assert suite.figure is not None, "the figure has the results of the first page"
     shown = suite.case_ids(suite.figure.selectors)
     for case in cases:
         relative_to = case.relative_to if case.relative_to in shown else ""
-        control = case.control if case.shows_control else None
-        yield replace(case, relative_to=relative_to, control=control)
+        yield replace(case, relative_to=relative_to, control=None)
 
 
 def _seconds(suite: Suite, request: Request, cases: Sequence[Case]) -> float:

@@ -25,8 +25,8 @@ from replication.report.storage.run_directory import read_findings
 from replication.suite.results import read_results
 from tests.support import reports
 from tests.support.earlier import EARLIER, FIRST, LATEST, copy_suite, releases_with
-from tests.support.harness.conflict_page import printed_blocks
 from tests.support.harness.small_suite import invoke
+from tests.support.harness.suites import grid_texts
 
 BEFORE_REQUESTS = EARLIER / "f0377ba9"  # 0.10.0, the last release that counted only operations
 # simulate conflicts one-key.toml --section main --side leader --seed 1, with 90 % updates of a key
@@ -112,8 +112,8 @@ def test_the_requests_of_a_run_with_transactions_are_unknown() -> None:
 def test_a_conflict_report_has_no_retried_write_as_given_up(tmp_path: Path) -> None:
     folder = copy_suite(CONFLICTS, tmp_path)
     printed = invoke("report", folder).stdout
-    block = printed_blocks(read_results(folder))["Raft, compare-and-set"]
-    counts = [[block.count(run, name) for name in ("total", "failed")] for run in block.rows]
+    rows = grid_texts(read_results(folder))["Raft, compare-and-set"].values()
+    counts = [[int(row[name]) for name in ("total", "failed")] for row in rows]
     assert counts == [[202, 0], [202, 55]]
     assert "given up" not in printed
 

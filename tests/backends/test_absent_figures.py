@@ -198,7 +198,6 @@ def test_a_suite_runs_the_other_side_of_a_refused_run_and_decides_nothing_by_it(
     refused, other = results.series["kill.leader"], results.series["kill.leaderless"]
     assert (bool(refused.runs), bool(other.runs)) == (False, True)
     assert (bool(refused.not_modelled()), other.not_modelled("lost-writes")) == (True, "")
-    assert results.model("leader").is_compared is False
     assert evaluate(["kill.leader.lost-writes = 0"], results).truth is Truth.UNTESTED
     report = (tmp_path / "runs/latest/report.html").read_text(encoding="utf-8")
     assert f">{NOT_MODELLED}<" in report

@@ -32,9 +32,7 @@ def shown_metrics(suite):
         variants = product(("crash", "pause", "slow"), ("leader", "follower", "leaderless"))
         case_ids = [*map(".".join, variants), "partition.leader", "partition.majority"]
         return {f"{suite}:{case}": IMPACT for case in case_ids}
-    figure = tables["figure"]
-    if figure["kind"] == "remedies":  # test_conflict_page.py recounts the blocks
-        figure = tables["section"][0]["chart"][0]
+    figure = tables.get("figure") or tables["section"][0]["chart"][0]
     metrics, totals = defaultdict(set), set()
     for row in figure["row"]:
         if row.get("draw") == "total":

@@ -1,4 +1,4 @@
-"""A stored failover report opens with its figures, although its suite has keys that are gone."""
+"""A stored report opens with its figures, although its suite has keys that are gone."""
 
 import json
 import shlex
@@ -9,6 +9,7 @@ from replication.suite.results import read_results, write_results
 from tests.support.earlier import EARLIER, copy_suite
 from tests.support.harness.impact_tables import WRITES, check_tables, rows
 from tests.support.harness.small_suite import invoke
+from tests.support.harness.suites import grid_texts
 
 pytestmark = pytest.mark.long
 # 0.12.0: simulate failover zones.toml --side leader --seed 1, with five nodes in three zones,
@@ -17,10 +18,27 @@ SAMPLE = EARLIER / "a8a04d62" / "failover"
 # The outage and the latency that this release printed for each fault.
 PRINTED = {
     "No fault": ("none", "4.45 ms"),
-    "Node crash": ("337 ms", "42.2 ms"),
-    "Node hang": ("342 ms", "9.55 ms"),
-    "Slow node, by 120 ms": ("none", "245 ms"),
-    "Zone loss": ("398 ms", "56.7 ms"),
+    "Node crashes": ("337 ms", "42.2 ms"),
+    "Node hangs": ("342 ms", "9.55 ms"),
+    "Node is slow, by 120 ms": ("none", "245 ms"),
+    "Zone is lost": ("398 ms", "56.7 ms"),
+}
+# 0.12.0: simulate conflicts mine.toml --seed 1, with the README's scenario as the setup
+CONFLICTS = SAMPLE.with_name("conflicts")
+COLUMNS = "total", "raced", "failed", "given up", "retried", "to merge", "mean latency"
+# The figures that this release printed, with two digits of each latency. It printed no latency for
+# a run in which writes failed.
+PRINTED_CONFLICTS = {
+    "Raft, compare-and-set": [
+        ("211", "2", "0", "0", "1", "0", "9.4 ms"),
+        ("211", "4", "71", "0", "0", "0"),
+        ("112", "68", "0", "1", "35", "0", "27 ms"),
+    ],
+    "Dynamo, siblings": [
+        ("211", "4", "0", "0", "0", "0", "8.9 ms"),
+        ("211", "2", "72", "0", "0", "0"),
+        ("112", "54", "0", "0", "0", "22", "8.9 ms"),
+    ],
 }
 
 
@@ -54,3 +72,20 @@ def test_the_variants_that_a_setup_did_not_need_stay_unmentioned_after_an_upgrad
     assert (after.suite, after.cases) == (before.suite, before.cases)
     assert after.cases["crash.clients"].is_needless
     assert "Not run" not in invoke("report", folder).stdout
+
+
+def test_a_conflict_page_of_format_7_has_the_figures_that_it_recorded(tmp_path):
+    folder = copy_suite(CONFLICTS, tmp_path)
+    stored = (folder / "suite.json").read_text(encoding="utf-8")
+    assert all(key in stored for key in ('"remedies"', '"needs_setup"', '"contention"'))
+    results = read_results(folder)
+    found = grid_texts(results)
+    assert found.keys() == PRINTED_CONFLICTS.keys()
+    for method, printed in PRINTED_CONFLICTS.items():
+        for row, figures in zip(found[method].values(), printed, strict=True):
+            assert row["lost updates"] == "0"
+            assert tuple(row[name] for name in COLUMNS[: len(figures)]) == figures
+    assert len(json.loads(invoke("report", folder, "--format", "json").stdout)) == 6
+    assert "Not run" not in invoke("report", folder).stdout
+    write_results(folder, results)
+    assert grid_texts(read_results(folder)) == found

@@ -20,7 +20,6 @@ import pytest
 
 from replication import api
 from replication.analysis.metrics.lookup import metric_value
-from replication.cli import suites
 from replication.errors import ConfigError
 from replication.plan.redundancy import redundancy
 from replication.suite.claims import Outcome, claims_about_the_systems, judge_claim
@@ -32,6 +31,7 @@ from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.planner.unused_overrides import refuse_ineffective_overrides
 from replication.suite.report.charts import plan_grid
 from replication.suite.results import start_results
+from replication.suite.setup_report import SetupReport
 from replication.suite.user_setup.request import Request
 from tests.support.harness.own_setup import printed_table
 from tests.support.harness.small_suite import invoke
@@ -115,14 +115,8 @@ def test_every_leaderless_variant_has_a_counterpart_with_the_same_copies_and_cli
             clients = tuple((client.name, client.home) for client in plan.clients)
             setups[case.family].add((found.nodes, found.copies, clients, plan.cpu_share))
             tolerated[case.family].add(found.failures)
-        if not setups["leader"]:  # it compares leaderless setups, or needs a user's setup
-            assert experiment.name in (
-                "limits",
-                "five",
-                "repair",
-                "yours",
-                "contended",
-            )
+        if not setups["leader"]:  # it compares leaderless setups
+            assert experiment.name in ("limits", "five", "repair")
             continue
         assert setups["leaderless"] <= setups["leader"], experiment.name
         assert tolerated["leader"] & tolerated["leaderless"]
@@ -135,11 +129,11 @@ def test_the_refusal_of_five_copies_suggests_what_gives_every_variant_five(monke
     assert refused.exit_code == 2
     planned = []
 
-    def plan_only(command, folder, results, cases, *arguments, **options):
-        planned.extend(cases)
+    def plan_only(report, *arguments):
+        planned.extend(report.cases)
         raise SystemExit(0)
 
-    monkeypatch.setattr(suites, "execute_suite", plan_only)
+    monkeypatch.setattr(SetupReport, "execute_first_page", plan_only)
     assert invoke(*command, *refused.stderr.partition("add")[2].split()).exit_code == 0
     assert len(needed(planned)) == len(planned_cases("conflicts"))
     for case in needed(planned):

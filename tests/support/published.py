@@ -35,7 +35,7 @@ from replication.suite.claims import Outcome, judge_claim
 from replication.suite.definition.references import Reference, parse_reference
 from replication.suite.planner.section_filter import find_sections
 from replication.suite.report.charts import metrics_shown, plan_grid
-from replication.suite.report.compose_first_page import first_page_blocks
+from replication.suite.report.first_page.blocks import first_page_blocks
 from replication.suite.results import read_results
 from tests.benchmarks.rounds import describe_rounds
 from tests.support.page_outputs import execute

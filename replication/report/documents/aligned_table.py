@@ -81,13 +81,6 @@ def lay_out(table: Table, width: int) -> list[TextBlock]:
     return blocks
 
 
-def fits_on_one_line(table: Table, width: int) -> bool:
-    """Return whether each row with values takes a single line of ``width`` columns."""
-    first, *others = lay_out(table, width)
-    rows = zip(table.rows, first.rows, strict=True)
-    return not others and all(len(lines) == 1 or is_heading(row) for row, lines in rows)
-
-
 def _texts(cell: Cell) -> list[str]:
     return [join_units(escape_unprintable(plain_text(line))) for line in lines_of(cell)]
 

@@ -104,7 +104,6 @@ class Facts:
     """Short texts, each after its label."""
 
     entries: Sequence[tuple[Span, str]]
-    is_attached: bool = False  # in a terminal, no empty line precedes it
 
 
 @dataclass(frozen=True, slots=True)
@@ -120,8 +119,7 @@ class Table:
     """A table. If it has no rows, it is left out, unless it has a ``note`` on numbers.
 
     Its first column names the rows, and the others hold prose or numbers. A table of "records"
-    lists many similar items instead, so a long one is collapsed or cut short. A "headline" has
-    a row for each system, whose cells have a figure and below it some notes. A table of "cells"
+    lists many similar items instead, so a long one is collapsed or cut short. A table of "cells"
     has a column for each system, and each of its cells has a line for each fact.
     """
 
@@ -129,11 +127,10 @@ class Table:
     rows: Sequence[Sequence[Cell]]
     title: str = ""
     note: Text = ""
-    content: Literal["prose", "numbers", "records", "verdicts", "headline", "cells"] = "prose"
+    content: Literal["prose", "numbers", "records", "verdicts", "cells"] = "prose"
     # For each column after the first: a heading that it shares with its neighbours, or "".
     groups: Sequence[str] = ()
     is_spaced: bool = False  # a terminal leaves a line empty above each outermost heading
-    is_attached: bool = False  # a terminal leaves no line empty above the table
     is_left_aligned: bool = False  # a terminal prints these numbers like a table of cells
 
     @property

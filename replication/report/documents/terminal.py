@@ -59,16 +59,11 @@ _ASCII = str.maketrans(
 def print_blocks(blocks: Iterable[Block], console: Console | None = None) -> None:
     """Print ``blocks``, with an empty line before each heading and around each table."""
     console = console or Console()
-    printed = ""
-    for block in blocks:
-        with console.capture() as capture:
+    with console.capture() as capture:
+        for block in blocks:
             _print_block(console, block)
-        own, table = capture.get(), block.data if isinstance(block, Chart) else block
-        if printed and isinstance(table, Table | Facts) and table.is_attached:
-            printed, own = printed.rstrip("\n") + "\n", own.lstrip("\n")
-        printed += own
     text, was_empty = "", True
-    for line in printed.replace(_JOINER, " ").splitlines():
+    for line in capture.get().replace(_JOINER, " ").splitlines():
         if line.strip() or not was_empty:
             text += line.rstrip(" ") + "\n"
         was_empty = not line.strip()
@@ -203,23 +198,11 @@ def _print_table(console: Console, table: Table) -> None:
             )
             console.print()
     else:
-        shown = _transposed(table) if table.content == "headline" else table
-        console.print(_wrapped_table(shown), width=width)
+        console.print(_wrapped_table(table), width=width)
     if table.is_spaced:
         console.print()
     _print_wrapped(console, Span(plain_text(table.note), "note"))
     console.print()
-
-
-def _transposed(table: Table) -> Table:
-    """Return a headline with a column for each system, and each figure's notes next to it."""
-    rows: list[list[Cell]] = []
-    for label, *cells in zip(table.columns, *table.rows, strict=True):
-        rows.append([label])
-        for figure, *notes in (lines_of(cell) or [[]] for cell in cells):
-            text = "; ".join(map(plain_text, notes))
-            rows[-1].append([[*figure, Span(f" ({text})" if text else "", "note")]])
-    return replace(table, columns=rows[0], rows=rows[1:])
 
 
 def _table_of_cells(table: Table, width: int) -> rich.table.Table:

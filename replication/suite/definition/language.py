@@ -105,8 +105,6 @@ These facts are whole phrases, which are shown here with examples:
     load                 70 requests per second; requests in a closed loop
     update               unconditional put; compare-and-set (only if
                          clients read before they write)
-    method               unconditional put; last-write-wins; siblings;
-                         compare-and-set; atomic update; CRDT
     client               default client; plain client
     options              timeout 200 ms, plain client
     routing              keep using every node, even one that hangs or is
@@ -149,21 +147,12 @@ Rules for times and load
 - ``election-timeout`` needs Raft, and is meant for a variant. The election timeout is twice the
   user's.
 
-- ``contention`` needs updates in an open loop, and no fault. The clients send about 100 updates to
-  so few keys that half of the updates or more race. With longer round trips, they wait longer
-  between a read and its write, and send fewer updates per second to at most ten keys, for up to 20
-  s.
+Rule for the target of a fault
+------------------------------
 
-Rules for the target of a fault
--------------------------------
-
-These rules need a first fault with a ``target``.
-
-- With ``client-region``, the target becomes the leader's region if that has clients, and otherwise
-  the region or node with the most clients.
-
-- With ``most-clients``, the target becomes the node with the most clients, and among several the
-  one with the most keys. The rule applies if the nodes differ in their clients or keys.
+``most-clients`` needs a first fault with a ``target``. The target becomes the node with the most
+clients, and among several the one with the most keys. The rule applies if the nodes differ in their
+clients or keys.
 
 How the built-in reports follow your setup
 ------------------------------------------
@@ -186,10 +175,6 @@ The sections of the failover report adapt their faults to your cluster:
   follower that serves no clients, where the seed only moves a latency by a few percent. That fault
   gets five seeds too if its run has fewer than 100 writes, or if the setup can lose data, read
   stale data or refuse an update.
-
-The conflict report places the leader in the same way, and isolates its region, or in a single
-region its zone or the leader itself. If you have put the leader where no clients are, it isolates
-the place with the most clients instead.
 """
 
 TOPICS = {"references": REFERENCES, "facts": FACTS, "rules": RULES}

@@ -41,11 +41,11 @@ class _ReportValidator:
         suite = self._suite
         self._check_text(here, "introduction", suite.introduction)
         self._check_statements(here, "note", suite.note)
-        for key in ("summary", "figure", "setup_figure"):
+        for key in ("summary", "figure"):
             if chart := getattr(suite, key):
                 self._check_chart(here.at(key), chart)
-        if suite.first_page and not (suite.figure and suite.figure.is_table):
-            here.add("first_page", 'it needs a figure of the kind "grid", "impact" or "remedies"')
+        if suite.first_page and not (suite.figure and suite.figure.kind == "grid"):
+            here.add("first_page", 'it needs a figure of the kind "grid"')
         for position, conclusion in enumerate(suite.conclusion):
             self._check_conclusion(here.at("conclusion", position), conclusion)
         for position, section in enumerate(suite.section):
@@ -137,9 +137,8 @@ class _ReportValidator:
         if (row.own_metric or row.draw) and any(c.draw == "guarantee" for c in chart.column):
             here.add("metric", "a row has no metric or drawing next to a column of guarantees")
         if chart.is_impact:
-            self._check_impact_row(here, row)
-        elif row.control:
-            here.add("control", 'only a chart of the kind "impact" or "remedies" shows them')
+            if len(row.of) != 1 or not row.of[0]:
+                here.add("of", "expected one variant")
         elif row.covers_column:
             _check_covering_row(here, row)
         elif len(row.of) not in (1, len(chart.column)) or not any(row.of):
@@ -149,12 +148,6 @@ class _ReportValidator:
                 self._add_unknown_variant(here, "of", case_id)
             elif row.random_node:
                 self._check_relative(here, "random_node", case_id)
-
-    def _check_impact_row(self, here: Problems, row: RowTable) -> None:
-        if len(row.of) != 1 or not row.of[0]:
-            here.add("of", "expected one variant")
-        elif row.control and row.of[0] in self._case_ids and not self._has_control(row.of[0]):
-            _add_missing_control(here, "control", row.of[0])
 
     def _check_selectors(self, here: Problems, selectors: list[str]) -> None:
         if not selectors:
@@ -181,8 +174,8 @@ class _ReportValidator:
             case_id = reference.case_id
             if case_id not in self._case_ids:
                 self._add_unknown_variant(here, key, case_id)
-            elif reference.control and not self._has_control(case_id):
-                _add_missing_control(here, key, case_id)
+            elif reference.control and not self._experiments[case_id.partition(".")[0]].control:
+                here.add(key, f"{case_id} has no control run; set control = true")
             elif base_metric(reference.metric) != reference.metric:
                 self._check_relative(here, key, case_id)
             if not reference.is_setup:
@@ -190,19 +183,12 @@ class _ReportValidator:
             elif problem := setup_problem(reference.metric):
                 here.add(key, problem)
 
-    def _has_control(self, case_id: str) -> bool:
-        return bool(self._experiments[case_id.partition(".")[0]].control)
-
     def _check_relative(self, here: Problems, key: str, case_id: str) -> None:
         if not self._suite.variant(case_id).relative_to:
             here.add(key, f"{case_id} needs a variant to compare with; set its relative_to")
 
     def _add_unknown_variant(self, here: Problems, key: str, case_id: str) -> None:
         here.add(key, f'there is no variant "{case_id}"{did_you_mean(case_id, self._case_ids)}')
-
-
-def _add_missing_control(here: Problems, key: str, case_id: str) -> None:
-    here.add(key, f"{case_id} has no control run; set control = true")
 
 
 def _check_metric(here: Problems, key: str, metric: str) -> None:

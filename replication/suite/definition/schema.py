@@ -23,14 +23,11 @@ OWN_SETUP = re.compile(r"\{setup\.([^{}]*)\}")
 # One leader for all keys; replicas that agree on one order of a key's writes; N, R and W.
 Design = Literal["single-leader", "consensus", "quorum"]
 # ``language.RULES`` describes them, and ``adapted_constants`` has the formulas.
-Adaptation = Literal[
-    "failover", "worst-case", "recovery", "election-timeout",
-    "most-clients", "client-region", "contention",
-]  # fmt: skip
+Adaptation = Literal["failover", "worst-case", "recovery", "election-timeout", "most-clients"]
 ChartKind = Literal[
     "bars", "grid", "nodes", "capacity", "throughput", "node-shares",
     "read-latency", "write-latency", "writes", "conflicts",
-    "availability", "phases", "products", "impact", "remedies",
+    "availability", "phases", "products", "impact",
 ]  # fmt: skip
 Impact = Literal[
     "fault", "isolated-clients", "updates", "failed", "slow", "outage", "unserved-isolated"
@@ -92,11 +89,6 @@ class NeedsTable(Section):
         "the updates in one order) or crdt",
         "crdt",
     )
-    synchronous: bool = schema_field(
-        False,
-        "if true, a write waits for enough replicas to survive a failover; the variant is "
-        "skipped if no failover can roll back a write",
-    )
     reads: Literal["linearizable", "lease", "local"] | None = schema_field(
         None, "consistency of reads", "lease"
     )
@@ -113,9 +105,6 @@ class NeedsTable(Section):
         "the metric for which the variant exists; the variant is skipped for a database that "
         "does not report it",
         "replication-lag-p50",
-    )
-    updates: bool = schema_field(
-        False, "if true, the variant is skipped for a workload of blind writes"
     )
 
 
@@ -188,8 +177,8 @@ class ExperimentTable(Section):
 
     You need the following keys only if your suite should work with whichever systems and settings
     its user chooses, as the built-in suites do: ``set_for_databases``, ``set_for_libraries``,
-    ``set_as_fallback``, ``keeps``, ``own_setup``, ``needs_setup``, ``fixed_settings`` and
-    ``adapt``. For the rules in ``adapt``, run:
+    ``set_as_fallback``, ``keeps``, ``own_setup``, ``fixed_settings`` and ``adapt``. For the rules
+    in ``adapt``, run:
 
         replication settings suite.rules
     """
@@ -269,7 +258,6 @@ class ExperimentTable(Section):
         "if true, the summary for a setup file leaves the experiment out; a suite that includes "
         "the experiment must set this key again",
     )
-    needs_setup: bool = schema_field(False, "if true, the experiment runs only with a setup file")
     control: bool = schema_field(
         False,
         "whether each variant also runs without its faults: once, or with every seed if a "
@@ -457,9 +445,6 @@ class RowTable(Section):
         "if true, the row's runs have other settings than the columns name, so a summary row "
         "leaves them out",
     )
-    control: bool = schema_field(
-        False, "if true, a row of an impact or remedies chart shows the control runs"
-    )
     impact: Impact | None = schema_field(
         None,
         "instead of a metric, the lines of a report's cell (fault, isolated-clients, or updates "
@@ -517,7 +502,7 @@ class RowTable(Section):
 class ChartTable(Section):
     """``[[section.chart]]``: a chart of some variants.
 
-    The top-level keys ``figure``, ``summary`` and ``setup_figure`` are charts too.
+    The top-level keys ``figure`` and ``summary`` are charts too.
 
     Kinds of chart
     --------------
@@ -527,7 +512,6 @@ class ChartTable(Section):
     - ``grid`` is a table with your own rows and columns.
     - ``impact`` lists each run under its kind of fault, with its failed and slow requests, its
       outage, its latency, and its lost or stale data.
-    - ``remedies`` is the conflict report's table, with a block for each way of writing.
     - ``phases`` shows the phases of one failover, above the requests of that period.
     - ``writes`` shows the outcomes of writes over time, in the run with the worst loss, or else
       with the median of ``metric`` (``write-outage`` by default).
@@ -552,19 +536,12 @@ class ChartTable(Section):
     In the title of a grid, ``{setup.NAME}`` quotes a fact of all its variants. In the label, note
     or group of a row, it quotes a fact of the row's first variant that runs.
 
-    Tables of faults and of conflict handling
-    -----------------------------------------
+    Tables of faults
+    ----------------
 
-    A chart of the kind ``impact`` or ``remedies`` has rows like a grid, but takes no ``column``.
-    Each row names one variant in ``of``. Its ``group`` is a heading, its ``label`` replaces the
-    name of the system, and its ``note`` is appended to that name.
-
-    In a chart of the kind ``remedies``, the rows of one system with the same ``label``, which is by
-    default that of the variant, form one block. A row's ``group`` names its run if that has no
-    fault. Each system's other blocks are compared with its first.
-
-    If such a chart is the suite's ``figure``, the report begins with a first page that has the
-    setup, your conclusions and that chart.
+    A chart of the kind ``impact`` has rows like a grid, but takes no ``column``. Each row names one
+    variant in ``of``. Its ``group`` is a heading, its ``label`` replaces the name of the system,
+    and its ``note`` is appended to that name.
     """
 
     kind: ChartKind = schema_field("bars", "what the chart shows")
@@ -577,8 +554,7 @@ class ChartTable(Section):
 
     @property
     def is_impact(self) -> bool:
-        """Whether it has a row for each variant, and the columns of the impact table."""
-        return self.kind in ("impact", "remedies")
+        return self.kind == "impact"
 
     @property
     def is_table(self) -> bool:
@@ -731,11 +707,7 @@ class Suite(Section):
         "whether a grid in figure is the report's first page, with the setup below it; the "
         "terminal then prints sections and claims only with --full",
     )
-    diagram: bool = schema_field(
-        False,
-        "whether a diagram of the two designs appears next to the conclusions; a figure of the "
-        "kind impact has none",
-    )
+    diagram: bool = schema_field(False, "whether the report has a diagram of the two designs")
     summary: ChartTable | None = schema_field(
         None,
         "a chart that is measured and printed before the main chart; by default the included "
@@ -746,11 +718,6 @@ class Suite(Section):
         None,
         "the main chart, below the conclusions; the terminal prints it as a table",
         {"metric": "write-outage", "of": ["crash"]},
-    )
-    setup_figure: ChartTable | None = schema_field(
-        None,
-        "the main chart if there is a setup file; figure then becomes the first section",
-        {"kind": "impact", "of": ["crash"]},
     )
     see_also: list[str] = schema_field(
         [],
@@ -780,8 +747,8 @@ class Suite(Section):
 
     @property
     def has_first_page(self) -> bool:
-        """Whether the figure and its setup answer the suite's question without the sections."""
-        return self.figure is not None and (self.figure.is_impact or self.first_page)
+        """Whether the report has its first page, which a selection of sections lacks."""
+        return self.first_page and self.figure is not None
 
     @property
     def main_charts(self) -> list[ChartTable]:

@@ -10,21 +10,9 @@ from replication.suite.definition.schema import Design
 NO_FAULT_LABEL = "no fault"  # of a control run, which several cases may share
 NEEDS_SEEDS = "it runs only with --seeds"
 REPEATS = "it would repeat another variant"
-NEEDS_SETUP = "it runs only with a setup file"
 OWN_SETUP_ONLY = "it ignores the setup file"
-NO_UPDATES = "the workload has no updates"
-NOTHING_TO_FIX = "the setup cannot lose data in the way that this remedy prevents"
-NO_DATA_TYPE = "the store can apply only the updates of counters and sets"
-NO_REMOVALS = "our clients can remove an item of a set only by reading and writing the whole set"
 # With these reasons, a variant has nothing to show for the setup. So no report misses it.
-NEEDLESS = (
-    OWN_SETUP_ONLY,
-    REPEATS,
-    NEEDS_SETUP,
-    NO_UPDATES,
-    NOTHING_TO_FIX,
-    NO_DATA_TYPE,
-)
+NEEDLESS = (OWN_SETUP_ONLY, REPEATS)
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,10 +41,7 @@ class Case:
     is_simulated_baseline: bool = False
     repetitions: int | None = None  # see ``ExperimentTable``
     measured_runs: int = 1  # on real processes, without ``repetitions`` and the user's seeds
-    # If false, its simulations, or those of its control, have only the first of the suite's seeds.
-    depends_on_seed: bool = True
-    control_depends_on_seed: bool = True
-    shows_control: bool = False  # a main table has a row for its control runs
+    depends_on_seed: bool = True  # if false, it is simulated only with the first seed
     is_lengthened: bool = False  # ``adapt`` has made its fault longer
 
     @property

@@ -96,7 +96,6 @@ def select_sections(
         "diagram": False,
         "summary": None,
         "figure": None,
-        "setup_figure": None,
         "conclusion": [],
     }
     reduced = {**whole_report, "experiment": experiments, "section": sections}

@@ -15,7 +15,6 @@ from replication.promises import DEFAULT_LEVEL, Promises
 from replication.protocol import Family
 from replication.setup_report.topology import causes_election, spares_leader_and_majority
 from replication.suite.definition.schema import WORST_CASE, ExperimentTable, Suite, VariantTable
-from replication.suite.planner.remedies import loses_racing_updates
 from replication.suite.user_setup.request import Request
 
 RUNS_MAX = 1_500  # not counting repeats on real processes
@@ -94,9 +93,9 @@ def depends_on_seed(experiment: ExperimentTable, plan: Plan, family: Family) -> 
     """Return whether further seeds can change what a failover table shows for a plan.
 
     They can for nearly every fault, because the seed decides the election timeouts, and which
-    requests are under way at a node when it fails. The exceptions are a control run, and the fault
-    of Raft followers that serve no clients. In these, the seed only moves a latency by a few
-    percent, unless the run has few writes, or can lose data, read stale data or refuse an update.
+    requests are under way at a node when it fails. The exception is the fault of Raft followers
+    that serve no clients, where the seed only moves a latency by a few percent, unless the run has
+    few writes, or can lose data, read stale data or refuse an update.
     """
     if WORST_CASE not in experiment.adapt or experiment.seeds:
         return True
@@ -117,12 +116,22 @@ def depends_on_seed(experiment: ExperimentTable, plan: Plan, family: Family) -> 
 def _allows_anomalies(plan: Plan, family: Family, promises: Promises) -> bool:
     """Return whether a race or a lag can lose a write, make a read stale or refuse an update."""
     kinds = {*plan.workload.operation_kinds, plan.update_kinds.get(family)}
-    if OperationKind.COMPARE_AND_SET in kinds or loses_racing_updates(plan, family, promises):
+    if OperationKind.COMPARE_AND_SET in kinds or _loses_racing_updates(plan, family, promises):
         return True
     if plan.consistency(family, OperationKind.GET):
         return True
     # Overlapping quorums lose nothing either, unless clocks are skewed or tombstones are purged.
     return not ((promises.durable and promises.fresh) or promises.overlap)
+
+
+def _loses_racing_updates(plan: Plan, family: Family, promises: Promises) -> bool:
+    """Return whether an unconditional put can overwrite a concurrent update of its key."""
+    workload = plan.workload
+    if not getattr(workload, "reads_before_each_write", False) or family in plan.updates_applied:
+        return False
+    # A union of siblings cannot add up a counter, and it brings removed items back.
+    can_merge = workload.kind in ("register", "set") and not getattr(workload, "items_max", 0)
+    return not (promises.keeps_siblings and can_merge)
 
 
 def check_run_count(suite: Suite, request: Request, place: str) -> None:

@@ -1,11 +1,10 @@
 """Changes an experiment's own settings if they would make the user's invalid on a side."""
 
 from collections.abc import Sequence
-from dataclasses import replace
 
 from replication.plan.plan import Plan
 from replication.plan.schema.tables import ClusterSection
-from replication.suite.definition.schema import EACH_NODE, SIDES, ExperimentTable, VariantTable
+from replication.suite.definition.schema import EACH_NODE, SIDES, ExperimentTable
 from replication.suite.planner.base_plan import base_plan
 from replication.suite.user_setup.request import NODES, Request
 
@@ -18,25 +17,10 @@ def fit_experiment(experiment: ExperimentTable, request: Request) -> ExperimentT
     """
     if request.changes_settings and (experiment.set_as_fallback or experiment.adapt):
         experiment = _with_most_sides(experiment, request)
-    if experiment.needs_setup and request.setup:
-        variants = [_fit_remedy(experiment, variant, request) for variant in experiment.variants]
-        experiment = experiment.model_copy(update={"variant": variants})
     if any(EACH_NODE in choice for choice in experiment.choices):
         nodes = next((plan.nodes for plan in _valid_plans(experiment, request)), ("n1",))
         experiment = experiment.model_copy(update={"choices": experiment.choices_for(nodes)})
     return experiment
-
-
-def _fit_remedy(
-    experiment: ExperimentTable, variant: VariantTable, request: Request
-) -> VariantTable:
-    """Return a remedy without its own settings if the workload has no use for them."""
-    if not (variant.needs.updates and variant.set):
-        return variant
-    extended = replace(request, overrides=[*request.overrides, *variant.set])
-    if base_plan(experiment, variant, extended, variant.side):
-        return variant
-    return variant.model_copy(update={"set": []})
 
 
 def _with_most_sides(experiment: ExperimentTable, request: Request) -> ExperimentTable:

@@ -10,11 +10,11 @@ from replication.suite.definition.references import parse_condition
 from replication.suite.definition.schema import ChartTable, ExperimentTable, Suite, VariantTable
 from replication.suite.definition.setup_facts import fill_label
 from replication.suite.planner.base_plan import compile_side, keep_stretch
-from replication.suite.planner.cases import NEEDLESS, REPEATS, Case
+from replication.suite.planner.cases import REPEATS, Case
 from replication.suite.planner.provenance import measured_alike, without_simulated_throughput
 from replication.suite.planner.seeds import check_run_count
 from replication.suite.planner.setting_fallbacks import fit_experiment
-from replication.suite.planner.variant_needs import majority_overrides, needed_method
+from replication.suite.planner.variant_needs import majority_overrides
 from replication.suite.planner.variant_plan import plan_variant
 from replication.suite.planner.whole_machines import needs_no_cpu_shares, without_cpu_shares
 from replication.suite.user_setup.request import Request
@@ -48,7 +48,7 @@ def plan_cases(
     cases, problems, errors = _plan_variants(suite, request, place, only)
     for family in request.sides:
         of_side = [case for case in cases if case.family == family and not case.fixed_system]
-        of_side = [case for case in of_side if case.unavailable not in NEEDLESS]
+        of_side = [case for case in of_side if case.unavailable != REPEATS]
         if not problems and of_side and all(case.id in errors for case in of_side):
             error_of_side = errors[of_side[0].id]
             if request.setup:
@@ -67,15 +67,12 @@ def plan_cases(
     in_figure = _shown_cases(suite, suite.figure, cases)
     if suite.first_page and request.setup:
         in_figure -= suite.own_setup_cases
-    rows = (row for chart in suite.main_charts for row in chart.row if row.control)
-    with_controls = {case_id for row in rows for case_id in row.of}
     return [
         replace(
             case,
             system=case.system or titles.get(case.family, case.family.title()),
             priority=0 if case.id in in_summary else 1 if case.id in in_figure else 2,
             is_simulated_baseline=case.id in baselines,
-            shows_control=case.id in with_controls,
         )
         for case in cases
     ]
@@ -99,7 +96,7 @@ def _plan_variants(
         for variant in experiment.variants:
             fixed = any(entry.startswith(f"cluster.{variant.side}=") for entry in variant.set)
             case_id = f"{experiment.name}.{variant.name}"
-            label = fill_label(variant.label, {"method": needed_method(variant.needs)})
+            label = fill_label(variant.label, {})
             case = Case(case_id, Family(variant.side), "", label, fixed_system=fixed)
             found: Sequence[str] = ()
             try:
@@ -110,8 +107,7 @@ def _plan_variants(
                 case = replace(case, unavailable=error.without_source())
                 found = () if request.changes_settings or request.systems else error.problems
             is_unchecked = case.scenario is None or case.generic
-            # Without the user's setup, there would be no updates.
-            if not found and is_unchecked and not variant.needs.updates:
+            if not found and is_unchecked:
                 found = _problems_as_written(written, variant)
             problems += (f"{place}{case_id}: {problem}" for problem in found)
             cases.append(case)
@@ -120,7 +116,7 @@ def _plan_variants(
         if needs_no_cpu_shares(cases[own], own_request):
             cases[own] = without_cpu_shares(cases[own], experiment, own_request)
     cases = [without_simulated_throughput(case, request) for case in cases]
-    cases = [*_without_redundant_runs(cases, suite, request.sides)]
+    cases = [*_without_redundant_runs(cases, request.sides)]
     return cases, problems, errors
 
 
@@ -145,25 +141,20 @@ def simulated_baselines(suite: Suite, cases: Sequence[Case]) -> set[str]:
     return {case.id for case in cases if case.simulate and case.measure} & compared
 
 
-def _without_redundant_runs(
-    cases: Sequence[Case], suite: Suite, sides: Sequence[str]
-) -> Iterator[Case]:
+def _without_redundant_runs(cases: Sequence[Case], sides: Sequence[str]) -> Iterator[Case]:
     """Yield the cases, but skip those whose runs would show nothing.
 
     A generic case may repeat another variant, and so may one whose settings the user has given to
     an earlier variant with the same label. A system that always runs for comparison is useless in
     an experiment that the chosen systems cannot run.
     """
-    # A remedy that the user's setup has already is a repetition, whatever its details.
-    of_setup = {experiment.name for experiment in suite.experiment if experiment.needs_setup}
 
     def setup(case: Case) -> object:
         return case.scenario and replace(case.scenario.plan, scenario={})
 
     def repeats(case: Case, other: Case) -> bool:
         is_alike = (other.family, other.label) == (case.family, case.label)
-        is_equal = case.experiment in of_setup or setup(other) == setup(case)
-        return bool(case.label) and other.runs and is_alike and is_equal
+        return bool(case.label) and other.runs and is_alike and setup(other) == setup(case)
 
     for position, case in enumerate(cases):
         others = [c for c in cases if c is not case and c.experiment == case.experiment]

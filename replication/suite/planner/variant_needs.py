@@ -1,7 +1,6 @@
 """Translates what a variant needs into the settings of the system that the user chose."""
 
-from replication.backends.models import find_model, load_models
-from replication.backends.registry import LIKE
+from replication.backends.models import find_model
 from replication.plan.metrics import find_metric
 from replication.plan.resolution.backend_settings import setting_names
 from replication.promises import Promises
@@ -11,13 +10,6 @@ from replication.v1 import storage_pb2
 
 _VERSIONS = {"siblings": "dvv", "last-write-wins": "lww"}
 _UPDATES = {"compare-and-set": "compare-and-set", "atomic": "type", "crdt": "type"}
-_METHODS = {"compare-and-set": "compare-and-set", "atomic": "atomic update", "crdt": "CRDT"}
-# Those of primary-backup, of the model of PostgreSQL, and of Patroni.
-_SYNCHRONOUS_SETTINGS = (
-    {"mode": "semi_sync", "fencing": "true"},
-    {"synchronous_mode": "true"},
-    {"sync": "true"},
-)
 _DESIGN_NAMES: dict[Design, str] = {
     "single-leader": "single leader",
     "consensus": "consensus protocol",
@@ -33,11 +25,6 @@ def designs_of(promises: Promises) -> list[Design]:
         "quorum": promises.n > 0 and not promises.one_order,
     }
     return [design for design, is_member in belongs.items() if is_member]
-
-
-def needed_method(needs: NeedsTable) -> str:
-    """Return the remedy that a variant asks for, as its label would name it; "" if none."""
-    return _METHODS.get(needs.update or "") or needs.conflicts or ""
 
 
 def skip_reason(needs: NeedsTable, backend: Backend, promises: Promises) -> str:
@@ -72,8 +59,6 @@ def unmet_reason(needs: NeedsTable, backend: Backend, promises: Promises) -> str
     quorum = "strict" if promises.strict_quorum else "sloppy" if promises.n else None
     if needs.quorum not in (None, quorum) and "quorum" not in adjustable:
         return f"{title} has no {needs.quorum} quorum"
-    if needs.synchronous and not (promises.durable or _synchronous_overrides(backend)):
-        return f"{title} has no setting that makes its replication synchronous"
     if needs.reads and backend.model:
         return "a model keeps the read path of its product"
     levels = {storage_pb2.Consistency.Name(level) for level in backend.consistencies}
@@ -109,8 +94,6 @@ def overrides_for(needs: NeedsTable, backend: Backend, promises: Promises) -> li
         overrides.append(f"{side}.{backend.name}.priority={needs.leader}")
     if needs.update:
         overrides.append(f"workload.update.{side}={_UPDATES[needs.update]}")
-    if needs.synchronous and not promises.durable:
-        overrides += _synchronous_overrides(backend)
     return overrides
 
 
@@ -121,20 +104,6 @@ def majority_overrides(system: str) -> list[str]:
         return []
     majority = model.documented["n"] // 2 + 1
     return [f"leaderless.{system}.{name}={majority}" for name in ("w", "r")]
-
-
-def _synchronous_overrides(backend: Backend) -> list[str]:
-    """Return the overrides with which a write waits for enough replicas to survive a failover."""
-    side, model = backend.family.value, backend.model
-    for name, other in load_models().items():
-        # Such a model is the variant of another for a weaker write level.
-        if backend.name.removeprefix(LIKE) in other.variants.values():
-            return [f"cluster.{side}={LIKE}{name}", f"workload.consistency.{side}={{}}"]
-    adjustable = {*(model.adjustable if model else setting_names(backend.settings_type))}
-    for settings in _SYNCHRONOUS_SETTINGS:
-        if settings.keys() <= adjustable:
-            return [f"{side}.{backend.name}.{name}={value}" for name, value in settings.items()]
-    return []
 
 
 def _quorum_sizes(needs: NeedsTable, promises: Promises) -> dict[str, int]:

@@ -6,7 +6,6 @@ from itertools import product
 
 from replication.backends.registry import add_side_to_program_name, load_backend
 from replication.batch.runs import CONTROL_OVERRIDE
-from replication.history import OperationKind
 from replication.plan.drivers import is_product, lacks_health_checks
 from replication.plan.load import overrides_any
 from replication.plan.plan import Plan
@@ -16,7 +15,6 @@ from replication.plan.unique_keys import UNIQUE_KEYS, fits_unique_keys, lacks_ve
 from replication.protocol import Backend, Family
 from replication.suite.definition.schema import (
     MOST_CLIENTS,
-    SIDES,
     ExperimentTable,
     NeedsTable,
     VariantTable,
@@ -31,16 +29,8 @@ from replication.suite.planner.base_plan import (
     model_versions,
     third_party_overrides,
 )
-from replication.suite.planner.cases import (
-    NEEDS_SEEDS,
-    NEEDS_SETUP,
-    NO_DATA_TYPE,
-    NO_REMOVALS,
-    NO_UPDATES,
-    Case,
-)
+from replication.suite.planner.cases import NEEDS_SEEDS, Case
 from replication.suite.planner.provenance import choose_provenance
-from replication.suite.planner.remedies import needless_remedy
 from replication.suite.planner.seeds import (
     count_measured_runs,
     count_repetitions,
@@ -74,8 +64,6 @@ def plan_variant(
         is_by_file = request.setup is not None and request.setup.side in request.sides
         option = "run.side" if is_by_file else "--side"
         return replace(case, unavailable=f"{option} excludes this cluster")
-    if needless := _needless_reason(experiment, variant, request):
-        return replace(case, unavailable=needless)
     chosen = [f"cluster.{family}={request.systems[family]}"] if family in request.systems else []
     source = variant.scenario or experiment.scenario
     chosen += cpu_share_overrides(experiment, request)
@@ -84,11 +72,6 @@ def plan_variant(
         if model_versions(request):
             kept = [entry for entry in variant.set if not entry.startswith(f"{VERSIONS}=")]
             variant = variant.model_copy(update={"set": kept})
-    if experiment.needs_setup and variant.set and _uses_compare_and_set(experiment, request):
-        kept = [
-            entry for entry in variant.set if not entry.startswith("workload.conflict_retries=")
-        ]
-        variant = variant.model_copy(update={"set": kept})
     common = [*experiment.set, *experiment.choices[:1], *chosen]
     users = request.overrides_of(experiment, variant)
     specific = f"{family}.{variant.requires}."
@@ -124,7 +107,7 @@ def plan_variant(
         control = compile_side(source, [*scenario.overrides, CONTROL_OVERRIDE], family)
     before, after = experiment.set, scenario.overrides[len(experiment.set) + 1 :]
     plan = scenario.plan
-    backend = load_backend(plan.backends[family].path)  # a need may have selected another model
+    backend = load_backend(plan.backends[family].path)
     case = replace(
         case,
         label=fill_label(variant.label, describe_setup(plan, family)),
@@ -137,7 +120,6 @@ def plan_variant(
         repetitions=count_repetitions(experiment, variant, request),
         measured_runs=count_measured_runs(experiment, plan, family),
         depends_on_seed=depends_on_seed(experiment, plan, family),
-        control_depends_on_seed=depends_on_seed(experiment, plan.as_control(), family),
         is_lengthened=any(entry.startswith(f"{FAULT_DURATION}=") for entry in last),
     )
     case = choose_provenance(case, plan, experiment, variant, request)
@@ -146,14 +128,6 @@ def plan_variant(
             return replace(case, repetitions=1)
         return replace(case, simulate=False, measure=False, unavailable=NEEDS_SEEDS)
     return case
-
-
-def _uses_compare_and_set(experiment: ExperimentTable, request: Request) -> bool:
-    """Return whether the user's setup has compare-and-set, whose retries a remedy then keeps."""
-    plans = (base_plan(experiment, VariantTable(side=side), request, side) for side in SIDES)
-    return any(
-        OperationKind.COMPARE_AND_SET in each.update_kinds.values() for each in plans if each
-    )
 
 
 def _system_that_chooses_the_client(request: Request, family: Family) -> list[str]:
@@ -179,25 +153,6 @@ def _needs_unique_keys(
         and lacks_version_reports(_chosen_systems(request))
         and not overrides_any(user_overrides, ["workload.keys"])
     )
-
-
-def _needless_reason(experiment: ExperimentTable, variant: VariantTable, request: Request) -> str:
-    """Return why a variant does not apply to this setup; "" if it does."""
-    if experiment.needs_setup and request.setup is None:
-        return NEEDS_SETUP
-    needs = variant.needs
-    if not (needs.updates or needs.synchronous):
-        return ""
-    plan = base_plan(experiment, variant, request, variant.side)
-    if plan is None:
-        return ""
-    if needs.updates and not getattr(plan.workload, "reads_before_each_write", False):
-        return NO_UPDATES
-    if needs.update in ("atomic", "crdt") and plan.workload.kind not in ("counter", "set"):
-        return NO_DATA_TYPE
-    if needs.update in ("atomic", "crdt") and getattr(plan.workload, "items_max", None):
-        return NO_REMOVALS
-    return needless_remedy(needs, plan, Family(variant.side)) if experiment.needs_setup else ""
 
 
 def _sets_search(request: Request) -> bool:

@@ -23,9 +23,8 @@ from replication.report.sections.capacity import CAPACITY, capacity_chart
 from replication.report.sections.failover_report import phases_chart
 from replication.report.sections.throughput import node_shares_chart, throughput_chart
 from replication.suite.definition.schema import OWN_SETUP, SIDES, ChartTable, RowTable
-from replication.suite.report.first_page.conflicts import conflict_charts, conflict_metrics
-from replication.suite.report.first_page.every_fault import impact_metrics, impact_tables
 from replication.suite.report.grid_cells import impact_cells, text_cells
+from replication.suite.report.impact.tables import impact_metrics, impact_tables
 from replication.suite.report.statements import fill_text
 from replication.suite.results import Results
 from replication.wording.phrases import join_names
@@ -42,8 +41,6 @@ def draw_charts(
 
     ``pending`` has the cases that still wait for a run. A terminal gets a ``brief`` grid.
     """
-    if chart.kind == "remedies":
-        return conflict_charts(chart, results)
     if chart.kind == "impact":
         title, caption = plain_label(chart.title, results), plain_label(chart.caption, results)
         return impact_tables(chart, results, title, caption)
@@ -145,7 +142,7 @@ def grid_caption(chart: ChartTable, results: Results) -> str:
 
     A variant that places its leader is left out, because its row has a note if that failed.
     """
-    if _is_first_page(chart, results) and chart.kind == "grid":
+    if _is_first_page(chart, results):
         # The setup below it names the leader's region.
         return f"{plain_label(chart.caption, results)} {_left_out_note(chart, results)}".strip()
     shown = results.suite.case_ids(chart.selectors) if chart is results.suite.figure else []
@@ -333,8 +330,6 @@ def metrics_shown(chart: ChartTable, results: Results) -> Iterator[tuple[Series,
                         metric = row.own_metric or column.metric or chart.metric
                         prefix = RANDOM_NODE if row.random_node else ""
                         yield results.series[case_id], prefix + metric
-        case "remedies":
-            yield from conflict_metrics(chart, results)
         case "impact":
             yield from impact_metrics(chart, results)
         case "capacity":

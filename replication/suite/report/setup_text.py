@@ -34,6 +34,9 @@ def _common_setup(results: Results) -> list[Paragraph]:
     shown = _shown_cases(results)
     if not shown or not (setup or (figure and figure.is_impact)):
         return []
+    # The page above these sections has the user's setup, and each says what it replaces.
+    if results.first_page and shown.keys() <= results.left_out_of_answer:
+        return []
     texts = {f"Setup from {setup.source}" if setup else "Setup": _describe_setup(shown, results)}
     if added := _describe_added(shown):
         texts["Where your file has no setting, the report chose"] = f"{added}."
@@ -134,7 +137,7 @@ def _has_chosen_settings(case_id: str, results: Results) -> bool:
     """Return whether a variant needs no particular settings of its system."""
     variant = results.suite.variant(case_id)
     needs = variant.needs.model_dump(exclude_defaults=True)
-    return not variant.requires and needs.keys() <= {"design", "metric", "update", "updates"}
+    return not variant.requires and needs.keys() <= {"design", "metric", "update"}
 
 
 def _usual_fact(cases: Sequence[StoredCase], name: str, table: str) -> str:

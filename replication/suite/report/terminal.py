@@ -42,11 +42,8 @@ from replication.suite.report.compose import (
     skipped_sections,
     warning_blocks,
 )
-from replication.suite.report.compose_first_page import (
-    first_page_blocks,
-    has_first_page,
-)
-from replication.suite.report.first_page_warnings import other_violations, other_warnings
+from replication.suite.report.first_page.blocks import first_page_blocks
+from replication.suite.report.first_page.warnings import other_violations, other_warnings
 from replication.suite.report.notes import INCONCLUSIVE, suite_notes
 from replication.suite.report.setup_text import setup_paragraphs
 from replication.suite.report.verdicts import (
@@ -55,7 +52,7 @@ from replication.suite.report.verdicts import (
     judge_claims,
     verdict_reason,
 )
-from replication.suite.results import Results, control_id
+from replication.suite.results import Results
 from replication.wording.notes import Note
 from replication.wording.phrases import pluralize
 
@@ -69,7 +66,7 @@ class AnswerPrinter:
         self.console = console
         self._results = results
         self._printed: list[Block] = []  # the warnings and the tables so far
-        self._unprinted_setup = [] if has_first_page(results) else setup_paragraphs(results)
+        self._unprinted_setup = [] if results.suite.has_first_page else setup_paragraphs(results)
 
     def print_setup(self) -> None:
         """Print the setup of the user's file, unless it has been printed."""
@@ -93,11 +90,9 @@ class AnswerPrinter:
                 for case_id, series in results.series.items()
             }
             pending = {case_id for case_id in pending if _lacks_measurement(case_id, results)}
-        if chart.is_impact:
-            # These tables have no cells that could wait for a run.
-            shown = results.suite.case_ids(chart.selectors)
-            if not pending.isdisjoint([*shown, *map(control_id, shown)]):
-                return []
+        # These tables have no cells that could wait for a run.
+        if chart.is_impact and not pending.isdisjoint(results.suite.case_ids(chart.selectors)):
+            return []
         return [
             block for block in _brief_blocks(chart, results, pending) if isinstance(block, Table)
         ]
@@ -120,7 +115,7 @@ class AnswerPrinter:
         # Until the last run has ended, every suite is incomplete.
         omitted = [INCONCLUSIVE] if is_early else []
         notes = [note for note in suite_notes(self._results) if note.kind not in omitted]
-        warnings = [] if has_first_page(self._results) else _warnings(self._results, notes)
+        warnings = [] if self._results.suite.has_first_page else _warnings(self._results, notes)
         self._print_new([*warnings, *tables])
 
     def print_answer(self, page: Path, *, full: bool = False) -> None:
@@ -131,7 +126,7 @@ class AnswerPrinter:
             blocks = [b for b in compose(results).blocks if not (b in footer or _lists_runs(b))]
             print_blocks([*blocks, *footer], console)
             return
-        if has_first_page(results):
+        if results.suite.has_first_page:
             self._print_new(self.tables(results.suite.summary))
             self.print_first_page()
             print_blocks([*_after_first_page(results), *_footer(results, page)], console)
@@ -157,7 +152,7 @@ class AnswerPrinter:
 
 def answer_blocks(results: Results) -> list[Block]:
     """Return the warnings, the conclusions, the main tables and the claims that did not hold."""
-    if has_first_page(results):
+    if results.suite.has_first_page:
         page = [*first_page_blocks(results), *_after_first_page(results)]
         return [*page, *continuation_blocks(results)]
     notes = suite_notes(results)

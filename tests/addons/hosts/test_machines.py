@@ -19,7 +19,7 @@ from replication.history.files import read_history
 from replication.host.authentication import CHALLENGE_BYTES, peer_proof
 from replication.host.config import NodeConfig
 from replication.report.labels.commands import simulate_command
-from replication.report.storage.run_directory import PAGE_FILE, RUNS, read_findings
+from replication.report.storage.run_directory import RUNS, read_findings
 from replication.suite.results import read_results
 from replication.suite.setup_report import SetupReport
 from replication.v1 import control_pb2, control_pb2_grpc, peer_pb2, storage_pb2, storage_pb2_grpc
@@ -281,18 +281,14 @@ def test_a_firewall_is_reported_before_anything_runs(blocked, tmp_path):
 
 
 def measured_runs(folder):
-    """Return a suite's results, and each measured side with its case, also of a failover page."""
-    sides = []
-    if (folder / PAGE_FILE).exists():
-        report = SetupReport.read(folder)
-        results = report.sections
-        assert (report.page.warnings, report.page.is_simulated) == ([], False)
-        for case in report.page.cases:
-            for run in case.runs:
-                [side] = read_findings(folder / RUNS / run.folder).sides.values()
-                sides.append((f"main:{case.id}", side))
-    else:
-        results = read_results(folder)
+    """Return the results of a report's sections, and each measured side with its case."""
+    report = SetupReport.read(folder)
+    results, sides = report.sections, []
+    assert (report.page.warnings, report.page.is_simulated) == ([], False)
+    for case in report.page.cases:
+        for run in case.runs:
+            [side] = read_findings(folder / RUNS / run.folder).sides.values()
+            sides.append((f"main:{case.id}", side))
     for case_id, series in results.series.items():
         sides += ((case_id, run.side) for run in series.measured)
     return results, sides

@@ -73,18 +73,16 @@ def test_an_error_names_its_place_or_its_cure(suite_file, old, new, message):
     [
         ('["e.a"]', '["e.r"]', "no variant"),
         ('["e.a"]', '["e.a", "e.b"]', "expected one variant"),
-        ("\ncontrol = true", "", "no control run"),
     ],
 )
 def test_an_impact_table_row_names_one_variant_that_exists(tmp_path, old, new, problem):
     text = """
 suite = 1
-figure = { kind = "impact", of = ["e"], row = [{ of = ["e.a"], control = true }] }
+figure = { kind = "impact", of = ["e"], row = [{ of = ["e.a"] }] }
 section = []
 [[experiment]]
 name = "e"
 scenario = "single-fault:leader-crash"
-control = true
 variant = [
   { name = "a", side = "leader" },
   { name = "b", side = "leaderless" },
@@ -107,9 +105,10 @@ variant = [
         ),
         ('kind = "impact", row = [{ of = ["e.leader"], text = ["a"] }]', 'the kind "grid"'),
         ('kind = "bars", metric = "messages", of = ["e"]', "first_page"),
+        ('kind = "impact", of = ["e"]', "first_page"),
     ],
 )
-def test_a_row_has_one_content_and_a_first_page_is_a_table(tmp_path, figure, problem):
+def test_a_row_has_one_content_and_a_first_page_is_a_grid(tmp_path, figure, problem):
     text = f"suite = 1\nfirst_page = true\nfigure = {{ {figure} }}\n"
     text += 'experiment = [{ name = "e", scenario = "single-fault:leader-crash" }]'
     (tmp_path / "mine.toml").write_text(text)

@@ -9,7 +9,8 @@ from replication.plan.outline import ROUTING
 from replication.suite.definition.schema import ChartTable
 from replication.suite.definition.setup_facts import describe_setup
 from replication.suite.planner.suite_plan import plan_cases
-from replication.suite.report.charts import grid_rows, plain_label
+from replication.suite.report.charts import grid_rows
+from replication.suite.report.first_page.setup import setup_list
 from replication.suite.user_setup.request import Request
 from tests.support.harness.own_setup import printed_table
 from tests.support.harness.sentences import chosen_results
@@ -140,8 +141,8 @@ def test_a_crash_needs_a_failover_only_with_a_leader_for_the_plain_client_too(tm
 
 
 @pytest.mark.parametrize("route", Route)
-def test_the_caption_describes_the_client_that_ran(route):
+def test_the_setup_describes_the_client_that_ran(route):
     results = chosen_results("quick", overrides=[f"workload.route={route}"])
-    caption = plain_label(results.suite.figure.caption, results)
-    assert ROUTING[route] in caption
-    assert ("even" in caption) is (route in (Route.PLAIN, Route.PINNED))
+    routing = {label.text: text for label, text in setup_list(results).entries}["Routing"]
+    assert ROUTING[route] in routing
+    assert ("even" in routing) is (route in (Route.PLAIN, Route.PINNED))

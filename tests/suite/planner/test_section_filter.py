@@ -36,7 +36,7 @@ def test_an_ambiguous_or_unknown_title_is_refused(typed, error):
 def test_planning_only_the_needed_experiments_gives_the_same_cases():
     suite, request = shipped_suite("failover"), Request("", False, {})
     all_cases = plan_cases(suite, request)
-    for title in ("A node is paused", "The majority is lost"):
+    for title in ("A node hangs", "The majority is lost"):
         names = experiments_of_sections(suite, find_sections(suite, [title]))
         cases = plan_experiments(suite, request, "", names)
         assert len(cases) < len(all_cases)

@@ -8,7 +8,8 @@ from replication import api
 from replication.analysis.metrics.lookup import metric_value
 from replication.errors import ConfigError
 from replication.plan.units import toml_value
-from replication.suite.report.first_page.fault_cases import fault_cases
+from replication.suite.report.impact.fault_cases import fault_cases
+from tests.support.harness import conflict_report
 from tests.support.harness.impact_tables import check_tables
 from tests.support.harness.own_setup import plan_main_table, printed_page, run_main_table
 
@@ -54,11 +55,11 @@ def draw_setup(seed):
     return "\n".join(lines)
 
 
-def single_run(folder, stored, case, side, *, is_control):
+def single_run(folder, stored, case, side):
     """Simulate the user's file, with only what the report says it adds, and one fault."""
     [planned] = case.scenario.plan.faults
     target = planned.targets[case.family]
-    if case.family == "leaderless" and not is_control:
+    if case.family == "leaderless":
         target = ",".join(side.faults[0].nodes)
     times = {"at": "500ms", "for": f"{planned.until_ns - planned.at_ns}ns"}
     fault = {
@@ -68,7 +69,7 @@ def single_run(folder, stored, case, side, *, is_control):
     }
     overrides = [f"{path}={value}" for path, value in stored.added.items()]
     overrides += [f"run.duration={planned.until_ns}ns", "run.warmup=200ms", "run.settle=3s"]
-    overrides += [f"fault=[{toml_value(fault)}]", f"run.control={toml_value(is_control)}"]
+    overrides += [f"fault=[{toml_value(fault)}]"]
     overrides.append(f"run.side={case.family}")
     overrides.append(f"run.timer_seed={case.scenario.plan.timer_seed}")
     scenario = api.load_scenario(folder / "mine.toml", overrides)
@@ -80,12 +81,12 @@ def single_run(folder, stored, case, side, *, is_control):
 @pytest.mark.parametrize("seed", range(1, 13))
 def test_each_row_is_a_single_run_and_every_leader_fails_over(seed, tmp_path):
     text = draw_setup(seed)
-    results, cases = run_main_table(tmp_path, "failover", text, controls=True, seed=seed)
+    results, cases = run_main_table(tmp_path, "failover", text, seed=seed)
     singles = {}
     for row in (row for row in fault_cases(results.suite.figure, results) if row.series.runs):
         case, [run], stored = cases[row.case_id], row.series.runs, results.cases[row.case_id]
-        single = single_run(tmp_path, stored, case, run.side, is_control=not row.fault)
-        singles[f"{row.case_id}{'.control' * (not row.fault)}"] = single
+        single = single_run(tmp_path, stored, case, run.side)
+        singles[row.case_id] = single
         assert (run.side.phases, run.side.requests) == (single.phases, single.requests)
         for name in ("lost-writes", "lost-updates", "stale-reads", "write-outage", "read-outage"):
             assert metric_value(run.side, name) == metric_value(single, name), name
@@ -160,11 +161,9 @@ def test_a_file_that_runs_alone_on_both_sides_has_both_in_each_report(seed, tmp_
             break
         except ConfigError:
             continue
-    for name, experiments in (
-        ("failover", FAULTS.keys() - {"region"}),
-        ("conflicts", ["yours"]),
-    ):
-        _, cases = plan_main_table(tmp_path, name, text)
-        running = {case.id for case in cases if case.runs}
-        wanted = {f"{each}.{side}" for each in experiments for side in ("leader", "leaderless")}
-        assert wanted <= running, text
+    _, cases = plan_main_table(tmp_path, "failover", text)
+    sides = "leader", "leaderless"
+    wanted = {f"{each}.{side}" for each in FAULTS.keys() - {"region"} for side in sides}
+    assert wanted <= {case.id for case in cases if case.runs}, text
+    _, report, _ = conflict_report.plan(tmp_path, text)
+    assert {report.columns[case.column].family for case in report.cases} == {*sides}, text

@@ -15,7 +15,7 @@ from replication.suite.execute import Execution
 from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.report.charts import plan_grid
 from replication.suite.report.compose import compose, conclusion_paragraphs
-from replication.suite.report.first_page.fault_cases import fault_cases
+from replication.suite.report.impact.fault_cases import fault_cases
 from replication.suite.results import start_results
 from replication.suite.schedule import Schedule
 from replication.suite.user_setup.request import Request
@@ -91,8 +91,6 @@ def test_a_report_agrees_with_its_runs(name, options, tmp_path):
             for case in fault_cases(chart, results):
                 check_quorums(case.design, case.series, options)
             check_tables(results, chart)
-        elif chart.kind == "remedies":
-            continue  # test_conflict_page.py checks its labels and its losses
         else:
             names = [series.name for series in results.select(chart.of) if series.runs]
             assert len(names) == len({*names})

@@ -13,7 +13,7 @@ from replication.suite import pipeline
 from replication.suite.execute import SuiteProgress
 from replication.suite.report.charts import grid_columns, grid_rows
 from replication.suite.report.compose import compose
-from replication.suite.report.first_page.observations import Side
+from replication.suite.report.impact.observations import Side
 from replication.suite.report.setup_text import setup_paragraphs
 from replication.suite.report.terminal import AnswerPrinter
 from replication.suite.results import read_results
@@ -192,21 +192,6 @@ def test_the_quick_table_has_only_the_setup_with_all_its_regions_and_the_copies_
     ]
 
 
-@pytest.mark.parametrize(
-    ("text", "fault"),
-    [
-        (WITNESS, "London is isolated"),
-        (WITNESS.replace('priority = "London"', 'priority = "Dublin"'), "Dublin is isolated"),
-        (WITNESS.replace('priority = "London"', 'priority = "Paris"'), "London is isolated"),
-        ('cluster.nodes = 3\nworkload.placement = ["n2", "n3"]', "n2 is isolated"),
-        ("cluster.nodes = 3", "Node is isolated"),
-    ],
-)
-def test_the_conflict_report_isolates_and_names_a_place_with_clients(tmp_path, text, fault):
-    results, _ = plan_main_table(tmp_path, "conflicts", text)
-    assert results.cases["yours.leader"].setup["node-fault"] == fault
-
-
 DR_SITE = """
 cluster = { nodes = 3, regions = ["Paris", "Stockholm"] }
 leader.raft.priority = "Paris"
@@ -223,7 +208,7 @@ def test_the_follower_that_fails_is_the_one_that_writes_wait_for(tmp_path, seed)
 def test_the_setup_line_has_the_think_time_and_the_limit_of_semi_sync(tmp_path):
     text = EDITS + '[cluster]\nleader = "primary_backup"\n[leader.primary_backup]\n'
     text += 'mode = "semi_sync"\nasync_after = "500ms"'
-    results, _ = plan_main_table(tmp_path, "conflicts", text)
+    results, _ = plan_main_table(tmp_path, "failover", text)
     assert all(part in setup_text(results) for part in ("think time 40 ms", "async after 500 ms"))
 
 

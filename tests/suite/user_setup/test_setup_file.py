@@ -234,16 +234,11 @@ def test_the_command_reproduces_the_report_which_outlives_the_file(tmp_path, mon
 
 
 @pytest.mark.long
-def test_stress_tests_keep_their_rate_and_the_estimate_counts_requests(tmp_path):
+def test_stress_tests_keep_their_rate_and_their_keys(tmp_path):
     text = 'workload = { arrival = { rate = "3000/s" }, keys = { count = 50000 } }'
-    results, cases = planned(
-        tmp_path, text, "conflicts", ["yours.leader", "writers.put", "cart.put"]
-    )
+    results, cases = planned(tmp_path, text, "conflicts", ["writers.put", "cart.put"])
     setups = [results.cases[case_id].setup for case_id in cases]
     assert [(each["rate"], each["keys"]) for each in setups] == [
-        ("3,000", "50,000"),
         ("50", "5"),
         ("50", "10"),
     ]
-    busy, hot, _ = (case.scenario.plan.estimated_operations for case in cases.values())
-    assert busy > 10 * hot

@@ -12,8 +12,8 @@ from replication.report.documents.model import Document, is_heading
 from replication.report.documents.terminal import blocks_to_text
 from replication.report.labels.wrong_data import WRONG_DATA
 from replication.suite.report.charts import draw_charts
-from replication.suite.report.first_page.every_fault import name_anomaly
-from replication.suite.report.first_page.fault_cases import fault_cases
+from replication.suite.report.impact.fault_cases import fault_cases
+from replication.suite.report.impact.tables import name_anomaly
 
 WRITES, READS, WHOLE_RUN = "Writes during the fault", "Reads during the fault", "In the whole run"
 _UNITS = {"µs": 1e3, "ms": 1e6, "s": 1e9, "": 1}

@@ -6,19 +6,13 @@ from rich.cells import cell_len
 
 from replication.batch.options import MAIN, RunOptions
 from replication.report.documents.aligned_table import lay_out
-from replication.report.documents.model import (
-    Chart,
-    Table,
-)
 from replication.report.documents.terminal import blocks_to_text
-from replication.suite.definition.schema import ChartTable, RowTable, SectionTable
+from replication.suite.definition.schema import ChartTable, SectionTable
 from replication.suite.execute import Execution
 from replication.suite.pipeline import make_request
 from replication.suite.planner.section_filter import cases_named_by, select_sections
-from replication.suite.planner.setup_variants import fit_suite
 from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.report.charts import draw_charts
-from replication.suite.report.compose_first_page import first_page_blocks
 from replication.suite.results import start_results
 from replication.suite.schedule import Schedule
 from tests.support.harness.small_suite import findings_only
@@ -46,9 +40,8 @@ def with_impact_figure(suite):
         }
         experiments.append(pause.model_copy(update=changes))
     crashes = ["crash.leader", "crash.follower", "crash.leaderless"]
-    controls = [RowTable(of=[f"crash.{side}"], control=True) for side in ("leader", "leaderless")]
     selectors = [*crashes, "pause", "slow", "isolation", "region"]
-    figure = ChartTable(kind="impact", row=controls, of=selectors)
+    figure = ChartTable(kind="impact", of=selectors)
     return suite.model_copy(update={"experiment": experiments, "figure": figure})
 
 
@@ -58,7 +51,7 @@ def plan_main_table(folder, name, text, seed=1, seeds=None):
     options = RunOptions(command="simulate", scenarios=[name, str(folder / "mine.toml")])
     options = replace(options, seeds=seeds) if seeds else replace(options, seed=seed)
     request = make_request(options)
-    suite = fit_suite(shipped_suite(name), request)
+    suite = shipped_suite(name)
     suite = suite if suite.figure else with_impact_figure(suite)
     # Planning the other experiments would take seconds.
     named = cases_named_by(SectionTable(chart=[suite.figure]), suite)
@@ -69,7 +62,7 @@ def plan_main_table(folder, name, text, seed=1, seeds=None):
     return start_results(suite, request, cases), cases
 
 
-def run_main_table(folder, name, text, only=None, *, controls=False, seed=1, seeds=None):
+def run_main_table(folder, name, text, only=None, *, seed=1, seeds=None):
     """Return the results and the cases. With ``only``, the other variants don't run."""
     results, cases = plan_main_table(folder, name, text, seed, seeds)
     wanted = results.cases if only is None else results.suite.case_ids(only)
@@ -77,7 +70,7 @@ def run_main_table(folder, name, text, only=None, *, controls=False, seed=1, see
         if case.id not in wanted and case.runs:
             results.set_unavailable(case.id, "the test omits it")
             cases[position] = replace(case, simulate=False)
-        elif not controls:
+        else:
             cases[position] = replace(case, control=None)
     execution = Execution(Schedule(results.suite, results.request, cases), results, folder)
     with findings_only():
@@ -96,16 +89,9 @@ def printed_table(chart, results, width=80):
 
 
 def printed_page(results, width=80):
-    """Return the lines of the first page in a terminal, of which no table is split."""
-    blocks = first_page_blocks(results, brief=True)
-    tables = [block.data if isinstance(block, Chart) else block for block in blocks]
-    tables = [each for each in tables if isinstance(each, Table) and each.content == "numbers"]
+    """Return the lines of the main tables in a terminal, of which none is split."""
+    tables = draw_charts(results.suite.figure, results)
     assert all(len(lay_out(table, width)) == 1 for table in tables)
-    lines = blocks_to_text(blocks, width).splitlines()
+    lines = blocks_to_text(tables, width).splitlines()
     assert max(map(cell_len, lines)) <= width
     return lines
-
-
-def first_page_text(results):
-    """Return the first page as a wide terminal shows it, on one line."""
-    return " ".join(blocks_to_text(first_page_blocks(results, brief=True)).split())

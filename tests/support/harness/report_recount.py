@@ -1,7 +1,7 @@
 """Runs the main table of a standard report under observation, for tests that recount its cells."""
 
 from replication.history import Outcome
-from replication.suite.report.first_page.fault_cases import fault_cases
+from replication.suite.report.impact.fault_cases import fault_cases
 from tests.support.harness.own_setup import run_main_table
 from tests.support.oracle.compare import find_observed
 from tests.support.oracle.run import observing_simulations
@@ -10,10 +10,10 @@ from tests.support.recount import healed_ns, recount_requests, sides_of
 UNITS_NS = {"µs": 1e3, "ms": 1e6, "s": 1e9}
 
 
-def run_observed(folder, name, text, only=None, *, controls=False, seeds=range(1, 2)):
+def run_observed(folder, name, text, only=None, *, seeds=range(1, 2)):
     """Return the results, and each case that has any runs together with those observed runs."""
     with observing_simulations() as observed:
-        results, _ = run_main_table(folder, name, text, only, controls=controls, seeds=seeds)
+        results, _ = run_main_table(folder, name, text, only, seeds=seeds)
     rows = []
     for row in fault_cases(results.suite.figure, results):
         if row.series.runs:

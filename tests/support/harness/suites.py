@@ -8,6 +8,7 @@ from replication.suite.definition.load import load_suite
 from replication.suite.execute import Execution
 from replication.suite.planner.cases import NEEDLESS
 from replication.suite.planner.suite_plan import plan_cases
+from replication.suite.report.charts import plan_grid
 from replication.suite.results import start_results
 from replication.suite.schedule import Schedule
 from replication.suite.user_setup.request import Request
@@ -29,8 +30,7 @@ def part_of_suite(name, selectors):
         names = {name for variant in chosen for name in (variant.name, variant.relative_to)}
         if variants := [variant for variant in experiment.variants if variant.name in names]:
             experiments.append(experiment.model_copy(update={"variant": variants}))
-    no_report = {"section": [], "conclusion": [], "summary": None}
-    no_report |= {"figure": None, "setup_figure": None}
+    no_report = {"section": [], "conclusion": [], "summary": None, "figure": None}
     return suite.model_copy(update={"experiment": experiments, **no_report})
 
 
@@ -58,3 +58,12 @@ def run_suite(suite, folder, overrides=(), seeds=(), measure_only=False, **syste
         execution.run(1, lambda progress: None)
     assert execution.errors == []
     return results
+
+
+def grid_texts(results):
+    """Return the texts of the main grid's cells, by their group, their row and their column."""
+    grid, texts = plan_grid(results.suite.figure, results), {}
+    for row, cells in grid.rows:
+        own = zip(grid.columns, cells, strict=True)
+        texts.setdefault(row.group, {})[row.label] = {c.title: cell.value.text for c, cell in own}
+    return texts

@@ -1,4 +1,5 @@
-"""The first page of a report, which has its answer and all that a reader needs to rely on it.
+"""The first page of a suite with ``first_page``, such as the comparison. Begin with ``blocks``.
 
-The terminal, the HTML page and the Markdown file have the same one.
+The terminal, the HTML page and the Markdown file have the same one. The first pages of the failover
+and conflict reports are not suites, and have their own packages.
 """

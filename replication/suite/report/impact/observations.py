@@ -20,7 +20,7 @@ from replication.analysis.withheld import withheld_reason
 from replication.report.documents.figures import Absence, Amount, Fraction, Value
 from replication.report.documents.series import Run
 from replication.report.labels.wrong_data import WRONG_DATA
-from replication.suite.report.first_page.fault_cases import FaultCase
+from replication.suite.report.impact.fault_cases import FaultCase
 
 _PARTS_OF_OTHERS = ("deletes-undone",)  # these are counted as lost writes too
 _NOUNS: dict[Kind, str] = {"writes": "write", "reads": "read"}

@@ -19,8 +19,8 @@ from replication.report.documents.tables import source_note
 from replication.report.labels.wrong_data import WRONG_DATA, describe_uncounted_stale_reads
 from replication.report.sections.phase_rows import latency_statistic
 from replication.suite.definition.schema import ChartTable
-from replication.suite.report.first_page.fault_cases import fault_cases, skipped_series
-from replication.suite.report.first_page.observations import (
+from replication.suite.report.impact.fault_cases import fault_cases, skipped_series
+from replication.suite.report.impact.observations import (
     Observation,
     Side,
     anomaly_metrics,

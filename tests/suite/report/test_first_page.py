@@ -6,25 +6,23 @@ import pytest
 
 from replication.report.documents.html import to_html
 from replication.report.documents.markdown import compose_markdown
-from replication.report.documents.model import Facts, plain_text
+from replication.report.documents.model import plain_text
 from replication.suite import execute
 from replication.suite.report.compose import compose
-from replication.suite.report.compose_first_page import first_page_blocks
-from replication.suite.report.first_page_warnings import first_page_warnings
+from replication.suite.report.first_page.setup import describe_source, setup_list
+from replication.suite.report.first_page.warnings import first_page_warnings
 from replication.suite.results import read_results
 from replication.version import VERSION
-from tests.support.harness.impact_tables import WRITES
-from tests.support.harness.own_setup import (
-    first_page_text,
-    run_main_table,
-)
+from tests.support.harness.own_setup import run_main_table
 from tests.support.harness.small_suite import findings_only, invoke
 
+COLUMN = "Pause"
 SUITE = """
 suite = 1
 title = "Mine"
 seeds = 1
-figure = { kind = "impact", of = ["main"] }
+first_page = true
+figure = { kind = "grid", of = ["main"], column = [{ title = "Pause", metric = "write-outage" }] }
 conclusion = [{ text = "My own conclusion.", when = ["main.leader.requested-writes > 0"] }]
 section = [{ title = "Other", chart = [{ metric = "write-p50", of = ["other"] }] }]
 [[experiment]]
@@ -48,9 +46,8 @@ def test_the_page_has_its_source_its_distances_and_the_users_names_as_text(tmp_p
         simulation.network.delay = "2ms"
         workload.arrival.rate = "40/s" """
     results, _ = run_main_table(tmp_path, "failover", text, ["crash.leader"])
-    source, setup, *_ = first_page_blocks(results)
-    assert re.match(rf"Simulated with replication {VERSION} on \d+ \w+ \d{{4}}\.", source.line)
-    assert isinstance(setup, Facts)
+    source, setup = describe_source(results), setup_list(results)
+    assert re.match(rf"Simulated with replication {VERSION} on \d+ \w+ \d{{4}}\.", source)
     facts = {label.text: value for label, value in setup.entries}
     assert all(
         part in facts["Cluster"] for part in ("2 nodes in <b>Lund", "1 in Oslo", "9 ms", "2.0 ms")
@@ -70,7 +67,7 @@ def test_a_warning_names_systems_and_faults_but_no_experiment(tmp_path):
     results, _ = run_main_table(tmp_path, "failover", text, ["crash.leader", "crash.leaderless"])
     [warning] = (plain_text(block.line) for block in first_page_warnings(results))
     assert warning.startswith("Primary-backup: ")
-    assert "crash.leader" not in first_page_text(results)
+    assert "crash.leader" not in warning
 
 
 def simulate(folder):
@@ -92,12 +89,12 @@ def test_the_page_is_written_before_the_other_experiments_run(tmp_path, monkeypa
     [(finished, early)] = seen
     # A worker may begin another run while one of the page waits for the target of its fault.
     assert "other.leaderless" not in finished
-    assert all(text in early for text in ("still running", WRITES, "My own conclusion"))
+    assert all(text in early for text in ("still running", COLUMN, "My own conclusion"))
     assert "incomplete" not in early
     final = (tmp_path / "latest" / "report.html").read_text(encoding="utf-8")
     assert "still running" not in final
-    assert result.output.count(WRITES) == 1
-    assert result.output.index(WRITES) < result.output.index("The first page is ready")
+    assert result.output.count(COLUMN) == 1
+    assert result.output.index(COLUMN) < result.output.index("The first page is ready")
 
 
 @pytest.mark.long
@@ -112,7 +109,7 @@ def test_an_interrupted_report_keeps_its_first_page(tmp_path, monkeypatch):
     result = simulate(tmp_path)
     page = (tmp_path / "latest" / "report.html").read_text(encoding="utf-8")
     assert read_results(tmp_path / "latest").missing > 0
-    assert all(WRITES in text and "incomplete" in text for text in (page, result.output))
+    assert all(COLUMN in text and "incomplete" in text for text in (page, result.output))
     assert "still running" not in page
 
 
@@ -145,8 +142,8 @@ def test_a_warning_about_many_variants_names_only_the_worst(tmp_path):
     only = ["crash.leader", "pause.leader", "slow.leader", "isolation.leader"]
     only.append("isolation.follower")
     results, _ = run_main_table(tmp_path, "failover", text, only)
-    page = " ".join(first_page_text(results).split())
+    page = " ".join(plain_text(block.line) for block in first_page_warnings(results))
     assert re.search(
         r"busy client in 5 variants, and most in this one: Raft, leader [\w ]+\.", page
     )
-    assert "1 node each in zone-1, zone-2 and zone-3" in page
+    assert "1 node each in zone-1, zone-2 and zone-3" in setup_list(results).entries[0][1]

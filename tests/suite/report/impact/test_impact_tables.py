@@ -9,7 +9,7 @@ import pytest
 from replication.report.documents.figures import Absence
 from replication.suite.case_fault import ISOLATION, CaseFault
 from replication.suite.report.charts import draw_charts
-from replication.suite.report.first_page.opening import describe_source
+from replication.suite.report.first_page.setup import describe_source
 from replication.suite.results import read_results, write_results
 from tests.support.earlier import LATEST, copy_suite
 from tests.support.harness.impact_tables import (
@@ -21,7 +21,6 @@ from tests.support.harness.impact_tables import (
     rows,
 )
 from tests.support.harness.own_setup import (
-    first_page_text,
     plan_main_table,
     printed_page,
     run_main_table,
@@ -71,11 +70,13 @@ def test_a_failover_that_ends_just_before_the_fault_keeps_its_length(tmp_path):
 
 
 @pytest.mark.long
-def test_a_model_that_refuses_every_fault_keeps_its_run_without_a_fault(tmp_path):
+def test_a_model_that_refuses_a_fault_has_the_reason_instead_of_a_row(tmp_path):
     text = 'cluster.leaderless = "like:keyspaces"\nworkload.arrival.rate = "20/s"'
-    results, _ = run_main_table(tmp_path, "failover", text, ["crash.leaderless"], controls=True)
-    assert [row.fault for row in rows(results, WRITES)] == ["No fault"]
-    assert results.cases["crash.leaderless"].refusal in first_page_text(results)
+    results, _ = run_main_table(tmp_path, "failover", text, ["crash.leaderless"])
+    assert rows(results, WRITES) == []
+    assert results.cases["crash.leaderless"].refusal in " ".join(
+        " ".join(printed_page(results)).split()
+    )
 
 
 @pytest.mark.long
@@ -96,26 +97,20 @@ def as_measured(run):
 @pytest.mark.long
 def test_a_table_that_lacks_a_measurement_is_wholly_simulated_or_has_gaps(tmp_path):
     text, only = 'workload.arrival.rate = "30/s"', ["crash.leader", "pause.leader"]
-    results, _ = run_main_table(tmp_path, "failover", text, only, controls=True)
+    results, _ = run_main_table(tmp_path, "failover", text, only)
 
     def sources():
         return {row.fault: row.href.endswith("-measured") for row in rows(results, WRITES)}
 
-    # The machine became busy after the crash and its control run had been measured.
+    # The machine became busy after the crash had been measured.
     crash = results.series["crash.leader"]
     crash.measured = [*map(as_measured, crash.simulated)]
-    crash.controls = [*crash.controls, *map(as_measured, crash.controls)]
-    assert sources() == {"No fault": False, "Node crashes": False, "Node hangs": False}
+    assert sources() == {"Node crashes": False, "Node hangs": False}
     assert describe_source(results).startswith("Simulated")
-    simulated, crash.simulated = crash.simulated, []  # as for a real database
-    assert sources() == {"No fault": True, "Node crashes": True}
+    crash.simulated = []  # as for a real database
+    assert sources() == {"Node crashes": True}
     pause = results.series["pause.leader"]
     assert pause.name in draw_charts(results.suite.figure, results)[-1].note
-    # It became busy only before the control run.
-    crash.simulated, crash.controls = simulated, crash.controls[:1]
-    pause.measured = [*map(as_measured, pause.simulated)]
-    assert {*sources().values()} == {False}
-    assert describe_source(results).startswith("Simulated")
 
 
 @pytest.mark.long

@@ -9,7 +9,7 @@ from statistics import mean, median_low
 
 import pytest
 
-from replication.suite.report.first_page.observations import Side
+from replication.suite.report.impact.observations import Side
 from tests.support.harness.impact_tables import READS, WHOLE_RUN, WRITES, check_tables, number, rows
 from tests.support.harness.report_recount import (
     has_succeeded,
@@ -169,9 +169,7 @@ def check_anomalies(listed, run):
 @pytest.mark.parametrize("setup", SETUPS)
 def test_the_impact_tables_equal_a_recount(setup, tmp_path):
     seeds = SEEDS.get(setup, range(1, 2))
-    results, observed = run_observed(
-        tmp_path, "failover", SETUPS[setup], FAULTS, controls=True, seeds=seeds
-    )
+    results, observed = run_observed(tmp_path, "failover", SETUPS[setup], FAULTS, seeds=seeds)
     statistic = "mean" if "regions" in SETUPS[setup] else "median"
     writes, reads, whole = (rows(results, title) for title in (WRITES, READS, WHOLE_RUN))
     checked = 0

@@ -1,4 +1,4 @@
-"""The top of a first page: where its figures come from, and the setup that they are true of."""
+"""Describes where the figures of a first page come from, and the setup that they are true of."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
@@ -8,7 +8,6 @@ from replication.analysis.findings import SideFindings
 from replication.report.documents.model import Facts, Span
 from replication.report.documents.series import Series, comparable
 from replication.suite.definition.schema import SIDES, NeedsTable
-from replication.suite.report.first_page.fault_cases import control_series
 from replication.suite.report.setup_text import departures_from_file
 from replication.suite.results import Results, StoredCase
 from replication.wording.phrases import join_names, pluralize, upper_first
@@ -43,9 +42,6 @@ def describe_source(results: Results) -> str:
     first = min(runs, key=lambda run: run.started_unix_ns)
     day = datetime.fromtimestamp(first.started_unix_ns / 1e9, UTC)
     shown = [results.series[case_id] for case_id in case_ids]
-    # A control run that was not measured changes the source of its whole table.
-    for row in results.suite.figure.row if results.suite.figure else ():
-        shown += (control_series(results.series[each]) for each in row.of if row.control)
     text = _describe_provenance(comparable(shown))
     if version := first.versions.get("replication"):
         text += f" with replication {version}"
@@ -68,26 +64,13 @@ def _describe_provenance(all_series: Iterable[Series]) -> str:
     return " and ".join(_SOURCES.get(source, source) for source in sources)
 
 
-def describe_unverified_models(results: Results) -> str:
-    """Return what each model rests on that was never compared with its database."""
-    models = (results.model(side) for side in SIDES if side in results.request.sides)
-    return " ".join(model.basis for model in models if model and not model.is_compared)
-
-
 def setup_list(results: Results) -> Facts:
     """Return the cluster, the clients, the systems, and what the setup file has besides."""
     case_ids = [each for each in first_page_cases(results) if results.cases[each].setup]
-    # If a model refuses every fault, it still has its run without a fault.
-    missing = {*SIDES} - {results.cases[each].family for each in case_ids}
-    case_ids += [
-        k for k, each in results.series.items() if each.family in missing and each.controls
-    ]
     chosen = [each for each in case_ids if not results.cases[each].fixed_system] or case_ids
     entries: list[tuple[str, str]] = []
-    # In a grid, the headings of their rows describe the experiments that have their own setup.
-    if results.suite.first_page:
-        chosen = [each for each in chosen if each not in results.suite.own_setup_cases] or chosen
-    chosen = [each for each in chosen if each not in results.left_out_of_answer] or chosen
+    # The headings of their rows describe the experiments that have their own setup.
+    chosen = [each for each in chosen if each not in results.suite.own_setup_cases] or chosen
     if chosen:
         entries.append(("Cluster", _describe_cluster([results.cases[each] for each in chosen])))
         entries += _describe_clients(chosen, results)
@@ -126,11 +109,7 @@ def _describe_places(case: StoredCase) -> str:
 
 
 def _describe_clients(case_ids: Sequence[str], results: Results) -> Iterator[tuple[str, str]]:
-    """Yield the workload, or each of several with the heading that its rows have."""
-    assert results.suite.figure is not None, "the cases are those of the figure"
-    is_grid = results.suite.figure.kind == "grid"
-    rows = [] if is_grid else results.suite.figure.row
-    headings = {case_id: row.group for row in rows for case_id in row.of}
+    """Yield the workload, then each that is an exception to it, and how the clients route."""
     by_workload: dict[str, list[str]] = {}
     for case_id in case_ids:
         by_workload.setdefault(results.cases[case_id].setup.get("workload", ""), []).append(case_id)
@@ -139,16 +118,13 @@ def _describe_clients(case_ids: Sequence[str], results: Results) -> Iterator[tup
         text = ", ".join(filter(None, [workload, _usual(cases, "options")]))
         text = "; ".join(filter(None, [text, _common_write(members, results)]))
         label = "Clients"
-        # The further workloads of a grid are exceptions to its first.
-        if len(by_workload) > 1 and (position or not is_grid):
-            names = (headings.get(each) or each.partition(".")[0] for each in members)
-            label = upper_first(join_names([*dict.fromkeys(names)]))
+        if position:
+            label = upper_first(join_names([*dict.fromkeys(k.partition(".")[0] for k in members)]))
             faults = {case.setup.get("node-fault") for case in cases}
-            if is_grid and None not in faults:
+            if None not in faults:
                 label = "In a fault" if len(faults) > 1 else str(faults.pop())
         yield label, text
-    if results.suite.figure.kind != "remedies":
-        yield "Routing", _describe_routing([results.cases[each] for each in case_ids])
+    yield "Routing", _describe_routing([results.cases[each] for each in case_ids])
 
 
 def _describe_routing(cases: Sequence[StoredCase]) -> str:
@@ -164,17 +140,12 @@ def _describe_routing(cases: Sequence[StoredCase]) -> str:
 
 def _describe_systems(case_ids: Sequence[str], results: Results) -> Iterator[tuple[str, str]]:
     """Yield each system with the settings that its variants have in common, and how it writes."""
-    assert results.suite.figure is not None, "the cases are those of the figure"
-    is_conflicts = results.suite.figure.kind == "remedies"
-    clients = {results.cases[each].setup.get("client") for each in case_ids}
     for side in SIDES:
         own = [each for each in case_ids if results.cases[each].family == side]
         if not own:
             continue
-        usual = _without_remedies(own, results)
-        if results.suite.first_page:
-            # The columns and the rows of a grid name the settings that a variant needs.
-            usual = [each for each in own if results.suite.variant(each).needs == NeedsTable()]
+        # The columns and the rows of the grid name the settings that a variant needs.
+        usual = [each for each in own if results.suite.variant(each).needs == NeedsTable()]
         cases = [results.cases[each] for each in usual or own]
         phrases = [each for each in cases[0].settings if all(each in c.settings for c in cases)]
         # The phrase with N also has R and W, so it is missing if the variants differ in those.
@@ -182,34 +153,11 @@ def _describe_systems(case_ids: Sequence[str], results: Results) -> Iterator[tup
             phrases.insert(0, _common_copies(cases))
         shown = (results.series[each] for each in first_page_cases(results))
         sides = [run.side for series in shown if series.family == side for run in series.runs]
-        if results.suite.figure.is_impact:
-            phrases = _with_replicas(phrases, cases[0], sides)
-        # The conflict page's partition names the leader's place if that has clients.
-        phrases.append(_describe_leader_place(sides, only_if_remote=is_conflicts))
+        phrases.append(_describe_leader_place(sides))
         text = ", ".join(filter(None, phrases))
         if not _common_write(case_ids, results):
             text = "; ".join(filter(None, [text, _common_write(own, results)]))
-        basis = cases[0].setup.get("basis", "")
-        if is_conflicts and len(clients) > 1:
-            text += f"; {_usual(cases, 'client')}"
-        if is_conflicts and (model := results.model(side)) and not model.is_compared:
-            basis = ""  # the top of the page says what such a model rests on
-        yield cases[0].system, ". ".join(filter(None, [text, basis]))
-
-
-def _with_replicas(
-    phrases: Sequence[str], case: StoredCase, sides: Sequence[SideFindings]
-) -> list[str]:
-    """Add the number of a key's replicas to a system's settings, and where they are."""
-    copies = case.setup.get("copies")
-    if not (copies and sides):
-        return [*phrases]
-    settings, has_places = sides[0].settings, len({*case.placement.values()}) > 1
-    number = [] if "quorum" in case.designs or "n" in settings else [f"N={copies}"]
-    if not has_places or copies == case.setup["nodes"] or settings.get("per_region"):
-        return [*number, *phrases]
-    verb = "spread over" if settings.get("spread_replicas") else "placed regardless of"
-    return [*number, *phrases, f"replicas {verb} {case.place_noun}s"]
+        yield cases[0].system, ". ".join(filter(None, [text, cases[0].setup.get("basis")]))
 
 
 def _common_copies(cases: Sequence[StoredCase]) -> str:
@@ -218,27 +166,17 @@ def _common_copies(cases: Sequence[StoredCase]) -> str:
     return f"N={counts.pop()}" if len(counts) == 1 else ""
 
 
-def _without_remedies(case_ids: Sequence[str], results: Results) -> list[str]:
-    needs = {each: results.suite.variant(each).needs for each in case_ids}
-    return [each for each in case_ids if not (needs[each].updates or needs[each].synchronous)]
-
-
 def _common_write(case_ids: Sequence[str], results: Results) -> str:
-    """Return how the clients write, apart from any remedy; "" if the variants differ in that."""
-    if results.suite.figure and results.suite.figure.kind == "remedies":
-        return ""  # each block of that page names its way of writing
-    as_written = _without_remedies(case_ids, results)
-    writes = {results.cases[each].setup.get("write", "") for each in as_written}
+    """Return how the clients write; "" if the variants differ in that."""
+    writes = {results.cases[each].setup.get("write", "") for each in case_ids}
     return writes.pop() if len(writes) == 1 else ""
 
 
-def _describe_leader_place(sides: Sequence[SideFindings], *, only_if_remote: bool) -> str:
+def _describe_leader_place(sides: Sequence[SideFindings]) -> str:
     """Return where the first leader of the runs was, and whether that is far from all clients."""
     places = [*dict.fromkeys(side.leader_regions[0] for side in sides if side.leader_regions)]
     if not places:
         return ""
     with_clients = {region.name for side in sides for region in side.regions}
     remark = " (no client is there)" if with_clients.isdisjoint(places) else ""
-    if only_if_remote and not remark:
-        return ""
     return f"leader in {join_names(places, None, 'or')}{remark}"

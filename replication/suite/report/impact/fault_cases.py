@@ -34,7 +34,7 @@ _ROLES = {
 
 @dataclass(frozen=True, slots=True)
 class FaultCase:
-    """The runs of one variant, or its control runs."""
+    """The runs of one variant."""
 
     case_id: str
     stored: StoredCase
@@ -118,16 +118,7 @@ def _fault_case(row: RowTable, results: Results) -> FaultCase:
     [case_id] = row.of
     stored, series = results.cases[case_id], results.series[case_id]
     design = ", ".join(filter(None, [fill(row.label) or stored.system, fill(row.note)]))
-    if row.control:
-        return FaultCase(case_id, stored, control_series(series), None, design, fill(row.group))
     return FaultCase(case_id, stored, series, stored.fault, design, fill(row.group))
-
-
-def control_series(series: Series) -> Series:
-    """Return the control runs of both sources, so that ``comparable`` can choose between them."""
-    measured = [run for run in series.controls if not run.side.simulated]
-    simulated = [run for run in series.controls if run.side.simulated]
-    return replace(series, measured=measured, simulated=simulated, controls=[], relative_to=None)
 
 
 def _with_distinct_design(case: FaultCase, cases: list[FaultCase]) -> FaultCase:

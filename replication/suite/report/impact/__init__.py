@@ -1,0 +1,1 @@
+"""A chart of the kind "impact", which lists each run under its fault. Begin with ``tables``."""

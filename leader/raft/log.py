@@ -14,6 +14,7 @@ from typing import TypeAlias
 from leader.v1 import raft_pb2
 from replication.errors import CorruptStore
 from replication.protocol import Erase, Put, Write
+from replication.util.shared_values import shared
 
 Term: TypeAlias = int
 Index: TypeAlias = int
@@ -83,7 +84,7 @@ class Log:
 
     def append(self, term: Term, data: bytes) -> Index:
         assert term >= self.last_term, "terms in a log never decrease (Raft §5.3)"
-        self._data.append(data)
+        self._data.append(shared(data))
         self._terms.append(term)
         self.last_term = term
         self.last_index += 1

@@ -10,6 +10,7 @@ from itertools import islice
 
 from leader.v1 import raft_pb2
 from replication.node.version_changes import Applied, VersionChanges, new_change, write_id_of
+from replication.util.shared_values import shared
 from replication.v1 import storage_pb2
 
 _KEYS_TAG = raft_pb2.SnapshotChunk.KEYS_FIELD_NUMBER << 3 | 2  # wire type 2: length-delimited
@@ -76,7 +77,7 @@ class VersionMap(Mapping[str, storage_pb2.Version]):
 
     def put_record(self, key: str, record: bytes) -> None:
         old = self.records.get(key)
-        self.records[key] = record
+        self.records[key] = shared(record)
         if old is None:
             self._keys.append(key)
             self.size_bytes += len(record)

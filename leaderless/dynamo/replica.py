@@ -21,6 +21,7 @@ from replication.node.version_changes import (
     write_id_of,
 )
 from replication.protocol import Erase, NodeId, Put, Saved, Write
+from replication.util.shared_values import shared
 from replication.v1 import control_pb2
 from replication.values.contents import SMALL_STORE_KEYS_MAX, keys_in_order
 from replication.values.versions import (
@@ -110,7 +111,7 @@ class ReplicaStore:
         if encoded is None:
             if key not in self._encoded:
                 return b""
-            encoded = self._encoded[key] = encode(self._decoded[key])
+            encoded = self._encoded[key] = shared(encode(self._decoded[key]))
         return encoded
 
     def merge(self, key: str, incoming: Siblings, encoded: bytes) -> tuple[Siblings, Siblings]:
@@ -127,7 +128,7 @@ class ReplicaStore:
             is_new = stored is EMPTY_SIBLINGS
             if is_new:
                 self.index.add(key)
-            self._encoded[key] = encoded if merged is incoming else None
+            self._encoded[key] = shared(encoded) if merged is incoming else None
             if (
                 not is_new
                 or merged is not incoming

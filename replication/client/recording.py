@@ -18,6 +18,7 @@ from replication.errors import Indefinite, LeadershipLost, NotLeader, OperationE
 from replication.history import Operation, OperationKind, Outcome, Phase
 from replication.plan.model import PlannedOperation
 from replication.protocol import Family, NodeId, StorageRequest, StorageResponse
+from replication.util.shared_values import shared
 from replication.v1 import storage_pb2
 
 # Looking up the member of an enum costs as much as two function calls.
@@ -83,7 +84,8 @@ class Recorder:
         operation = Operation(
             index, planned.client, kind, key, phase, intended_ns, now_ns, None, _UNKNOWN
         )
-        operation.value, operation.expected = planned.value, planned.expected
+        operation.value = planned.value and shared(planned.value)
+        operation.expected = planned.expected
         operation.transaction, operation.consistency = planned.transaction, planned.consistency
         operation.attempts = 0
         if self._sends_replicas:

@@ -18,6 +18,7 @@ from replication.plan.model import PlannedOperation, Update
 from replication.plan.workloads.pairs import next_on_call_value
 from replication.plan.workloads.transfers import apply_balance_change
 from replication.protocol import StorageRequest, StorageResponse, level_name
+from replication.util.shared_values import shared
 from replication.v1 import storage_pb2
 
 # A carried context may cover more ids than are listed: older ones are reachable through the
@@ -177,7 +178,7 @@ def to_seen_version(version: storage_pb2.Version) -> SeenVersion:
         write_id=f"{identity.client_id}:{identity.sequence}",
         tombstone=version.tombstone,
         dot=format_dot(version.dot) if version.HasField("dot") else None,
-        value=None if version.tombstone else version.value.decode(errors="replace"),
+        value=None if version.tombstone else shared(version.value.decode(errors="replace")),
         timestamp_ns=version.timestamp_ns or None,
     )
 

@@ -51,6 +51,8 @@ class RetryingOperations(Iterator[PlannedOperation]):
         # Checkers identify a value or an element by its write id, so it is renamed too.
         self._sequence += 1
         value = planned.value and self._workload.written_value(planned.client, self._sequence)
+        if (self._sequence, value) == (planned.sequence, planned.value):
+            return planned
         return replace(planned, sequence=self._sequence, value=value)
 
     def must_run(self, planned: PlannedOperation) -> bool:

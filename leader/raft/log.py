@@ -14,7 +14,7 @@ from typing import TypeAlias
 from leader.v1 import raft_pb2
 from replication.errors import CorruptStore
 from replication.protocol import Erase, Put, Write
-from replication.util.shared_values import shared
+from replication.values.sharing import shared
 
 Term: TypeAlias = int
 Index: TypeAlias = int

@@ -10,8 +10,8 @@ from itertools import islice
 
 from leader.v1 import raft_pb2
 from replication.node.version_changes import Applied, VersionChanges, new_change, write_id_of
-from replication.util.shared_values import shared
 from replication.v1 import storage_pb2
+from replication.values.sharing import shared
 
 _KEYS_TAG = raft_pb2.SnapshotChunk.KEYS_FIELD_NUMBER << 3 | 2  # wire type 2: length-delimited
 

@@ -21,9 +21,9 @@ from replication.node.version_changes import (
     write_id_of,
 )
 from replication.protocol import Erase, NodeId, Put, Saved, Write
-from replication.util.shared_values import shared
 from replication.v1 import control_pb2
 from replication.values.contents import SMALL_STORE_KEYS_MAX, keys_in_order
+from replication.values.sharing import shared
 from replication.values.versions import (
     EMPTY_SIBLINGS,
     Siblings,

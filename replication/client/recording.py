@@ -18,8 +18,8 @@ from replication.errors import Indefinite, LeadershipLost, NotLeader, OperationE
 from replication.history import Operation, OperationKind, Outcome, Phase
 from replication.plan.model import PlannedOperation
 from replication.protocol import Family, NodeId, StorageRequest, StorageResponse
-from replication.util.shared_values import shared
 from replication.v1 import storage_pb2
+from replication.values.sharing import shared
 
 # Looking up the member of an enum costs as much as two function calls.
 _OK, _UNKNOWN = Outcome.OK, Outcome.UNKNOWN

@@ -18,8 +18,8 @@ from replication.plan.model import PlannedOperation, Update
 from replication.plan.workloads.pairs import next_on_call_value
 from replication.plan.workloads.transfers import apply_balance_change
 from replication.protocol import StorageRequest, StorageResponse, level_name
-from replication.util.shared_values import shared
 from replication.v1 import storage_pb2
+from replication.values.sharing import shared
 
 # A carried context may cover more ids than are listed: older ones are reachable through the
 # ``superseded_write_ids`` of the client's own newest write, which is always in the list.

@@ -6,14 +6,14 @@ from replication.batch.runs import load_scenario
 from replication.plan.scenario import make_plan
 from replication.protocol import Family
 from replication.simulation import execute
-from replication.util import shared_values
-from replication.util.shared_values import shared, sharing_values
+from replication.values import sharing
+from replication.values.sharing import shared, sharing_values
 
 VALUE_BYTES = 5_000
 
 
 def test_only_recent_values_are_remembered_and_only_within_the_block(monkeypatch):
-    monkeypatch.setattr(shared_values, "_REMEMBERED_BYTES_MAX", 2 * VALUE_BYTES)
+    monkeypatch.setattr(sharing, "_REMEMBERED_BYTES_MAX", 2 * VALUE_BYTES)
     first, copy = (bytes(VALUE_BYTES) for _ in range(2))
     with sharing_values():
         assert shared(first) is first

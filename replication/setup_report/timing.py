@@ -103,9 +103,12 @@ class Experiment:
     def reads_back_every_seed(self) -> bool:
         """Whether even the runs that sample the interruption need convergence and final reads.
 
-        They do if a failover can lose writes, or if a limit needs more than the requests show.
+        They do if a failover can lose writes, or if a limit needs more than the requests show. So
+        do sets, counters and transactions, whose checks take the last read for the final state.
         """
-        setup = self.setup
+        setup, workload = self.setup, self.setup.plan.workload
+        if not isinstance(workload, GeneratedWorkload) or workload.update is not None:
+            return True
         promises = effective_guarantees(setup.plan, setup.family, setup.backend)
         if promises.has_leader_per_key and not promises.durable:
             return True

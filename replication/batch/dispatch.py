@@ -39,18 +39,20 @@ def execute_scenario(
     options: RunOptions,
     planned: Sequence[PlannedRun],
     progress: AbstractContextManager[tuple[ProgressCallback | None, Callable[[], None]]],
+    on_start: Callable[[], None] = lambda: None,
 ) -> tuple[list[RunFindings], Path | None, bool]:
     """Execute the runs and write their reports.
 
     Return the findings, the page that compares them if there are several, and whether Ctrl-C ended
     a sweep. ``progress`` is entered while the runs execute. It yields the callbacks for the
-    progress of a real cluster, and for a finished run.
+    progress of a real cluster, and for a finished run. ``on_start`` is as in ``Batch``.
     """
     from replication.batch.execute import Batch
     from replication.report.storage.run_directory import link_latest, write_comparison
 
     with progress as (on_progress, on_finished):
         batch = Batch(options.runs, options.workers, on_progress, serial=options.serial)
+        batch.on_start = on_start
         finished, interrupted = batch.execute_sweep(planned, on_finished)
     page = None
     if len(finished) > 1 and options.runs is not None:

@@ -1,16 +1,20 @@
-"""Estimates how long the runs of a suite take.
+"""Estimates how long planned runs take.
 
 The first estimate follows from the planned runs and from constants that were measured on a machine
 with two cores. The finished runs then correct it for the speed of the machine at hand.
 ``tests/benchmarks/report_times.py`` prints the estimates next to the real durations.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
+from replication.batch.capacity import machine_capacity
+from replication.batch.rounds import plan_rounds, seconds_left
 from replication.batch.runs import PlannedRun
+from replication.plan.plan import Plan
 from replication.plan.workloads.operations import GeneratedWorkload
-from replication.protocol import SECOND_NS
+from replication.protocol import SECOND_NS, Family
+from replication.util.portability import usable_cores
 
 START_S = 1.0  # before the first run: the imports of the workers, or of the first load generator
 # The CPU time of a simulation.
@@ -43,7 +47,20 @@ class Pace:
 
 def simulation_seconds(runs: Iterable[PlannedRun], cores: float) -> float:
     """Return the first estimate for the simulations among ``runs``."""
-    return sum(_cpu_seconds(run) for run in runs if not run.real) / cores
+    sides = ((run.scenario.plan, run.families) for run in runs if not run.real)
+    return sum(_cpu_seconds(plan, f) for plan, each in sides for f in plan.sides(each)) / cores
+
+
+def total_seconds(runs: Sequence[PlannedRun], cores: float) -> float:
+    """Return the first estimate for ``runs``, whose real clusters may have to take turns."""
+    real = [run for run in runs if run.real]
+    rounds = plan_rounds(real, {}, machine_capacity()) if real else []
+    return START_S + seconds_left(rounds, real) + simulation_seconds(runs, cores)
+
+
+def expected_cores(workers: int | str | None, jobs: int) -> float:
+    """Return the cores that ``jobs`` will use. A Dask cluster counts as this machine."""
+    return min(usable_cores(), max(jobs, 1), workers if isinstance(workers, int) else jobs or 1)
 
 
 def format_estimate(seconds: float) -> str:
@@ -55,9 +72,7 @@ def format_estimate(seconds: float) -> str:
     return f"{seconds / 60:,.0f} min"
 
 
-def _cpu_seconds(run: PlannedRun) -> float:
-    plan = run.scenario.plan
-    [family] = plan.sides(run.families)
+def _cpu_seconds(plan: Plan, family: Family) -> float:
     requests = float(plan.estimated_operations)
     if plan.closed_loop:  # the nodes' speed limits the load
         requests *= plan.cpu_share

@@ -83,6 +83,7 @@ class Batch:
     on_run_progress: Callable[[PlannedRun, Progress], None] | None = None  # like ``on_progress``
     is_wanted: Callable[[PlannedRun], bool] = lambda run: True  # asked before a real run begins
     on_simulation: Callable[[Simulation], None] | None = None  # gets each with its histories
+    on_start: Callable[[], None] = lambda: None  # once the runs are known to be possible
     _fault_targets: dict[Hashable, FaultTargets] = field(default_factory=dict, init=False)
 
     def execute_one(self, run: PlannedRun) -> RunFindings:
@@ -151,6 +152,7 @@ class Batch:
         others = [run for run in waiting if isolated or not run.real]
         workers = self._open_workers(others, isolated)
         with nullcontext() if self.runs is None else creating_runs(self.runs), workers as pool:
+            self.on_start()
             for outcomes in self._measure(real, sources), self._distribute(others, sources, pool):
                 with closing(outcomes):
                     for run, outcome in outcomes:

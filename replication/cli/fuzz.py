@@ -20,6 +20,7 @@ from replication.cli.arguments import (
     resolve_arguments,
     single_scenario,
 )
+from replication.cli.durations import FUZZED_RUN_S, announce_duration
 from replication.cli.exit_codes import ExitCode, exit_with_error
 from replication.cli.options import (
     JSON,
@@ -325,6 +326,9 @@ def _run_campaign(campaign: "Campaign", scenario: "Scenario", options: CommandOp
                 console.print(written.resume_note)
             if campaign.is_finished:
                 return False
+            if not options.quiet:
+                seconds = FUZZED_RUN_S * (campaign.size - campaign.done) / max(workers.count(), 1)
+                announce_duration(seconds, "" if campaign.keep_going else ", unless a seed fails")
             for result in run_seeds(raw, name, campaign.remaining_tasks(), workers):
                 written.add(campaign.add(result))
                 failed = sum(totals.failed for totals in campaign.totals.values())

@@ -10,6 +10,7 @@ from typing import NoReturn
 import click
 
 from replication.cli.browser import is_open_requested, open_if_requested, open_option
+from replication.cli.durations import announce_analysis
 from replication.cli.exit_codes import ExitCode, exit_with_error
 from replication.cli.help_sections import CommandWithSections
 from replication.cli.options import (
@@ -144,7 +145,9 @@ def report_command(
     if fresh:
         from replication import api
 
-        findings = [api.analyse(find_single_run(runs, run))]
+        single = find_single_run(runs, run)
+        announce_analysis(single)
+        findings = [api.analyse(single)]
     else:
         findings = read_all_findings(folder)
         explain_unknown_counts(folder, [side for own in findings for side in own.sides.values()])

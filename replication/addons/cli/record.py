@@ -2,11 +2,13 @@
 
 from collections.abc import Sequence
 from contextlib import closing
+from math import ceil
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
+from replication.cli.durations import announce_duration
 from replication.cli.options import parse_system_names
 from replication.cli.printing import echo
 from replication.errors import ConfigError
@@ -17,6 +19,8 @@ if TYPE_CHECKING:
     from replication.addons.record.experiments import Experiment
     from replication.addons.record.jobs import Job
     from replication.addons.record.runs import Run
+
+_RUN_S = 40
 
 
 @click.command("record")
@@ -74,6 +78,7 @@ def record_command(
         runs,
     )
     folder.mkdir(parents=True, exist_ok=True)
+    announce_duration(_RUN_S * ceil(len(jobs) / workers))
     done = 0
     try:
         with closing(execute_jobs(jobs, workers)) as results:

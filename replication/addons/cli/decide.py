@@ -12,6 +12,7 @@ import click
 
 from replication.addons.cli.decide_help import DECIDE_HELP
 from replication.cli.browser import open_if_requested, open_option
+from replication.cli.durations import announce_duration
 from replication.cli.help_sections import CommandWithSections
 from replication.cli.options import SEED_MAX, runs_option, workers_option
 from replication.cli.printing import echo, echo_data
@@ -78,7 +79,14 @@ def decide_command(
         echo(f"{needs} states no requirements, so the defaults are used.", err=True)
     with _progress_display() as on_progress:
         advice, page = measure.decide(
-            requirements, runs, on_progress, real=real, workers=workers, seed=seed, source=source
+            requirements,
+            runs,
+            on_progress,
+            real=real,
+            workers=workers,
+            seed=seed,
+            source=source,
+            on_estimate=announce_duration,
         )
     open_if_requested(page)
     print_blocks([Heading(headline(advice)), *summary(advice), Command(str(page), "Report")])

@@ -46,6 +46,8 @@ DECIDE_HELP: HelpSections = {
         {
             "report.html": "the advice",
             "findings.json": "the verdict",
+            "latency-limit.toml": "your workload on the advised designs, with limits for "
+            "`replication simulate failover`",
             "*.toml": "the scenario of each trial and design, for `replication simulate`; those "
             "with a number in their name test changed requirements",
         },

@@ -293,8 +293,8 @@ def _describe_confidence(advice: Advice) -> Iterator[str]:
         f"Latencies are those of the design, not of a product. They were {how}, on "
         f"{len(node_names(work))} nodes, for "
         f"{format_exact_ms(measured_ms(work, rate))} at {rate:,} operations per second on "
-        f"{pluralize(trial_keys(work), 'key')}. Brackets show the lowest and highest median."
-    )
+        f"{pluralize(trial_keys(work), 'key')}."
+    ) + (" Brackets show the lowest and highest median." if seeds > 1 else "")
     yield (
         "Outage and loss are judged by the worst known figure. Outages assume the products' "
         "default timeouts, or those that the setup names."

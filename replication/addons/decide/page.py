@@ -126,6 +126,8 @@ def summary(advice: Advice) -> Iterator[Block]:
     ruled_out = "; ".join(describe_ruled_out(advice))
     if ruled_out:
         yield Paragraph(f"Ruled out: {ruled_out}.")
+    if advice.latency_command:
+        yield Command(advice.latency_command, "Put your latency limit into this file and run")
 
 
 def explanation(advice: Advice) -> Iterator[Block]:

@@ -105,6 +105,7 @@ class Advice:
     # The best designs that keep both of two concurrent updates, if the application can merge them
     # and must not lose one.
     merging: Sequence[Candidate] = ()
+    latency_command: str = ""  # tests a latency limit on the recommended designs
 
     @property
     def recommended(self) -> list[Candidate]:

@@ -356,7 +356,9 @@ def test_every_number_on_the_page_matches_the_run_it_links_to(
     assert "Its clients: no outage. Clients elsewhere: no writes until it healed." in output
     assert re.search(r"A write takes [\d.]+ ms from Frankfurt and [\d.]+ ms from Virginia", output)
     assert "Slow leader, paused for 100 ms of every 200: writes take" in output
-    assert len(screen(advice).splitlines()) <= 30
+    *lines, command = screen(advice).splitlines()
+    assert len(lines) <= 30
+    assert command.endswith(advice.latency_command)
     assert advice.traffic is not None
     assert (advice.traffic.value or 0) > 0
     assert [entry.verdict for entry in run_directory.list_runs(tmp_path)] == ["valid"]

@@ -1,12 +1,15 @@
-"""The duration of the built-in reports, relative to an earlier commit and to their own estimate.
+"""The duration of the reports and of `decide`, relative to an earlier commit and to the estimate.
 
     uv run python -m tests.benchmarks.report_times [COMMIT]
+    uv run python -m tests.benchmarks.report_times --aims
+    uv run python -m tests.benchmarks.report_times --only simulate --only service
     uv run python -m tests.benchmarks.report_times --only "compare failover" --only readme
     taskset -c 0 uv run python -m tests.benchmarks.report_times --unpaired --keep runs/times
 
-Each command runs on both commits, which take turns to run first. The ratio is of the CPU time for
-`simulate`, and of the wall time for `compare`. The failover and conflict reports run on the file of
-the README, and on another setup. All of this needs an idle machine and about an hour.
+Each command runs on both commits, which take turns to run first. The ratio is of the wall time for
+`compare`, and otherwise of the CPU time. A row is a command with a setup, which is the file of the
+README or one of ``report_setups.py``. --only chooses rows by their command, by their setup or by
+both. All rows together need an idle machine and about two hours.
 
 An estimate is the time that the progress line announces, at the start and, in a suite, after a
 third of the runs. It is followed by the time that the command really took from then on.
@@ -25,6 +28,7 @@ import subprocess
 import sys
 from collections import defaultdict
 from dataclasses import dataclass
+from itertools import product
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory, mkdtemp
@@ -40,33 +44,29 @@ from replication.report.storage.run_directory import PAGE_FILE, RUNS, read_findi
 from replication.setup_report.storage import read_report
 from replication.suite.results import read_results
 from tests.benchmarks.command_times import adopt_workers, children_cpu_s, export_commit
+from tests.benchmarks.report_setups import SETUPS
 from tests.support.paths import ROOT
 
-RELEASE = "187d8bcd"
+RELEASE = "a8a04d62"  # 0.12.0
 LATENCY_DIFFERENCE_MAX = 0.25
-# The highest acceptable ratio of each command to that release.
-RATIOS_MAX = {
-    "simulate failover": 0.2,
-    "simulate conflicts": 0.2,
-    "simulate": None,
-    "compare failover": 0.3,
-    "compare conflicts": 0.25,
-    "compare": 0.5,
+# Each command with its setup file, if it has one, and the ratio to that release that it aims for.
+AIMS = {
+    ("simulate", "service"): 0.6,
+    ("simulate failover", "service"): 0.4,
+    ("simulate conflicts", "service"): 0.25,
+    ("simulate failover", "two-sites"): 0.15,
+    ("simulate failover", "readme"): 0.7,
+    ("decide", "needs"): 0.3,
 }
+ROWS = [
+    *AIMS,
+    ("simulate failover", "other"),
+    *product(["simulate conflicts", "compare failover", "compare conflicts"], ["readme", "other"]),
+    ("simulate", ""),
+    ("compare", ""),
+]
 EXPERIMENTS = {"compare conflicts": "yours", "compare failover": "control", "compare": "steady"}
-SETUPS = "readme", "other"
-OTHER_SETUP = """
-cluster = { nodes = 3, regions = ["us-east", "us-west", "eu-west"] }
-leader.raft = { election_timeout_min = "700ms", election_timeout_max = "1400ms" }
-leaderless.dynamo = { versions = "lww", w = 2, r = 1 }
-
-[workload]
-arrival = { kind = "open", rate = "60/s" }
-keys = { count = 250 }
-mix = { get = 0.6, put = 0.4 }
-read_before_write = true
-"""
-ESTIMATE = re.compile(r"runs, about ([\d,]+) (s|min) left")
+ESTIMATE = re.compile(r"(?:runs,|This takes) about ([\d,]+) (s|min)")
 
 
 @dataclass(frozen=True)
@@ -81,8 +81,8 @@ class Timing:
 
 
 def setup_text(name: str) -> str:
-    if name == "other":
-        return OTHER_SETUP
+    if name in SETUPS:
+        return SETUPS[name]
     readme = (ROOT / "README.md").read_text(encoding="utf-8")
     return re.search(r"`mine\.toml`.*?```toml\n(.*?)```", readme, re.S)[1]
 
@@ -150,14 +150,14 @@ def write_latencies_ms(command: str, timing: Timing) -> list[float]:
     return latencies_ms
 
 
-def describe(command: str, now: Timing, before: Timing | None) -> str:
+def describe(command: str, setup: str, now: Timing, before: Timing | None) -> str:
     def seconds(timing: Timing) -> float:
-        return timing.cpu_s if command.startswith("simulate") else timing.wall_s
+        return timing.wall_s if command.startswith("compare") else timing.cpu_s
 
     text = f"wall {now.wall_s:.1f} s, CPU {now.cpu_s:.1f} s"
     if before:
         text += f"; before {seconds(before):.1f} s, ratio {seconds(now) / seconds(before):.2f}"
-        text += f" (at most {RATIOS_MAX[command]})" if RATIOS_MAX[command] else ""
+        text += f" (aim: {AIMS[command, setup]})" if (command, setup) in AIMS else ""
     for announced_s, real_s in now.estimates[:2]:
         text += (
             f"; announced {announced_s} s, took {real_s:.0f} s ({announced_s / real_s - 1:+.0%})"
@@ -167,10 +167,12 @@ def describe(command: str, now: Timing, before: Timing | None) -> str:
 
 def measure(options: argparse.Namespace, earlier: Path | None, parent: Path) -> int:
     """Print a line for each command, setup and round, and return the exit code."""
-    commands = [each for each in RATIOS_MAX if each in options.only] or [*RATIOS_MAX]
-    setups = [each for each in SETUPS if each in options.only] or SETUPS
-    pairs = [(command, setup) for command in commands for setup in setups if " " in command]
-    pairs += [(command, "") for command in commands if " " not in command]
+    pairs = [*AIMS] if options.aims else ROWS
+    for position in range(2):  # the command, and then the setup
+        chosen = {row[position] for row in ROWS} & {*options.only}
+        pairs = [pair for pair in pairs if not chosen or pair[position] in chosen]
+    if not pairs:
+        sys.exit(f"no row has {' and '.join(options.only)}")
     latency_ratios, is_valid = defaultdict(list), True
     for number, (command, setup) in enumerate(pairs * options.rounds):
         arguments = command.split() + ["--serial"] * (options.serial and command in EXPERIMENTS)
@@ -179,7 +181,7 @@ def measure(options: argparse.Namespace, earlier: Path | None, parent: Path) -> 
             order.reverse()
         timings = {sources: execute(arguments, setup, sources, parent) for sources in order}
         now = timings[ROOT]
-        text = describe(command, now, timings.get(earlier))
+        text = describe(command, setup, now, timings.get(earlier))
         if command in EXPERIMENTS and not now.problem:
             raft_ms, dynamo_ms = write_latencies_ms(command, now)
             latency_ratios[setup].append(raft_ms / dynamo_ms)
@@ -200,7 +202,8 @@ def measure(options: argparse.Namespace, earlier: Path | None, parent: Path) -> 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
     parser.add_argument("commit", nargs="?", default=RELEASE)
-    choices = [*RATIOS_MAX, *SETUPS]
+    choices = sorted({name for row in ROWS for name in row if name})
+    parser.add_argument("--aims", action="store_true", help="only the rows that have an aim")
     parser.add_argument("--only", action="append", default=[], choices=choices, help="repeatable")
     parser.add_argument("--rounds", type=int, default=1)
     parser.add_argument("--unpaired", action="store_true", help="don't run the earlier commit")

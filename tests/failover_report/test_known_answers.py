@@ -113,7 +113,7 @@ def test_the_loss_of_a_region_is_split_by_where_the_clients_are(tmp_path):
     page = simulate(tmp_path, text, ["region-crash"], sides=DYNAMO)
     for clients, fraction in ("main", 0), ("in the lost region", 1):
         outcomes = cell(page, "Region is lost", clients=clients).outcomes
-        assert [each.failed_fraction() for each in outcomes] == [fraction, fraction]
+        assert [each.failed_fraction() for each in outcomes] == [fraction]  # the regions are alike
 
 
 def test_a_low_rate_samples_the_interruption_at_a_higher_one_and_says_so(tmp_path):

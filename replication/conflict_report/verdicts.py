@@ -8,6 +8,7 @@ from replication.checker.findings import Verdict
 from replication.conflict_report.cells import Cell
 from replication.report.documents.model import Line, Span
 from replication.report.labels.write_outcomes import LOSSES, WriteOutcome
+from replication.setup_report.phrases import name_anomaly
 from replication.setup_report.records import (
     Judgement,
     Limit,
@@ -118,6 +119,10 @@ class Result(LimitVerdicts[Load]):
         lines: list[Line] = [[Span("safe", "held"), Span(f" if {condition}" if condition else "")]]
         return [*lines, [Span(f"writes {whole.storage}")]] if whole.storage else lines
 
+    def name_wrong_data(self) -> str:
+        metrics = dict.fromkeys(each for cell in self.cells.values() for each in cell.anomalies())
+        return join_names([*map(name_anomaly, metrics)], None)
+
     def describe_given_up(self) -> str:
         """Return a clause on the first load on which updates were given up; "" if none was."""
         for load, cell in self.cells.items():
@@ -164,6 +169,8 @@ def describe_column(results: Sequence[Result]) -> list[str]:
         sentences.append(f"It {loss}." if sentences else f"{own} {loss}.")
     if sentences and (given_up := first.describe_given_up()):
         sentences.append(f"It {given_up}.")
+    if sentences and first.has_wrong_data:
+        sentences.append(f"It had wrong data ({first.name_wrong_data()}).")
     if not sentences:
         sentences.append(f"{own} {_describe_no_loss(first)}")
     if first.verdict is Verdict.VIOLATED:
@@ -171,7 +178,7 @@ def describe_column(results: Sequence[Result]) -> list[str]:
         if remedies:
             return [*sentences, f"It meets them with {join_names(remedies, None, 'or')}."]
         return [*sentences, *["No other way of writing meets them."] * bool(others)]
-    safe = [each for each in others if each.is_safe]
+    safe = [each for each in others if each.is_safe and each.verdict is Verdict.VALID]
     if first.has_lost:
         lead = "It lost none with"
     elif not first.is_safe:
@@ -191,7 +198,7 @@ def _describe_no_loss(result: Result) -> str:
     is_exact = all(cell.writes.is_exact for cell in cells if cell.writes)
     text = "lost nothing" if is_exact else "lost nothing that a read showed"
     if result.has_wrong_data:
-        return f"{text}, but had wrong data."
+        return f"{text}, but had wrong data ({result.name_wrong_data()})."
     if not result.is_safe:
         return f"{text} in these runs, but does not rule that out."
     given_up = result.describe_given_up()

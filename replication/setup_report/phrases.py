@@ -25,8 +25,12 @@ def describe_anomaly(metric: str, count: Count) -> str:
     """Return "8 of 412 writes lost" or "missing items: 3"."""
     if metric in _ANOMALIES:
         return f"{count.count:,} of {count.total:,} {_ANOMALIES[metric]}"
+    return f"{name_anomaly(metric)}: {count.count:,}"
+
+
+def name_anomaly(metric: str) -> str:
     label = "error in the total of all accounts" if metric == "money-left" else WRONG_DATA[metric]
-    return f"{lower_first(label)}: {count.count:,}"
+    return lower_first(label)
 
 
 def format_duration(duration_ns: float) -> str:

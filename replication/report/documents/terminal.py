@@ -184,10 +184,8 @@ def _print_table(console: Console, table: Table) -> None:
             for line in [[], *block.lines] if position else block.lines:
                 console.print(_styled(line), soft_wrap=True)
     elif table.content == "cells":
-        fitting, total = (
-            max((width - _CELL_LABEL_WIDTH) // _CELL_WIDTH_MIN, 1),
-            len(table.columns) - 1,
-        )
+        fitting = max((width - _CELL_LABEL_WIDTH) // _CELL_WIDTH_MIN, 1)
+        total = len(table.columns) - 1
         count = ceil(total / ceil(total / fitting))  # four columns become two and two
         for start in range(1, len(table.columns), count):
             columns, *rows = (
@@ -210,9 +208,11 @@ def _table_of_cells(table: Table, width: int) -> rich.table.Table:
     printed = _wrapped_table(table)
     printed.box, printed.show_edge, printed.padding = rich.box.SIMPLE_HEAD, False, (0, 1, 0, 0)
     label, *columns = printed.columns
-    label.width = _CELL_LABEL_WIDTH - 1
+    # Each cell's width includes the gap before it. The label gives way if the cells are narrow.
+    cell_width = max((width - _CELL_LABEL_WIDTH) // len(columns), _CELL_WIDTH_MIN + 1)
+    label.width = max(width - len(columns) * cell_width, 1)
     for column in columns:
-        column.width = max((width + 1 - _CELL_LABEL_WIDTH) // len(columns) - 2, 1)
+        column.width = cell_width - GAP
     return printed
 
 

@@ -182,7 +182,8 @@ def _describe_stress(stress: Stress, setup: Setup, target: Target) -> str:
         return ", ".join([*parts, f"{format_exact_duration(stress.think_ns)} from read to write"])
     nodes, isolated = len(setup.plan.nodes), len(target.nodes)
     duration = format_exact_duration(stress.duration_ns - stress.fault_start_ns)
+    total = format_exact_duration(stress.duration_ns)
     verb = "is isolated with its" if isolated == 1 else "are isolated with their"
-    text = f"{isolated} of {nodes} nodes {verb} clients for {duration}"
+    text = f"{isolated} of {nodes} nodes {verb} clients for the last {duration} of {total}"
     text += ", which leaves no majority" * (2 * isolated == nodes)
     return f"{text}; {', '.join(parts)}, evenly spaced"

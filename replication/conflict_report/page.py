@@ -91,8 +91,18 @@ class ConflictPage(Page):
         yield from self._tables()
         refusals = self.describe_refusals(lambda case: upper_first(case.label))
         yield from map(Paragraph, refusals)
+        yield from map(Paragraph, dict.fromkeys(self._describe_undecided()))
         yield from self._settings()
         yield from self._example()
+
+    def _describe_undecided(self) -> Iterator[str]:
+        """Yield the reason for each undecided limit of a way that the answer does not describe."""
+        for result in (each for results in self.columns for each in [*results.values()][1:]):
+            for limit in result.column.limits:
+                for each in result.judgements(limit).values():
+                    if each.verdict is Verdict.UNKNOWN and result.all_runs():
+                        where = f"{result.column.title} with {result.phrase}"
+                        yield f"For {where}, a limit is undecided: {each.reason}."
 
     def _tables(self) -> Iterator[Block]:
         titles = [column.title for column in self.report.columns]
@@ -174,6 +184,9 @@ class ConflictPage(Page):
 
     def method(self) -> Iterator[str]:
         yield from (outcome.definition for outcome in self._occurred())
+        yield "Writes raced if they changed one key concurrently."
+        if Way(Method.IN_STORE) in self.ways:
+            yield "An update in the store is an atomic update, or a CRDT without a leader."
         yield '"Safe" follows from the settings, and never from the counts.'
         yield "A median is that of the writes that succeeded, with their reads and retries."
         for results in self.columns:

@@ -66,7 +66,9 @@ class Result(LimitVerdicts[Load]):
     @property
     def phrase(self) -> str:
         """The words that can follow "with"."""
-        return " and ".join([_PHRASES[self.way.method], *self.way.synchronous])
+        return " together with ".join(
+            filter(None, [_PHRASES[self.way.method], " and ".join(self.way.synchronous)])
+        )
 
     @property
     def has_lost(self) -> bool:
@@ -160,46 +162,49 @@ def build_results(report: Report) -> list[dict[Way, Result]]:
 def describe_column(results: Sequence[Result]) -> list[str]:
     """Return the answer for one column. The first sentence continues its title."""
     first, *others = results
-    own = f"with {first.phrase}"
-    sentences = []
+    harms = [*first.describe_losses()]
+    harms += [f"had wrong data ({first.name_wrong_data()})"] * first.has_wrong_data
+    harms += filter(None, [first.describe_given_up()])
     if first.column.limits:
-        verdict, *details = *first.describe_limits(), *first.describe_conditions()
-        sentences += [f"{own} {verdict}", *details]
-    for loss in first.describe_losses():
-        sentences.append(f"It {loss}." if sentences else f"{own} {loss}.")
-    if sentences and (given_up := first.describe_given_up()):
-        sentences.append(f"It {given_up}.")
-    if sentences and first.has_wrong_data:
-        sentences.append(f"It had wrong data ({first.name_wrong_data()}).")
-    if not sentences:
-        sentences.append(f"{own} {_describe_no_loss(first)}")
-    if first.verdict is Verdict.VIOLATED:
-        remedies = [each.phrase for each in others if each.verdict is Verdict.VALID]
-        if remedies:
-            return [*sentences, f"It meets them with {join_names(remedies, None, 'or')}."]
-        return [*sentences, *["No other way of writing meets them."] * bool(others)]
-    safe = [each for each in others if each.is_safe and each.verdict is Verdict.VALID]
-    if first.has_lost:
-        lead = "It lost none with"
-    elif not first.is_safe:
-        lead = "The remedy is"
+        verdict, *details = first.describe_limits()
+        lead = "However, it" if first.verdict is Verdict.VALID else "It"
+        sentences = [verdict, *details]
+        sentences += (f"{'It' if at else lead} {harm}." for at, harm in enumerate(harms))
+        sentences += first.describe_conditions()
+    elif first.has_lost:
+        sentences = [f"{harms[0]}.", *(f"It {harm}." for harm in harms[1:])]
     else:
-        lead = "It gave up none with"
-        safe = [each for each in safe if first.has_given_up and not each.has_given_up]
-    if safe and first.all_runs():
-        sentences.append(f"{lead} {join_names([each.phrase for each in safe], None, 'or')}.")
-    return sentences
+        sentences = [_describe_no_loss(first, harms)]
+    sentences[0] = f"with {first.phrase} {sentences[0]}"
+    return [*sentences, *_describe_remedies(first, others)]
 
 
-def _describe_no_loss(result: Result) -> str:
+def _describe_remedies(first: Result, others: Sequence[Result]) -> Iterator[str]:
+    found = [each for each in others if each.verdict is Verdict.VALID]
+    if first.verdict is Verdict.VIOLATED:
+        lead = "It meets the limits with"
+        if others and not found:
+            yield "No other way of writing meets the limits."
+    else:
+        found = [each for each in found if each.is_safe and first.all_runs()]
+        lead = "It lost none with" if first.has_lost else "The remedy is"
+        if first.is_safe:
+            lead = "It gave up none with"
+            found = [each for each in found if first.has_given_up and not each.has_given_up]
+    names = []
+    for each in found:
+        is_same_method = each.way.method is first.way.method
+        names.append(join_names(each.way.synchronous, None) if is_same_method else each.phrase)
+        names[-1] += " (which gave up some updates)" * each.has_given_up
+    if names:
+        yield f"{lead} {join_names(names, None, 'or')}."
+
+
+def _describe_no_loss(result: Result, harms: Sequence[str]) -> str:
     if not result.all_runs():
         return "has no finished run."
-    cells = result.cells.values()
-    is_exact = all(cell.writes.is_exact for cell in cells if cell.writes)
+    is_exact = all(cell.writes.is_exact for cell in result.cells.values() if cell.writes)
     text = "lost nothing" if is_exact else "lost nothing that a read showed"
-    if result.has_wrong_data:
-        return f"{text}, but had wrong data ({result.name_wrong_data()})."
-    if not result.is_safe:
-        return f"{text} in these runs, but does not rule that out."
-    given_up = result.describe_given_up()
-    return f"{text}, but {given_up}." if given_up else f"{text}."
+    if harms:
+        return f"{text}, but {join_names(harms, None)}."
+    return f"{text}." if result.is_safe else f"{text} in these runs, but does not rule that out."

@@ -39,7 +39,7 @@ def test_only_both_remedies_together_make_an_asynchronous_primary_safe(tmp_path)
     lost = [each.cells[Load.PARTITION].count(WriteOutcome.LOST_WRITE) for each in results]
     assert [*map(bool, lost)] == [True, True, False]
     assert [each.is_safe for each in results] == [False, False, True]
-    assert answer(page).endswith("It lost none with compare-and-set and mode=semi_sync.")
+    assert answer(page).endswith("It lost none with compare-and-set together with mode=semi_sync.")
 
 
 def test_siblings_do_not_protect_a_counter(tmp_path):
@@ -141,7 +141,7 @@ def test_the_limits_judge_only_the_own_way(tmp_path, monkeypatch, update, code, 
     verdicts = {way["method"]: way["verdict"] for way in column["ways"]}
     assert verdicts == {"overwrite": "violated", "compare-and-set": "valid"}
     assert [*column["limits"]] == ["no lost updates"]
-    assert ("It meets them with compare-and-set." in column["answer"]) == bool(code)
+    assert ("It meets the limits with compare-and-set" in column["answer"]) == bool(code)
     assert int(parse("runs/latest/junit.xml").getroot().attrib["failures"]) == failures
 
 

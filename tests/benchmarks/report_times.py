@@ -41,6 +41,7 @@ from replication.checker.findings import Verdict
 from replication.cli.exit_codes import ExitCode
 from replication.protocol import Family
 from replication.report.storage.run_directory import PAGE_FILE, RUNS, read_findings
+from replication.setup_report.records import Load
 from replication.setup_report.storage import read_report
 from replication.suite.results import read_results
 from tests.benchmarks.command_times import adopt_workers, children_cpu_s, export_commit
@@ -65,7 +66,6 @@ ROWS = [
     ("simulate", ""),
     ("compare", ""),
 ]
-EXPERIMENTS = {"compare conflicts": "yours", "compare failover": "control", "compare": "steady"}
 ESTIMATE = re.compile(r"(?:runs,|This takes) about ([\d,]+) (s|min)")
 
 
@@ -131,17 +131,19 @@ def only_missed_a_limit(exit_code: int, folder: Path) -> bool:
 
 
 def sides_without_fault(command: str, folder: Path, family: Family) -> list[SideFindings]:
-    case_id = f"{EXPERIMENTS[command]}.{family}"
+    if command == "compare":
+        return [run.side for run in read_results(folder).series[f"steady.{family}"].measured]
+    cases = [case for case in read_report(folder).cases if case.id.endswith(f".{family}")]
     if command == "compare failover":
-        [case] = (case for case in read_report(folder).cases if case.id == case_id)
-        return [read_findings(folder / RUNS / run.folder).sides[family] for run in case.runs]
-    series = read_results(folder).series[case_id]
-    return [run.side for run in (series.measured if command == "compare" else series.controls)]
+        [case] = (case for case in cases if case.is_control)
+    else:
+        [case] = (c for c in cases if c.writing and c.writing.is_own and c.writing.load is Load.OWN)
+    return [read_findings(folder / RUNS / run.folder).sides[family] for run in case.runs]
 
 
 def write_latencies_ms(command: str, timing: Timing) -> list[float]:
     """Return the mean latency of each design's writes in its measured runs without a fault."""
-    metric = "write-mean" if command == "compare" else "fault-write-mean"
+    metric = "fault-write-mean" if command == "compare failover" else "write-mean"
     latencies_ms = []
     for family in Family:
         sides = sides_without_fault(command, timing.folder / "runs/latest", family)
@@ -175,14 +177,16 @@ def measure(options: argparse.Namespace, earlier: Path | None, parent: Path) -> 
         sys.exit(f"no row has {' and '.join(options.only)}")
     latency_ratios, is_valid = defaultdict(list), True
     for number, (command, setup) in enumerate(pairs * options.rounds):
-        arguments = command.split() + ["--serial"] * (options.serial and command in EXPERIMENTS)
+        arguments = command.split() + ["--serial"] * (
+            options.serial and command.startswith("compare")
+        )
         order = [ROOT] if earlier is None else [ROOT, earlier]
         if (number % len(pairs) + number // len(pairs)) % 2:
             order.reverse()
         timings = {sources: execute(arguments, setup, sources, parent) for sources in order}
         now = timings[ROOT]
         text = describe(command, setup, now, timings.get(earlier))
-        if command in EXPERIMENTS and not now.problem:
+        if command.startswith("compare") and not now.problem:
             raft_ms, dynamo_ms = write_latencies_ms(command, now)
             latency_ratios[setup].append(raft_ms / dynamo_ms)
             text += f"; Raft {raft_ms:.2f} ms, Dynamo {dynamo_ms:.2f} ms"

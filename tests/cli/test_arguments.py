@@ -71,8 +71,9 @@ def planned(monkeypatch: pytest.MonkeyPatch) -> Planned:
     ) -> None:
         stop([(case.scenario.plan, case.family) for case in cases if case.scenario])
 
-    monkeypatch.setattr("replication.cli.compare.run_and_report", stop_runs)
+    # If this module were imported after the next patch, it would keep the replacement.
     monkeypatch.setattr("replication.cli.simulate.run_and_report", stop_runs)
+    monkeypatch.setattr("replication.cli.compare.run_and_report", stop_runs)
     monkeypatch.setattr("replication.cli.suites.execute_suite", stop_suite)
 
     def plan(line: str) -> list[str]:
@@ -129,7 +130,7 @@ def test_a_file_takes_precedence_over_a_system(planned: Planned) -> None:
         ),
         ("simulate zookeeper conflicts --workers 1", "replication compare zookeeper conflicts"),
         ("simulate spanner vs riak", "replication simulate like:spanner vs like:riak"),
-        ("simulate raft sharded conflicts", "replication simulate raft sharded leader-crash"),
+        ("simulate raft sharded quick", "replication simulate raft sharded leader-crash"),
         ("simulate steady --leader epaxos", "replication simulate steady epaxos"),
         ("simulate steady r=1", "replication simulate steady --set r=1"),
         ("simulate steady --clients 3", "--set clients=VALUE"),

@@ -12,16 +12,18 @@ from replication.values.sharing import shared, sharing_values
 VALUE_BYTES = 5_000
 
 
-def test_only_recent_values_are_remembered_and_only_within_the_block(monkeypatch):
-    monkeypatch.setattr(sharing, "_REMEMBERED_BYTES_MAX", 2 * VALUE_BYTES)
+def test_a_value_is_shared_while_it_is_in_use_and_only_within_the_block(monkeypatch):
+    monkeypatch.setattr(sharing, "_FORGET_AFTER_BYTES", 0)
     first, copy = (bytes(VALUE_BYTES) for _ in range(2))
     with sharing_values():
         assert shared(first) is first
-        assert shared(copy) is first
         assert shared(first.decode()) == first.decode()
+        assert shared(copy) is first
+        del first
         shared(b"x" * VALUE_BYTES)
         assert shared(copy) is copy
-    assert shared(first) is first
+    later = bytes(VALUE_BYTES)
+    assert shared(later) is later
 
 
 @pytest.mark.long

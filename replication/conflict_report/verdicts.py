@@ -135,7 +135,7 @@ class Result(LimitVerdicts[Load]):
     def describe_losses(self) -> Iterator[str]:
         """Yield a clause for each kind of loss, with its count on each load."""
         for outcome in LOSSES:
-            parts, cause = [], ""
+            parts, cause = list[str](), ""
             for load, cell in self.cells.items():
                 if cell.run and cell.writes and (count := cell.count(outcome)):
                     least = "at least " * (not cell.writes.is_exact)

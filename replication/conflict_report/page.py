@@ -203,6 +203,8 @@ class ConflictPage(Page):
             yield "A client that waits sends nothing, so a slower way of writing has fewer writes."
         seeds = max(len(cell.runs) for cell in self._cells())
         yield f"A cell shows the worst of {seeds} runs." if seeds > 1 else "Each cell is one run."
+        medians = "" if self.report.is_simulated else ", or of less than half between two medians,"
+        yield f"A difference of a few writes{medians} is noise."
 
     def limit_tables(self) -> Iterator[Block]:
         for result in (result for results in self.columns for result in results.values()):

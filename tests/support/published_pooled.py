@@ -176,6 +176,8 @@ def format_cell(summaries: Sequence[Summary], name: str) -> str:
     low, high = figures[0][1], figures[-1][1]
     if low == high:
         return middle + total
+    if low == middle and high.startswith("up to "):  # a bound, which no range can end with
+        return f"{middle}{total} (at worst {high})"
     parts = [NUMBER_AND_UNIT.fullmatch(text) for text in (low, middle, high)]
     if all(parts) and len({part[2] for part in parts}) == 1:
         low, high = parts[0][1], parts[2][1]

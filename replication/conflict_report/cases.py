@@ -7,7 +7,7 @@ from typing import Any
 from replication.batch.options import CONFLICTS, RunOptions
 from replication.conflict_report import loads
 from replication.conflict_report.loads import Stress, WritingExperiment
-from replication.conflict_report.ways import changed, method_of, ways_of
+from replication.conflict_report.ways import changed, could_have_updates, method_of, ways_of
 from replication.errors import ConfigError
 from replication.plan.faults import TargetRole
 from replication.plan.load import overrides_any
@@ -64,7 +64,9 @@ def plan_report(options: RunOptions) -> tuple[Report, list[Experiment]]:
                 experiments.append(replace(experiment, seeds=options.seed_numbers or ()))
     require_used_settings(setups, options, (each.setup.plan for each in experiments))
     require_servable_rate(setups, options)
-    return start_report(CONFLICTS, options, setups, experiments, unused), experiments
+    report = start_report(CONFLICTS, options, setups, experiments, unused)
+    report.could_have_updates = all(map(could_have_updates, setups))
+    return report, experiments
 
 
 def _preferred_settings(given: Mapping[str, Any], tables: Mapping[str, Any]) -> dict[str, Any]:

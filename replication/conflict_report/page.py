@@ -84,7 +84,7 @@ class ConflictPage(Page):
             style = STYLES[first.verdict] if first.column.limits else "strong"
             text = " ".join(describe_column(ordered))
             yield Paragraph([Span(first.column.title, style), Span(f" {text}")], "conclusion")
-        if not self.report.has_updates:
+        if self.report.could_have_updates:
             yield Paragraph(_NO_UPDATES)
 
     def results(self) -> Iterator[Block]:

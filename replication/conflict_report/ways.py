@@ -42,6 +42,16 @@ def method_of(setup: Setup) -> Method:
     return Method.OVERWRITE if setup.has_updates else Method.BLIND_PUT
 
 
+def could_have_updates(setup: Setup) -> bool:
+    """Return whether a setup has blind puts of single keys, which a read could precede."""
+    try:
+        reading = changed(setup, ["workload.read_before_write=true"])
+    except ConfigError:
+        return False
+    kind = subtable(setup.plan.scenario, "workload").get("kind")
+    return reading.has_updates and not setup.has_updates and kind not in TRANSACTIONAL_WORKLOADS
+
+
 def ways_of(setup: Setup, retries: int) -> dict[Way, list[str]]:
     """Return each way of writing with the overrides that lead to it, first that of the setup.
 

@@ -293,6 +293,7 @@ class Report:
     missing: int = 0  # runs that failed, have not finished, or found the machine too busy
     was_too_busy: bool = False
     reduced_rate_per_s: float = 0  # the highest of the runs that have a reduced rate
+    could_have_updates: bool = False  # it has none, but would with ``read_before_write``
     has_sections: bool = False  # ``suite.json`` has the sections of the full report
     format: int = FORMAT
 

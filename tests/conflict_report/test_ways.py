@@ -151,3 +151,17 @@ def test_a_workload_that_only_reads_is_refused(tmp_path):
 def test_a_setting_that_no_way_uses_is_refused(tmp_path):
     with pytest.raises(ConfigError, match=r"primary_backup\.mode"):
         plan(tmp_path, overrides=["leader.primary_backup.mode=async"])
+
+
+@pytest.mark.parametrize(
+    ("workload", "is_advised"),
+    [
+        ("keys.count = 5", True),
+        ("read_before_write = true", False),
+        ('kind = "orders"', False),
+        ("transactions = 0.3", False),
+    ],
+)
+def test_only_blind_puts_get_the_advice_to_read_first(tmp_path, workload, is_advised):
+    _, report, _ = plan(tmp_path, f"[workload]\n{workload}")
+    assert report.could_have_updates == is_advised

@@ -1,4 +1,4 @@
-"""Summarises the configuration of a cluster in one short string, for column headings."""
+"""Summarises the configuration of a cluster in a few phrases."""
 
 from collections.abc import Iterator
 
@@ -14,7 +14,7 @@ _NOTABLE_LEVELS = ("local", "lease")
 
 
 def configuration(plan: Plan, family: Family, backend: Backend) -> str:
-    """Return a summary of a cluster's main settings, such as "N=3 R=2 W=2, strict, siblings".
+    """Return a summary of a cluster's main settings, such as "N=3 R=2 W=2, strict quorum".
 
     The quorum sizes and the read level are those that the workload's requests use. A backend adds
     phrases of its own through ``Backend.summary``.
@@ -50,7 +50,7 @@ def configuration_phrases(plan: Plan, family: Family, backend: Backend) -> Itera
 def setup_phrases(plan: Plan, family: Family, backend: Backend) -> list[str]:
     """Return the parts of ``configuration``, with a database's version and the consistency level.
 
-    A setup always names the level, whereas a column heading has room only for an unusual one.
+    A setup always names the level, whereas ``configuration`` names only an unusual one.
     """
     choice = plan.backends[family]
     promises = backend.promises(choice.settings, len(plan.nodes))

@@ -15,7 +15,7 @@ from replication.protocol import Family
 from replication.report import outputs
 
 SHORT = ["--set", "run.duration=400ms", "--set", "run.warmup=0s", "--set", "rate=50/s"]
-RAFT, DYNAMO = "election timeout 300-600 ms", "N=3 R=2 W=2, strict, siblings"
+RAFT, DYNAMO = "election timeout 300-600 ms", "N=3 R=2 W=2, strict quorum, keeps siblings"
 
 
 @pytest.mark.quick_cases("raft", "dynamo")
@@ -31,7 +31,8 @@ RAFT, DYNAMO = "election timeout 300-600 ms", "N=3 R=2 W=2, strict, siblings"
         ("leader", ["cluster.leader=primary_backup"], "semi-sync (2 of 4), failover after 400 ms"),
         ("leader", ["cluster.leader=like:mysql"],
          "async, no fencing, a restart takes 3 s, manual failover"),
-        ("leader", ["cluster.leader=multi_leader"], "async, LWW (HLC)"),
+        ("leader", ["cluster.leader=multi_leader"],
+         "async, last-write-wins by hybrid logical clocks"),
         ("leader", ["cluster.leader=etcd"], "election timeout 1-2 s"),
         ("leader", ["cluster.leader=postgresql", "copies=0"], "async, failover after 1 s"),
         ("leader", ["cluster.leader=redis"], "async, fsync everysec, failover after 1.5 s"),
@@ -39,12 +40,16 @@ RAFT, DYNAMO = "election timeout 300-600 ms", "N=3 R=2 W=2, strict, siblings"
         (
             "leaderless",
             ["quorum=sloppy", "pw=1"],
-            "N=3 R=2 W=2, sloppy (PR=0 PW=1 must not be fallback nodes), siblings",
+            "N=3 R=2 W=2, sloppy quorum (PR=0 PW=1 must not be fallback nodes), keeps siblings",
         ),
-        ("leaderless", ["workload.replicas={get=1}"], "N=3 R=1 W=2, strict, siblings"),
+        ("leaderless", ["workload.replicas={get=1}"],
+         "N=3 R=1 W=2, strict quorum, keeps siblings"),
         ("leaderless", ["cluster.leaderless=like:cassandra", 'consistency.leaderless={put="all"}'],
-         "N=3 R=1 W=3, strict, LWW"),
-        ("leaderless", ["cluster.leaderless=cassandra"], "N=3 R=2 W=2, strict, LWW, periodic sync"),
+         "N=3 R=1 W=3, strict quorum, last-write-wins, no anti-entropy"),
+        ("leaderless", ["cluster.leaderless=cassandra"],
+         "N=3 R=2 W=2, strict quorum, last-write-wins, periodic sync"),
+        ("leaderless", ["hints=off", "read_repair=off"], f"{DYNAMO}, no hints, no read repair"),
+        ("leaderless", ["hint_window=1s"], f"{DYNAMO}, hints for 1 s"),
     ],
 )  # fmt: skip
 def test_configuration_has_the_effective_settings(

@@ -29,7 +29,7 @@ def describe_settings(plan: Plan) -> dict[str, Any]:
         "seed": plan.seed,
         "titles": {family.value: backend.title for family, backend in backends.items()},
         "summaries": {
-            family.value: configuration(plan, family, backend).replace("LWW", "last-write-wins")
+            family.value: configuration(plan, family, backend)
             for family, backend in backends.items()
         },
         "fields": fields,

@@ -9,24 +9,20 @@ from replication.history.schedule import ScheduledFault
 from replication.report.documents.formats import sanitize_prose
 from replication.report.documents.model import Facts, Span
 from replication.report.labels.fault_labels import fault_label, repetitions
-from replication.report.labels.variants import Column, columns_of, split_controls, swept_setting
+from replication.report.labels.variants import Column, columns_of, split_controls
 from replication.wording.amounts import SECOND_NS
 from replication.wording.phrases import join_names
 
 _FAULTS_MAX = 4  # that are described, each with its repetitions
 _VARIANTS_MAX = 9  # of one system that get a line; the report's list of runs has all
-_SHORT_VARIANT_CHARACTERS_MAX = 30
 _SEEDS_MAX = 4  # that are listed
 _CLIENT = re.compile(r"c\d+")  # the name of a planned client
 
 
-def setup_facts(
-    all_runs: Sequence[RunFindings], *, with_faults: bool = False, compact: bool = False
-) -> Facts:
+def setup_facts(all_runs: Sequence[RunFindings], *, with_faults: bool = False) -> Facts:
     """Return what all runs have in common, and below each system what its variants have.
 
     ``with_faults`` is for a table that has no phases, whose headings would name the faults.
-    If ``compact``, variants that differ in only a few words share the line of their system.
     """
     runs = split_controls(all_runs)[0]
     outlines = [run.outline for run in runs]
@@ -42,23 +38,14 @@ def setup_facts(
         if not column.is_control:
             systems.setdefault(column.series.system, []).append(column)
     for system, members in systems.items():
-        own = [*_system_entries(system, members, {*cluster, *clients, *routing, *faults})]
-        (label, text), *variants = _join_variants(own) if compact else own
+        stated = {*cluster, *clients, *routing, *faults}
+        (label, text), *variants = _system_entries(system, members, stated)
         basis = members[0].runs[0].outline.bases.get(members[0].series.family, "")
         if text or basis or variants:
             entries += [(label, ". ".join(filter(None, [text, basis]))), *variants]
     if faults and (with_faults or runs[0].control):
         entries.append((Span("Faults"), "; ".join(faults)))
     return Facts([(label, sanitize_prose(text)) for label, text in entries])
-
-
-def _join_variants(entries: list[tuple[Span, str]]) -> list[tuple[Span, str]]:
-    """Return a system's entries as one, if those of its variants are short."""
-    variants = [f"{label.text}: {text}" for label, text in entries[1:]]
-    if not variants or max(map(len, variants)) > _SHORT_VARIANT_CHARACTERS_MAX:
-        return entries
-    system, common = entries[0]
-    return [(system, "; ".join(filter(None, [common, *variants])))]
 
 
 def _common(lists: Sequence[Sequence[str]]) -> list[str]:
@@ -81,8 +68,8 @@ def _system_entries(
         lists.append(phrases)
     common = _common(lists)
     variants = []
-    _, labels = swept_setting([column.series.label for column in columns])
-    for label, phrases in zip(labels, lists, strict=True):
+    for column, phrases in zip(columns, lists, strict=True):
+        label = column.series.label
         own = [phrase for phrase in phrases if phrase and phrase not in common]
         if own and _terms(label) != _terms(" ".join(own)):
             variants.append((Span(label, indent=1), ", ".join(own)))

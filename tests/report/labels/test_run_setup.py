@@ -56,6 +56,14 @@ def test_each_variant_has_only_what_it_changes_and_each_system_is_listed_once():
     ]
 
 
+def test_the_variants_of_a_sweep_are_named_with_their_setting():
+    runs = []
+    for w in (1, 3):
+        systems = OUTLINE.systems | {"leaderless": [f"N=3 R=2 W={w}"]}
+        runs.append(run_with(f"demo:w={w}", systems=systems))
+    assert entries(*runs)[-2:] == [("  w=1", "N=3 R=2 W=1"), ("  w=3", "N=3 R=2 W=3")]
+
+
 def test_clients_that_behave_differently_are_described_for_each_variant():
     setup = setup_of(run_with("demo:a"), run_with("demo:b", routing="keep using every node"))
     assert setup["Clients"] == "100 operations/s, timeout 1 s"

@@ -160,7 +160,8 @@ def check_grid(grid, options):
             if region := re.match(r"regions\.(\d)", column.metric):
                 assert side.regions[int(region[1])].name in row.label
             if series.family == "leaderless" and row.group.startswith(("Overwrite", "Siblings")):
-                assert ("LWW" in side.configuration) is row.group.startswith("Overwrite")
+                overwrites = "last-write-wins" in side.configuration
+                assert overwrites is row.group.startswith("Overwrite")
 
 
 def lost_writes(all_series):

@@ -8,14 +8,16 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from operator import attrgetter
 
+from replication.analysis.findings import SideFindings
 from replication.analysis.records.phases import Successes
-from replication.analysis.request_counts import RequestCounts
+from replication.analysis.request_counts import KINDS, RequestCounts, counts_in_run
 from replication.plan.quantity import BelowRange, LowerBound
 from replication.report.documents.figures import Absence, Amount
 from replication.report.labels.figure_rows import FigureRow
 from replication.report.sections.request_rows import RequestRows
 from replication.wording.phrases import join_names
 
+_FEW_REQUESTS_MAX = 10
 _SIMILAR_LATENCY_FACTOR = 1.25
 # Two fractions of requests are similar if they differ by at most the first of these, or by at most
 # the second while neither is more than twice the other.
@@ -32,6 +34,17 @@ class ClientGroup:
     requests: Sequence[RequestRows]  # their writes and their reads
     changed: Collection[str] = ()  # the kinds of request whose latency is not as before the faults
     place: str = ""  # the region or zone whose clients these are; empty for another group
+
+
+def have_few_requests(sides: Sequence[SideFindings]) -> bool:
+    """Return whether no run has enough requests for latencies or for the absence of an outage."""
+    for side in sides:
+        counts = [counts_in_run(side, kind) for kind in KINDS]
+        if not all(each.is_known for each in counts):
+            return False
+        if sum(each.count for each in counts) > _FEW_REQUESTS_MAX:
+            return False
+    return True
 
 
 def have_similar_latency(
@@ -184,14 +197,11 @@ def shared_outcome_rows(
             yield from each.count_rows(each.labels[field], outcome)
 
 
-def is_outage_needed(rows: Sequence[FigureRow], *, has_groups: bool) -> bool:
-    """Return whether the rows of an outage show one, cannot rule one out, or simply say "none".
-
-    Beside the failures of some clients, "none" would only mislead.
-    """
+def is_outage_needed(rows: Sequence[FigureRow], *, says_none: bool) -> bool:
+    """Return whether the rows of an outage show one, cannot rule one out, or may say "none"."""
     values = [value for row in rows for value in row.values]
     lengths = [value.value for value in values if isinstance(value, Amount)]
     is_bound = [isinstance(length, BelowRange) for length in lengths]
     if any(length and not bound for length, bound in zip(lengths, is_bound, strict=True)):
         return True
-    return Absence.UNKNOWN in values or not (has_groups or any(is_bound))
+    return Absence.UNKNOWN in values or (says_none and not any(is_bound))

@@ -201,3 +201,26 @@ def test_the_summary_of_the_shopping_cart_has_at_most_58_lines(tmp_path):
     result = CliRunner().invoke(main, arguments, env={"COLUMNS": "80"})
     assert result.exit_code == 0
     assert len(result.stdout.splitlines()) <= 58
+
+
+@pytest.mark.parametrize(("count", "has_latency"), [(10, False), (11, True)])
+def test_a_handful_of_requests_has_latencies_only_in_the_report(count, has_latency):
+    operations = [
+        {"client": "c1", "at": f"{200 * n}ms", "kind": "put", "key": "k", "value": f"v{n}"}
+        for n in range(1, count + 1)
+    ]
+    runs = run_tables(
+        {
+            "run": {"side": "leaderless", "duration": "3s", "warmup": "0s"},
+            "workload": {"kind": "explicit", "clients": 1, "operation": operations},
+            "fault": [{"kind": "kill", "target": "n5", "at": "900ms", "for": "600ms"}],
+        }
+    )
+    short, full = (
+        [plain_text(row[0]) for row in main_table(runs, abridged=abridged).rows]
+        for abridged in (True, False)
+    )
+    assert {"median write", "longest write outage", "writes failed"} <= {*full}
+    assert "writes failed" in short
+    assert ("median write" in short) is ("longest write outage" in short) is has_latency
+    assert any("latency was as before" in label for label in short) is has_latency

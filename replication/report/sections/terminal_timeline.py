@@ -76,14 +76,14 @@ def _draw(lanes: Sequence[Lane], width: int, prefix: str) -> Drawing:
         axis = _draw_axis(group[0], length)
         lines += [[Span(" " * indent + line)] for line in axis]
         has_bare_numbers |= not any(_FAULT in line for line in axis)
-        for lane in group:
-            bars = _draw_requests(lane, length, peak_ms)
+        drawn = [(lane, _draw_requests(lane, length, peak_ms)) for lane in group]
+        for name, bars in _name_lines(drawn, lanes):
             symbols.update(bars)
             has_gaps |= " " in bars.strip()
             if has_names_above:
-                lines += [[Span(lane.name)], [Span(bars)]]
+                lines += [[Span(name)], [Span(bars)]]
             else:
-                lines.append([Span(align_left(lane.name, indent) + bars)])
+                lines.append([Span(align_left(name, indent) + bars)])
     peak = format_duration_ns(round(peak_ms * MILLISECOND_NS))
     legend = f"{prefix}Bars show the slowest request, from 0 to {peak}."
     meanings = {SOME_FAILED: "some requests failed", ALL_FAILED: "all requests failed"}
@@ -97,6 +97,19 @@ def _draw(lanes: Sequence[Lane], width: int, prefix: str) -> Drawing:
     if any(lane.side.request_charts.is_sample for lane in lanes):
         legend += " Only a sample of the requests was stored."
     return Drawing(lines, [Span(legend, "note")])
+
+
+def _name_lines(drawn: Sequence[tuple[Lane, str]], lanes: Sequence[Lane]) -> list[tuple[str, str]]:
+    """Return the name and the bars of each line. A system whose variants look alike has one."""
+    named = []
+    for lane, bars in drawn:
+        system = lane.series.system
+        variants = sum(other.series.system == system for other in lanes)
+        alike = sum(other.series.system == system and own == bars for other, own in drawn)
+        line = (system if alike == variants > 1 else lane.name, bars)
+        if line not in named:
+            named.append(line)
+    return named
 
 
 def _peak_latency_ms(lanes: Sequence[Lane]) -> float:

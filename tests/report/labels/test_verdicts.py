@@ -73,7 +73,7 @@ def test_variants_are_credited_only_with_the_guarantees_that_all_of_them_have():
         run_with("durability", name="demo:b"),
     ]
     assert [*describe_kept_guarantees(runs)] == [
-        "Raft met its guarantees, which in every variant include durability."
+        "Raft met its guarantees (in every variant, durability)."
     ]
 
 
@@ -96,7 +96,7 @@ def test_a_weaker_guarantee_is_named_in_place_of_the_property():
     weaker.sides["leader"].findings["freshness"].weaker_guarantee = "fresh reads in a region"
     assert clause(weaker) == "Raft met its guarantees (fresh reads in a region and durability)"
     assert [*describe_kept_guarantees([full, weaker])] == [
-        "Raft met its guarantees, which in every variant include durability."
+        "Raft met its guarantees (in every variant, durability)."
     ]
 
 

@@ -128,6 +128,14 @@ fault = [{ kind = "pause", target = "leader", at = "1s", for = "220ms" }]
     assert " " not in line[6:]
 
 
+def test_a_system_has_one_line_only_if_all_its_variants_look_alike():
+    runs = [replace(deepcopy(crash()), name=f"demo:{name}") for name in "abc"]
+    runs[2].sides["leader"].latency_points[300].result = "fail"
+    with_charts(runs[2])
+    names = [line.split("  ")[0] for line in draw(*runs, width=100) if "▁" in line]
+    assert names == ["Raft, a", "Dynamo", "Raft, b", "Raft, c"]
+
+
 def test_variants_with_faults_at_other_times_have_their_own_axis():
     runs = [replace(deepcopy(crash()), name=f"demo:{name}") for name in "ab"]
     assert sum("fault 1" in line for line in draw(*runs, width=80)) == 1

@@ -13,16 +13,21 @@ from replication.plan.metrics import METRICS
 from replication.plan.metrics.reference import describe_metrics
 from replication.plan.moments import format_observation_list
 from replication.plan.problems import did_you_mean
+from replication.plan.resolution.backend_settings import stated_settings
 from replication.plan.schema.reference import (
     ReferenceTable,
     all_reference_tables,
     backend_reference_table,
+    describe_setting_values,
     markdown_reference,
     select_tables,
+    setting_keys,
 )
-from replication.plan.validation.model_limits import PRODUCT_SPECIFIC, describe_facts
-from replication.protocol import Backend
+from replication.plan.units import toml_value
+from replication.plan.validation.model_limits import PRODUCT_SPECIFIC, Circumstance, describe_facts
+from replication.protocol import Backend, Family
 from replication.suite.definition.language import TOPICS, suite_reference_tables
+from replication.util.portability import shell_join
 from replication.wording.phrases import join_names
 from replication.wording.prose import terminal_width, wrap_prose
 
@@ -152,6 +157,40 @@ def _describe_model(backend: Backend) -> Iterator[str]:
     yield wrap_prose("\n- ".join(["Not modelled:", *omissions]))
 
     yield wrap_prose(f"Source: {model.source}.")
-    if model.adjustable:
-        yield wrap_prose(f"Settings that a scenario may change: {', '.join(model.adjustable)}.")
+    yield wrap_prose("\n- ".join(["Settings that a scenario may change:", *_adjustable(backend)]))
+    yield _replica_reads(backend)
     yield _format_keys(backend_reference_table(backend))
+
+
+def _adjustable(backend: Backend) -> Iterator[str]:
+    """Yield each setting that a model lets its users change, with its values and its default."""
+    model, kind = backend.model, backend.settings_type
+    assert model is not None, "a like: backend has a model"
+    keys = {key.name: key for key in setting_keys(kind)}
+    defaults = stated_settings(kind()) | model.presets
+    for name in dict.fromkeys([*model.adjustable, "default_read", "priority", "spread_replicas"]):
+        if name in keys:
+            values, default = describe_setting_values(kind, name), toml_value(defaults[name])
+            # The table of the presets explains the others.
+            meaning = "" if name in model.presets else f" ({keys[name].description})"
+            yield f"{name}: {values}, by default {default}{meaning}"
+
+
+def _replica_reads(backend: Backend) -> str:
+    """Return the command with which a model reads from one replica, or why it cannot."""
+    from replication.analysis.withheld import READS  # the analysis is slow to import
+
+    side, model = backend.family, backend.model
+    assert model is not None, "a like: backend has a model"
+    if side is Family.LEADERLESS:
+        text, setting = "To read from a single replica:", "r=1"
+    else:
+        text = "To read from the replica at each client's node, which may be stale:"
+        if model.rotates_reads:
+            text = "To read from each replica in turn, which may be stale:"
+        setting = "workload.consistency.leader.get=local"
+        for omission in model.omits:
+            if omission.applies_to({Circumstance.LOCAL_READS}) and READS in omission.figures:
+                return wrap_prose(f"Replica reads are not modelled, because {omission.because}.")
+    words = ["replication", "simulate", "steady", backend.name, "--side", side, "--set", setting]
+    return f"{wrap_prose(text)}\n  {shell_join(words)}"

@@ -15,6 +15,7 @@ from typing import NoReturn
 import click
 from rich.console import Console
 
+from replication.analysis.withheld import NOT_MODELLED
 from replication.backends.registry import load_addon
 from replication.batch.dask_cluster import dask_client
 from replication.batch.digests import changed_inputs
@@ -25,6 +26,7 @@ from replication.cli.exit_codes import exit_code
 from replication.cli.options import CSV, JSON, MARKDOWN, TEXT
 from replication.cli.overrides import warn_of_unused_systems
 from replication.cli.printing import echo
+from replication.cli.refusals import alternative_lines
 from replication.cli.suite_progress import SuiteDisplay
 from replication.errors import ConfigError
 from replication.plan.load import find_suite, is_shipped
@@ -36,7 +38,7 @@ from replication.report.pages.spreadsheet import rows_as_csv
 from replication.report.storage import run_directory
 from replication.suite.definition.schema import SEEDS_MAX, SIDES, Suite
 from replication.suite.pipeline import execute_suite, make_request, metric_rows, start_suite
-from replication.suite.planner.cases import NEEDLESS, Case
+from replication.suite.planner.cases import NEEDLESS, Case, refusing_models
 from replication.suite.planner.resume_inputs import digest_inputs
 from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.report.compose import compose
@@ -46,7 +48,7 @@ from replication.suite.report.terminal import AnswerPrinter
 from replication.suite.results import Results, read_results
 from replication.suite.scope import Scope, plan_scope, without_scope
 from replication.suite.user_setup.request import NODES, Request
-from replication.wording.phrases import join_names
+from replication.wording.phrases import join_names, pluralize
 
 
 def run_suite(options: CommandOptions) -> NoReturn:
@@ -85,7 +87,16 @@ def _start(request: Request, options: CommandOptions) -> tuple[Path, Results, li
         for reason, ids in skipped.items():
             verb = "is" if len(ids) == 1 else "are"
             echo(f"warning: {', '.join(ids)} {verb} skipped: {reason}", err=True)
+    _offer_protocols(options, cases)
     return folder, results, cases
+
+
+def _offer_protocols(options: CommandOptions, cases: Sequence[Case]) -> None:
+    """Print the commands that run the cases which a model refuses."""
+    models = refusing_models(cases)
+    if models and (lines := alternative_lines(options, models)):
+        count = pluralize(sum(bool(case.refusal) for case in cases), "run")
+        echo("\n".join([f'The report says "{NOT_MODELLED}" for {count}.', *lines]), err=True)
 
 
 def check_cases(

@@ -20,7 +20,7 @@ from replication.setup_report.limits import describe_limit, is_outage
 from replication.setup_report.planning import start_report
 from replication.setup_report.records import Case, Effect, Fault, Load, Method, Report, Way, Writing
 from replication.setup_report.saturation import require_servable_rate
-from replication.setup_report.setup import Setup, read_setups, require_used_settings
+from replication.setup_report.setup import Setup, locate_setup, read_setups, require_used_settings
 from replication.setup_report.timing import Experiment, Target
 from replication.wording.amounts import format_exact_duration
 from replication.wording.phrases import join_names, pluralize
@@ -64,9 +64,14 @@ def plan_report(options: RunOptions) -> tuple[Report, list[Experiment]]:
                 experiments.append(replace(experiment, seeds=options.seed_numbers or ()))
     require_used_settings(setups, options, (each.setup.plan for each in experiments))
     require_servable_rate(setups, options)
-    report = start_report(CONFLICTS, options, setups, experiments, unused)
+    report = start_report(CONFLICTS, options, setups, experiments, unused, locate_conflicts)
     report.could_have_updates = all(map(could_have_updates, setups))
     return report, experiments
+
+
+def locate_conflicts(run: RunOptions, family: Family) -> tuple[str, list[str]]:
+    """Return ``locate_setup`` with the defaults of this report."""
+    return locate_setup(run, family, _preferred_settings)
 
 
 def _preferred_settings(given: Mapping[str, Any], tables: Mapping[str, Any]) -> dict[str, Any]:

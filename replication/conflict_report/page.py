@@ -91,6 +91,7 @@ class ConflictPage(Page):
         yield from self._tables()
         refusals = self.describe_refusals(lambda case: upper_first(case.label))
         yield from map(Paragraph, refusals)
+        yield from self.alternatives()
         yield from map(Paragraph, dict.fromkeys(self._describe_undecided()))
         yield from self._settings()
         yield from self._example()

@@ -139,6 +139,7 @@ class FailoverPage(Page):
                 subject = f"For {answer.column.system}, {label}"
                 sentences.append(f"{subject} are not always modelled, because {reason}.")
         yield from (Paragraph(text) for text in dict.fromkeys(sentences))
+        yield from self.alternatives()
 
     def _guarantees(self) -> Iterator[Block]:
         """Yield what each design guarantees, because a zero in a short run proves little."""

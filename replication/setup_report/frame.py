@@ -13,6 +13,7 @@ from replication.checker.findings import Verdict, worst_verdict
 from replication.history import History
 from replication.report.documents.model import (
     Block,
+    Command,
     Details,
     Facts,
     Heading,
@@ -188,6 +189,12 @@ class Page(ABC):
             verb = "is" if len(labels) == 1 else "are"
             rows = join_names([*labels], None)
             yield (f"For {system}, {rows} {verb} not available, because {reason}.")
+
+    def alternatives(self) -> Iterator[Block]:
+        """Yield the commands that run the cases that a model refuses."""
+        for command, label in self.report.alternatives.items():
+            yield Paragraph(f"{label}:")
+            yield Command(command)
 
     def setup(self) -> list[tuple[str, str]]:
         """Return the cluster, the clients and each column's settings, with their labels."""

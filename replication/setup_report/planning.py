@@ -2,14 +2,16 @@
 
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 
 from replication.batch.digests import digest_with_software
 from replication.batch.options import FAILOVER, RunOptions
+from replication.batch.without_models import Locate, find_alternatives
 from replication.errors import ConfigError
 from replication.plan.validation.model_limits import model_refusal
 from replication.setup_report import storage
 from replication.setup_report.records import Report
-from replication.setup_report.setup import Setup, describe_column
+from replication.setup_report.setup import Setup, describe_column, locate_setup
 from replication.setup_report.timing import Experiment
 from replication.simulation.execute import require_simulatable
 from replication.util.portability import is_linux
@@ -22,6 +24,7 @@ def start_report(
     setups: Sequence[Setup],
     experiments: Sequence[Experiment],
     unused: list[str],
+    locate: Locate = locate_setup,
 ) -> Report:
     """Return a report without runs; raise ConfigError if no case of a column can run."""
     is_measured, warnings = _choose_source(experiments, wants_processes=options.real)
@@ -47,7 +50,23 @@ def start_report(
         has_one_setup=len({(s.family, *s.choices[0].values()) for s in setups})
         == len({s.family for s in setups}),
         warnings=warnings,
+        alternatives=_alternatives(options, experiments, locate),
     )
+
+
+def _alternatives(
+    options: RunOptions, experiments: Sequence[Experiment], locate: Locate
+) -> dict[str, str]:
+    """Return the commands that run the report without the models that refuse some of its cases."""
+    models = set()
+    for experiment in (each for each in experiments if each.case.refusal):
+        family = experiment.setup.family
+        with suppress(ConfigError):  # then the case is invalid for another reason
+            plan = experiment.scenario(experiment.steady_ns(real=False), real=False).plan
+            if model_refusal(plan, family):
+                models.add(plan.backends[family].name)
+    found = find_alternatives(options, locate, models) if models else []
+    return {each.options.command_line: each.label for each in found}
 
 
 def _choose_source(

@@ -294,6 +294,8 @@ class Report:
     was_too_busy: bool = False
     reduced_rate_per_s: float = 0  # the highest of the runs that have a reduced rate
     could_have_updates: bool = False  # it has none, but would with ``read_before_write``
+    # For the rows that a model refuses: each command that runs them on our protocol, and its label.
+    alternatives: dict[str, str] = field(default_factory=dict)
     has_sections: bool = False  # ``suite.json`` has the sections of the full report
     format: int = FORMAT
 

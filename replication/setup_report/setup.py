@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import product
-from typing import Any
+from typing import Any, NamedTuple
 
 from replication.backends.registry import add_side_to_program_name, load_backend
 from replication.batch.options import RunOptions
@@ -53,6 +53,8 @@ BASE = "single-fault:leader-crash"
 SETUPS_MAX = 16
 _RESET = ("expect=[]", "workload={}", "run.stretch=false")
 _NODES, _LAST_WRITE_WINS = "cluster.nodes", "leaderless.dynamo.versions"
+# These two defaults give way if they make the user's settings invalid.
+_OMISSIONS = ((), (_NODES,), (_LAST_WRITE_WINS,), (_NODES, _LAST_WRITE_WINS))
 # With one follower left, raftos commits one write per heartbeat.
 _RATE, _DATABASE_RATE, _LIBRARY_RATE = "250/s", "70/s", "4/s"
 # From the settings that the user gave and the tables of their file: a report's own defaults.
@@ -155,15 +157,28 @@ def _systems(tables: Mapping[str, Any], overrides: Sequence[str]) -> list[str]:
     return [add_side_to_program_name(system_name(chosen, family), family) for family in Family]
 
 
-def _compile(
+class _Draft(NamedTuple):
+    """One side of a setup, before it is validated."""
+
+    tables: dict[str, Any]  # of the file, with the command line's overrides
+    given: dict[str, Any]  # the user's settings by their paths
+    overrides: list[str]  # those settings, for ``BASE``
+    defaults: dict[str, Any]
+
+    def without(self, omitted: Collection[str]) -> tuple[list[str], list[str]]:
+        """Return the overrides for all defaults but the ``omitted`` ones, and all for ``BASE``."""
+        added = [*_as_overrides({k: v for k, v in self.defaults.items() if k not in omitted})]
+        emptied = ["cluster={}"] if _NODES in omitted else []
+        return added, [*_RESET, *emptied, *added, *self.overrides]
+
+
+def _draft(
     tables: dict[str, Any],
     overrides: Sequence[str],
     family: Family,
-    sides: Sequence[Family],
-    systems: set[str],
+    systems: Collection[str],
     preferred: Preferred,
-) -> Setup:
-    """Return one side of a setup. ``systems`` are those of all columns, which share a workload."""
+) -> _Draft:
     settings = dict(flatten_settings(split_setup(tables)[0], ""))
     settings.pop("run.side", None)
     changed, problems = apply_abbreviated_overrides(tables, overrides)
@@ -176,14 +191,47 @@ def _compile(
     defaults = _defaults(given, backends, family, preferred(given, tables))
     if system_name(changed, Family.LEADERLESS) != "dynamo":
         defaults.pop(_LAST_WRITE_WINS, None)
-    # These two defaults give way if they make the user's settings invalid.
-    for omitted in ((), (_NODES,), (_LAST_WRITE_WINS,), (_NODES, _LAST_WRITE_WINS)):
-        added = [*_as_overrides({k: v for k, v in defaults.items() if k not in omitted})]
-        emptied = ["cluster={}"] if _NODES in omitted else []
+    return _Draft(changed, given, users, defaults)
+
+
+def locate_setup(
+    run: RunOptions, family: Family, preferred: Preferred = lambda *_: {}
+) -> tuple[str, list[str]]:
+    """Return the scenario and the overrides of a side without a fault (see ``Locate``)."""
+    source = split_sources(run.scenarios)[1]
+    tables = scenario_tables(source) if source else {}
+    overrides = [f"{path}={value}" for path, (value,) in swept_values(run).items()]
+    draft = _draft(tables, overrides, family, _systems(tables, overrides), preferred)
+    # A model may refuse every candidate, and then the one with the fewest problems stands for it.
+    rejected: list[tuple[int, list[str]]] = []
+    for omitted in _OMISSIONS:
+        candidate = [*draft.without(omitted)[1], "fault=[]"]
+        try:
+            load_scenario(BASE, candidate, [family])
+        except ConfigError as error:
+            rejected.append((len(error.problems), candidate))
+        else:
+            return BASE, candidate
+    return BASE, min(rejected, key=lambda each: each[0])[1]
+
+
+def _compile(
+    tables: dict[str, Any],
+    overrides: Sequence[str],
+    family: Family,
+    sides: Sequence[Family],
+    systems: set[str],
+    preferred: Preferred,
+) -> Setup:
+    """Return one side of a setup. ``systems`` are those of all columns, which share a workload."""
+    draft = _draft(tables, overrides, family, systems, preferred)
+    changed, given = draft.tables, draft.given
+    for omitted in _OMISSIONS:
+        added, of_base = draft.without(omitted)
         try:
             # Both sides get the same number of nodes, so it has to suit the other side too.
             for side in (*({*sides} - {family} if _NODES not in omitted else ()), family):
-                scenario = load_scenario(BASE, [*_RESET, *emptied, *added, *users], [side])
+                scenario = load_scenario(BASE, of_base, [side])
             break
         except ConfigError:
             if len(omitted) == 2:

@@ -19,12 +19,13 @@ from replication.plan.load import find_suite
 from replication.plan.metrics import METRICS
 from replication.plan.resolution.stretch import stretch_notice
 from replication.plan.setup_tables import split_sources
+from replication.plan.validation.model_limits import NotModelled
 from replication.protocol import Family
 from replication.suite.definition.load import DEFAULT_SUITE, suite_of_scenarios
 from replication.suite.definition.schema import Suite
 from replication.suite.execute import Execution, SuiteProgress
 from replication.suite.folder import write_reports
-from replication.suite.planner.cases import NEEDLESS, Case
+from replication.suite.planner.cases import NEEDLESS, Case, refusing_models
 from replication.suite.planner.unused_overrides import refuse_ineffective_overrides
 from replication.suite.results import Results
 from replication.suite.schedule import Schedule
@@ -85,7 +86,8 @@ def plan_suite(
         scope = plan_sections(suite_of_scenarios(names, options.control), request, options.sections)
     cases = scope.cases
     if cases and not any(case.simulate or case.measure for case in cases):
-        raise ConfigError([f"no experiment can run: {cases[0].unavailable}"])
+        reason = next((case for case in cases if case.refusal), cases[0]).unavailable
+        raise NotModelled([f"no experiment can run: {reason}"], refusing_models(cases))
     check(scope.suite, request, cases)
     refuse_ineffective_overrides(request, cases)
     return scope

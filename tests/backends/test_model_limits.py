@@ -216,7 +216,7 @@ def test_the_checks_before_a_run_refuse_it_with_the_reason():
     check_plan_supported(replace(plan, title="Storm (seed 7)"), plan.families)
     plan = model_plan("cassandra", WRONG_CLOCK)
     check_plan_supported(plan, plan.families)
-    with pytest.raises(ConfigError, match="use replication simulate"):
+    with pytest.raises(model_limits.OnlySimulated):
         check_prerequisites(plan, plan.families)
 
 

@@ -21,6 +21,7 @@ from replication.plan.schema.simulation import ScenarioDocument, SwarmLimits, Sw
 from replication.plan.schema.tables import Duration, Section, schema_field
 from replication.plan.units import parse_fraction, parse_percentile, toml_value
 from replication.protocol import Backend, Settings
+from replication.wording.phrases import join_names
 from replication.wording.prose import HEADING, WIDTH_MAX
 
 ASSIGNMENT_SHARE_MAX = 0.42  # of the width, for the ``key = value`` column left of the descriptions
@@ -171,6 +172,23 @@ def backend_reference_table(backend: Backend) -> ReferenceTable:
         if key.name in model.presets
     )
     return ReferenceTable(f'{backend.family}."{backend.name}"', backend.title, preset)
+
+
+def describe_setting_values(kind: type[Settings], name: str) -> str:
+    """Return what a setting of the class ``kind`` accepts, such as "true or false"."""
+    hints = get_type_hints(kind)
+    is_duration = name not in hints
+    hint = hints[f"{name}_ns" if is_duration else name]
+    types = get_args(hint) or (hint,)
+    values = [f'"{value}"' for value in _allowed_values(hint)]
+    if not values:
+        values = ["a duration"] if is_duration else [v for t in types for v in _VALUES.get(t, ())]
+    if getattr(kind(), f"{name}_ns" if is_duration else name) is None:
+        values.append('"none"')
+    return join_names(values, None, "or")
+
+
+_VALUES = {bool: ("true", "false"), int: ("a whole number",), float: ("a number",), str: ("text",)}
 
 
 def setting_keys(kind: type[Settings]) -> tuple[ReferenceKey, ...]:

@@ -57,3 +57,12 @@ class Case:
         """Whether its load is in steps or slices, so that its subject is a throughput."""
         plan = self.scenario.plan if self.scenario else None
         return plan is not None and (plan.steps is not None or plan.slices is not None)
+
+
+def refusing_models(cases: Sequence[Case]) -> set[str]:
+    """Return the models that refuse a case, apart from those that the suite itself has chosen."""
+    return {
+        case.scenario.plan.backends[case.family].name
+        for case in cases
+        if case.refusal and case.scenario and not case.fixed_system
+    }

@@ -19,6 +19,7 @@ from tests.support.harness.model_counts import (
     CASES,
     FAULT_FREE_CASES,
     FILE,
+    REFUTED_CASE,
     STALE_SHARE_TOLERANCE,
     count_requests,
     count_stale_reads,
@@ -40,12 +41,21 @@ METRICS_OF_COUNTS = {
 
 
 @pytest.mark.parametrize("name", CASES)
-def test_a_model_runs_every_case_that_was_measured(name):
-    assert model_refusal(CASES[name].model_scenario().plan, CASES[name].pair.family) == ""
+def test_a_model_runs_every_case_that_was_measured_unless_the_database_refutes_it(name):
+    refusal = model_refusal(CASES[name].model_scenario().plan, CASES[name].pair.family)
+    assert bool(refusal) == (CASES[name] is REFUTED_CASE)
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("name", CASES)
+def test_a_slow_disk_of_the_leader_would_slow_the_model_of_zookeeper_but_not_the_database():
+    history = simulate(make_plan(REFUTED_CASE.model_scenario(), 1), Family.LEADER).history
+    assert "writes_slow" in disagreements(
+        count_requests(history), stored_counts()[REFUTED_CASE.name]
+    )
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", [name for name in CASES if name != REFUTED_CASE.name])
 def test_every_figure_that_a_model_gives_agrees_with_its_database(name):
     case = CASES[name]
     history = simulate(make_plan(case.model_scenario(), 1), case.pair.family).history

@@ -26,6 +26,7 @@ from replication.history.files import read_history
 from replication.protocol import Family
 from tests.support.harness.model_counts import (
     CASES,
+    DISK_FAULTS,
     FAULT_FREE_CASES,
     FILE,
     SYNCHRONOUS_STANDBY,
@@ -103,7 +104,9 @@ def write_file(stored: dict[str, dict]) -> None:
 
 def store(name: str, counts: Counts) -> None:
     stored, pair = read_file(), CASES[name].pair
-    stored["versions"][pair.model] = component_versions(pair.database)
+    # The disk faults have versions of their own, because they can be measured separately.
+    key = f"{pair.model} with disk faults" if CASES[name].fault in DISK_FAULTS else pair.model
+    stored["versions"][key] = component_versions(pair.database)
     stored["cases"][name] = asdict(counts)
     write_file(stored)
 

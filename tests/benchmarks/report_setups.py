@@ -1,5 +1,20 @@
-"""The users' files on which ``report_times.py`` runs commands, apart from that of the README."""
+"""The users' files on which ``report_times.py`` runs commands."""
 
+# Five nodes whose clients mostly update values.
+UPDATES = """
+cluster = { nodes = 5, zones = 3 }
+leaderless.dynamo = { versions = "dvv" }
+fault = [{ kind = "kill", target = "leader", at = "3s" }]
+
+[workload]
+arrival = { kind = "open", rate = "100/s", spacing = "poisson" }
+initial_clients = 50
+keys = { count = 100 }
+mix = { get = 0.2, put = 0.8 }
+read_before_write = true
+update = { leader = "compare-and-set" }
+conflict_retries = 3
+"""
 OTHER = """
 cluster = { nodes = 3, regions = ["us-east", "us-west", "eu-west"] }
 leader.raft = { election_timeout_min = "700ms", election_timeout_max = "1400ms" }
@@ -52,4 +67,10 @@ mix = { get = 0.5, put = 0.5 }
 keys = { count = 10000 }
 consistency.leaderless = { get = "local-quorum", put = "local-quorum" }
 """
-SETUPS = {"other": OTHER, "service": SERVICE, "needs": NEEDS, "two-sites": TWO_SITES}
+SETUPS = {
+    "updates": UPDATES,
+    "other": OTHER,
+    "service": SERVICE,
+    "needs": NEEDS,
+    "two-sites": TWO_SITES,
+}

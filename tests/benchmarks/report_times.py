@@ -3,13 +3,13 @@
     uv run python -m tests.benchmarks.report_times [COMMIT]
     uv run python -m tests.benchmarks.report_times --aims
     uv run python -m tests.benchmarks.report_times --only simulate --only service
-    uv run python -m tests.benchmarks.report_times --only "compare failover" --only readme
+    uv run python -m tests.benchmarks.report_times --only "compare failover" --only updates
     taskset -c 0 uv run python -m tests.benchmarks.report_times --unpaired --keep runs/times
 
 Each command runs on both commits, which take turns to run first. The ratio is of the wall time for
-`compare`, and otherwise of the CPU time. A row is a command with a setup, which is the file of the
-README or one of ``report_setups.py``. --only chooses rows by their command, by their setup or by
-both. All rows together need an idle machine and about two hours.
+`compare`, and otherwise of the CPU time. A row is a command with a setup, which is one of
+``report_setups.py``. --only chooses rows by their command, by their setup or by both. All rows
+together need an idle machine and about two hours.
 
 An estimate is the time that the progress line announces, at the start and, in a suite, after a
 third of the runs. It is followed by the time that the command really took from then on.
@@ -56,13 +56,13 @@ AIMS = {
     ("simulate failover", "service"): 0.4,
     ("simulate conflicts", "service"): 0.25,
     ("simulate failover", "two-sites"): 0.15,
-    ("simulate failover", "readme"): 0.7,
+    ("simulate failover", "updates"): 0.7,
     ("decide", "needs"): 0.3,
 }
 ROWS = [
     *AIMS,
     ("simulate failover", "other"),
-    *product(["simulate conflicts", "compare failover", "compare conflicts"], ["readme", "other"]),
+    *product(["simulate conflicts", "compare failover", "compare conflicts"], ["updates", "other"]),
     ("simulate", ""),
     ("compare", ""),
 ]
@@ -80,13 +80,6 @@ class Timing:
     folder: Path
 
 
-def setup_text(name: str) -> str:
-    if name in SETUPS:
-        return SETUPS[name]
-    readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    return re.search(r"`mine\.toml`.*?```toml\n(.*?)```", readme, re.S)[1]
-
-
 def execute(arguments: list[str], setup: str, sources: Path, parent: Path) -> Timing:
     """Run a command in a new folder below ``parent``, which also gets its output."""
     version = "now" if sources == ROOT else "before"
@@ -94,7 +87,7 @@ def execute(arguments: list[str], setup: str, sources: Path, parent: Path) -> Ti
     folder = Path(mkdtemp(prefix=f"{name}-", dir=parent))
     words = [sys.executable, "-m", "replication", *arguments]
     if setup:
-        (folder / "mine.toml").write_text(setup_text(setup), encoding="utf-8")
+        (folder / "mine.toml").write_text(SETUPS[setup], encoding="utf-8")
         words.append("mine.toml")
     environment = {**os.environ, "PYTHONPATH": str(sources)}
     began_s, began_cpu_s = monotonic(), children_cpu_s()

@@ -2,7 +2,7 @@
 
     uv run python -m tests.benchmarks.simulation_cost d32b3604 [--rounds 3]
 
-"small" is the README's ``mine.toml`` without its zones, which earlier commits don't accept. "large"
+"small" is ``report_setups.UPDATES`` without its zones, which earlier commits don't accept. "large"
 restarts its leader after 3 s, and has 10,000 preloaded keys. Both commits run at the same time,
 which cancels the drift of the machine's speed. The CPU time is that of all processes, and the
 memory the peak of the largest.
@@ -11,7 +11,6 @@ memory the peak of the largest.
 import argparse
 import compileall
 import os
-import re
 import subprocess
 import sys
 from pathlib import Path
@@ -20,6 +19,7 @@ from tempfile import TemporaryDirectory
 
 from replication.batch.source_files import PROJECT_PACKAGES
 from tests.benchmarks.command_times import export_commit
+from tests.benchmarks.report_setups import UPDATES
 from tests.support.paths import ROOT
 
 SCENARIOS = {
@@ -30,9 +30,7 @@ SCENARIOS = {
 
 def measure_pair(earlier: Path, overrides: tuple[str, ...]) -> list[tuple[float, float]]:
     """Return the CPU seconds and the megabytes of the earlier commit, and of the checkout."""
-    readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    [scenario, *_] = re.findall(r"```toml\n(.*?)```", readme, re.DOTALL)
-    scenario = re.sub(r"^zones = .*\n", "", scenario, flags=re.MULTILINE)
+    scenario = UPDATES.replace(", zones = 3", "")
     with TemporaryDirectory() as folder:
         Path(folder, "mine.toml").write_text(scenario, encoding="utf-8")
         command = [sys.executable, "-m", "replication", "simulate", "mine.toml", "--quiet"]

@@ -11,10 +11,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner, Result
 
-from replication.analysis.metrics.lookup import metric_value
 from replication.cli import main
-from replication.report.storage.run_directory import read_findings
-from tests.support.harness import conflict_report, failover_page
 from tests.support.harness.suites import plan_suite, shipped_suite
 from tests.support.paths import ROOT
 from tests.support.published import SCALING_SHARE, TIMED_COMMAND
@@ -24,6 +21,7 @@ from tests.support.published_failover import (
     failover_svg,
     simulate_failover,
 )
+from tests.support.published_pooled import HEADLINE_ROWS
 
 README = (ROOT / "README.md").read_text(encoding="utf-8")
 FENCED = re.findall(r"^```(\w*)\n(.*?)^```$", README, re.DOTALL | re.MULTILINE)
@@ -52,25 +50,21 @@ def empty_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.extended
 @pytest.mark.processes
-def test_the_scenario_shows_its_outage_on_real_processes() -> None:
+def test_the_limits_are_checked_on_real_processes() -> None:
     Path("mine.toml").write_text(example("toml"), encoding="utf-8")
-    result = run(command("compare mine.toml"))
-    # On a busy machine, the verdict of real processes is unknown.
-    assert result.exit_code in (0, 3), result.output
-    assert "write outage" in result.stdout
+    result = run(command("compare failover mine.toml"))
+    # On a busy machine, the page is simulated, and a slow leader misses the limit there too.
+    assert result.exit_code == 1, result.output
+    assert "Raft misses the limit on write p99" in " ".join(result.stdout.split())
     assert Path("runs/latest/report.html").is_file()
 
 
-@pytest.mark.long
-def test_the_scenario_shows_its_outage_and_loses_no_update_in_the_simulator() -> None:
-    Path("mine.toml").write_text(example("toml"), encoding="utf-8")
-    result = run(command("simulate mine.toml") + " --workers 1")
-    assert result.exit_code == 0, result.output
-    assert result.output.startswith("Cluster  5 nodes in 3 zones"), "a warning comes first"
-    assert "write outage" in result.stdout
-    assert Path("runs/latest/report.html").is_file()
-    for side in read_findings(Path("runs/latest")).sides.values():
-        assert metric_value(side, "lost-updates") == metric_value(side, "lost-writes") == 0
+def test_the_first_screen_has_the_commands_and_a_result_without_ranges() -> None:
+    first_screen = README.splitlines()[:24]
+    rows = [line for line in first_screen if line.startswith("|")][2:]
+    assert sum("uv run" in line for line in first_screen) == 2
+    assert len(rows) == len(HEADLINE_ROWS)
+    assert [row for row in rows if " to " in row] == []
 
 
 def test_the_labs_take_the_stated_hours() -> None:
@@ -96,24 +90,6 @@ def test_the_picture_shows_the_run_of_its_command() -> None:
     assert FAILOVER_PICTURE.name in guide.partition(f"replication simulate {SCENARIO}\n")[2]
     is_current = FAILOVER_PICTURE.read_text(encoding="utf-8") == failover_svg(simulate_failover())
     assert is_current, "draw it again: uv run python -m tests.support.published_failover"
-
-
-@pytest.mark.long
-def test_the_scenario_means_the_same_alone_and_in_the_failover_report(tmp_path: Path) -> None:
-    assert command("compare failover mine.toml")
-    _, report, _ = failover_page.plan(tmp_path, example("toml"))
-    assert [column.family for column in report.columns] == ["leader", "leaderless"]
-    # The file leaves the leader's zone open, so a report places it among the clients.
-    assert report.defaults == ["leader.raft.priority=n1"]
-
-
-@pytest.mark.long
-def test_the_scenario_means_the_same_alone_and_in_the_conflict_report(tmp_path: Path) -> None:
-    assert command("compare conflicts mine.toml")
-    _, report, _ = conflict_report.plan(tmp_path, example("toml"))
-    own = {case.writing.way.method for case in report.cases if case.writing.is_own}
-    assert own == {"compare-and-set", "siblings"}
-    assert report.defaults == ["leader.raft.priority=n1"]
 
 
 def test_the_source_map_names_folders_that_exist() -> None:

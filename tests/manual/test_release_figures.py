@@ -12,6 +12,7 @@ from tests.benchmarks.rounds import describe_rounds, format_rounds
 from tests.support import published, release_figures
 from tests.support.harness.sentences import chosen_results
 from tests.support.harness.suites import shipped_suite
+from tests.support.pages import DOCS
 from tests.support.published import BENCHMARKS, GUIDE, README, Execution, read_stored, render_pages
 from tests.support.published_pooled import (
     SAMPLE_FIGURE,
@@ -110,11 +111,15 @@ def test_the_pages_take_their_rates_and_durations_from_the_stored_executions():
             README,
             [
                 ("slow.leader", "fault-size", "slow by {}"),
-                ("pause.leader", "fault-duration", "hangs for {}"),
                 ("partition.leader", "fault-duration", "isolated for {}"),
                 ("crash.leader", "fault-duration", "fault lasts {}"),
                 ("crash.leaderless", "quorums", "Dynamo {}"),
             ],
+        ),
+        (
+            "quick",
+            DOCS / "reference/method.md",
+            [("pause.leader", "fault-duration", "hangs for {}")],
         ),
         ("capacity", README, [("paired-writes.leader", "cpu-share", "{} of a core")]),
         (
@@ -127,7 +132,7 @@ def test_the_pages_take_their_rates_and_durations_from_the_stored_executions():
             ],
         ),
     ],
-    ids=["quick", "headline", "capacity"],
+    ids=["quick", "method", "headline", "capacity"],
 )
 def test_a_page_names_the_settings_of_its_experiments(suite, page, phrases):
     results, text = chosen_results(suite), page.read_text(encoding="utf-8")

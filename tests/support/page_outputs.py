@@ -18,6 +18,7 @@ from tests.support.paths import ROOT
 OUTPUT = re.compile(r"(<!-- output ?(\d*): (replication .*?) -->\n).*?(<!-- end -->)", re.DOTALL)
 SAVED_FILE = re.compile(r" as `([\w-]+\.toml)`:\n\n```toml\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 RUN_DATE = re.compile(r"(with replication \S+ on) \d+ [A-Z][a-z]+ \d{4}")
+MISSED_LIMIT = re.compile(r"misses\s+the\s+limit")
 ENVIRONMENT = {**os.environ, "PYTHONPATH": str(ROOT), "COLUMNS": "80"}
 PASSED, FAILED, UNKNOWN = 0, 1, 3
 
@@ -31,8 +32,8 @@ def execute(command: str, files: dict[str, str]) -> str:
         done = subprocess.run(
             arguments, cwd=folder, env=ENVIRONMENT, capture_output=True, encoding="utf-8"
         )
-    # A failover report that marks a missed limit must fail.
-    codes = (FAILED,) if " MISSED" in done.stdout else (PASSED, UNKNOWN)
+    # A report must fail if it says that a design misses a limit.
+    codes = (FAILED,) if MISSED_LIMIT.search(done.stdout) else (PASSED, UNKNOWN)
     assert done.returncode in codes, f"{command}: {done.stdout}{done.stderr}"
     output = re.sub(r"\d{8}T\d{6}Z", "TIME", done.stdout).strip()
     return "\n".join(line.rstrip() for line in output.splitlines())

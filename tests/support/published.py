@@ -55,6 +55,7 @@ from tests.support.published_pooled import (
     capacity_table,
     check_statements,
     format_cell,
+    headline_table,
     median_position,
     quick_table,
     summarize_execution,
@@ -248,7 +249,14 @@ def render_pages(stored):
         "ranges": ranges_table(stored["values"]),
     }
     claims = claims_table(stored["simulated_verdicts"], stored["verdicts"])
-    readme = {"quick": quick_table(executions["quick"]), "throughput": throughput_results(stored)}
+    readme = {
+        "quick": headline_table(executions["quick"]),
+        "throughput": throughput_results(stored),
+    }
+    method = {
+        "quick": quick_table(executions["quick"]),
+        "commands": ["```", *stored["commands"], "```"],
+    }
     scaling = []
     for label, case in SCALING:
         scaling.append([label, *(str(stored_estimate(stored, case + c)) for c in SCALING_COLUMNS)])
@@ -264,7 +272,7 @@ def render_pages(stored):
         GUIDE / "which-design.md": which_design,
         GUIDE / "textbook-claims.md": {"claims": claims},
         GUIDE / "throughput.md": throughput,
-        ROOT / "docs/reference/method.md": {"commands": ["```", *stored["commands"], "```"]},
+        ROOT / "docs/reference/method.md": method,
         ROOT / "docs/reference/benchmarks.md": {**stored["benchmarks"]},
     }
     for name, page in SAMPLE_PAGES.items():

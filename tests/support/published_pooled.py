@@ -43,6 +43,17 @@ QUICK_ROWS = (
     ("Compare-and-set: concurrent updates lost", "lost-elements-share",
      ["writers.cas", "writers.paxos", "writers.paxos-one"]),
 )  # fmt: skip
+# The rows of the README, by their metric and their first variant.
+HEADLINE_ROWS = {
+    ("write-p50", "steady.leader"),
+    ("regions.2.writes.p50_ms", "wan.leader"),
+    ("write-outage", "crash.leader"),
+    (f"{SECOND_HALF}.successes.p90_ms", "slow.leader"),
+    ("unserved-writes", "partition.leader"),
+    ("unserved-writes", "partition.leader-plain"),
+    ("stale-reads", "partition.leader"),
+}
+QUICK_HEADINGS = "", "Raft", "Dynamo W=R=2", "Dynamo W=R=1"
 CAPACITY_ROWS = (
     ("Writes", "paired-writes"),
     ("50 % reads", "paired-mixed"),
@@ -162,7 +173,7 @@ def _holds(text: str, figures: Mapping[str, Any]) -> bool:
     return bool(left.satisfies(condition.comparison, right, condition.factor))
 
 
-def format_cell(summaries: Sequence[Summary], name: str) -> str:
+def format_cell(summaries: Sequence[Summary], name: str, *, with_range: bool = True) -> str:
     """Return a median with its range, such as "1.6 ms (1.4 to 1.9)" or "10 of 69 (8 to 12)"."""
     figures = sorted(
         summary["figures"][name] for summary in summaries if name in summary["figures"]
@@ -174,7 +185,7 @@ def format_cell(summaries: Sequence[Summary], name: str) -> str:
         return f"{' to '.join(ends)} ({gap})" if figures else gap
     _, middle, total = median_of_runs(figures)
     low, high = figures[0][1], figures[-1][1]
-    if low == high:
+    if low == high or not with_range:
         return middle + total
     if low == middle and high.startswith("up to "):  # a bound, which no range can end with
         return f"{middle}{total} (at worst {high})"
@@ -196,8 +207,17 @@ def quick_table(summaries: Sequence[Summary]) -> list[str]:
     rows = []
     for label, metric, cases in QUICK_ROWS:
         rows.append([label, *(format_cell(summaries, f"{case}.{metric}") for case in cases)])
-    headings = "", "Raft", "Dynamo W=R=2", "Dynamo W=R=1"
-    return [*table(headings, rows), "", describe_pooling(summaries)]
+    return [*table(QUICK_HEADINGS, rows), "", describe_pooling(summaries)]
+
+
+def headline_table(summaries: Sequence[Summary]) -> list[str]:
+    """Return the main rows of ``quick_table``, without their ranges."""
+    rows = []
+    for label, metric, cases in QUICK_ROWS:
+        if (metric, cases[0]) in HEADLINE_ROWS:
+            names = [f"{case}.{metric}" for case in cases]
+            rows.append([label, *(format_cell(summaries, n, with_range=False) for n in names)])
+    return table(QUICK_HEADINGS, rows)
 
 
 def capacity_table(summaries: Sequence[Summary]) -> list[str]:

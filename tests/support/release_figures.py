@@ -4,7 +4,7 @@
     uv run python -m tests.support.release_figures FOLDER quick capacity
 
 part        executions                                    minutes  shown in
-quick       5 of `compare quick`                                4  README, Getting started
+quick       5 of `compare quick`                                4  README, Getting started, Method
 capacity    5 of `compare capacity`                             8  README, Throughput
 comparison  5 of `compare`, each completed with `--full`       22  the guide, README
 failover    1 of `compare failover`                             1  Failover, README

@@ -5,7 +5,6 @@ import tomllib
 from collections import Counter
 from dataclasses import replace
 from functools import cache
-from pathlib import Path
 
 import pytest
 
@@ -19,6 +18,7 @@ from replication.report.labels.failover_steps import describe_failover
 from replication.report.pages.summary import main_table
 from replication.report.storage.run_file import make_header
 from replication.simulation.execute import simulate
+from tests.benchmarks.report_setups import UPDATES
 from tests.support import reports
 from tests.support.recount import recount
 
@@ -184,10 +184,8 @@ def test_a_run_without_a_fault_has_its_regions_as_rows():
 # With zones, updates race, and the summary has to report their retries.
 @pytest.mark.long
 @pytest.mark.parametrize(("has_zones", "lines_max"), [(False, 39), (True, 45)])
-def test_the_summary_of_the_readmes_scenario_is_short(has_zones, lines_max):
-    readme = (Path(__file__).parents[3] / "README.md").read_text(encoding="utf-8")
-    (text,) = re.findall(r"```toml\n(.*?)```", readme, re.S)
-    scenario = tomllib.loads(text)
+def test_the_summary_of_a_crash_during_updates_is_short(has_zones, lines_max):
+    scenario = tomllib.loads(UPDATES)
     if not has_zones:
         del scenario["cluster"]["zones"]
     run, _ = run_plan(read_scenario(scenario, "mine", "mine.toml").plan)

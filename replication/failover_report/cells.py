@@ -319,7 +319,7 @@ def _describe_failures(outcome: Outcome) -> Iterator[Line]:
         if failed.count:
             yield Line(kind, describe_failures(kind, failed))
     if outcome.steady.is_due_to_client:
-        yield Line("cause", "(sent to an unreachable node)", is_harm=False)
+        yield Line("cause", "(sent to the faulty node)", is_harm=False)
 
 
 def describe_failures(kind: str, failed: Count) -> str:

@@ -167,7 +167,7 @@ class SteadyState:
     failed: dict[str, Count]  # for "writes" and "reads", if there were any
     successes: int
     p99_ms: float | None  # of the successes
-    is_due_to_client: bool  # only requests to a failed or unreachable node failed
+    is_due_to_client: bool  # only requests to a failed, slow or unreachable node failed
 
 
 @dataclass(slots=True)

@@ -16,7 +16,7 @@ from replication.analysis.records.guarantees import (
     weakest,
 )
 from replication.report.storage.run_directory import read_findings
-from tests.support.earlier import LATEST
+from tests.support.earlier import RELEASE_0_11
 from tests.support.own_scenarios import simulate_text
 
 SCENARIO = """
@@ -204,7 +204,7 @@ def test_the_wording_of_each_answer() -> None:
 
 
 def test_the_phrases_of_an_earlier_suite_become_conditions_and_reasons() -> None:
-    side: SideFindings = read_findings(LATEST / "run").sides["leader"]
+    side: SideFindings = read_findings(RELEASE_0_11 / "run").sides["leader"]
     assert side.guarantees.durability == Guarantee((Condition.UNRECORDED,))
     setup = {"durable-if": "unless disks are lost", "not-durable": "", "fresh-if": ""}
     recover_guarantees(side, setup | {"not-fresh": "", "method": "unconditional put"})
@@ -214,7 +214,7 @@ def test_the_phrases_of_an_earlier_suite_become_conditions_and_reasons() -> None
 
 
 def test_compare_and_set_in_an_earlier_suite_is_not_blamed_for_last_write_wins() -> None:
-    side: SideFindings = read_findings(LATEST / "run").sides["leaderless"]
+    side: SideFindings = read_findings(RELEASE_0_11 / "run").sides["leaderless"]
     unrecorded = Guarantee(reasons=(Reason.UNRECORDED,))
     side.guarantees = Guarantees(unrecorded, unrecorded, Guarantee())
     setup = {"durable-if": "unless disks are lost", "not-durable": "with last-write-wins"}

@@ -24,7 +24,7 @@ from replication.report.labels.verdicts import describe_kept_guarantees
 from replication.report.storage.run_directory import read_findings
 from replication.suite.results import read_results
 from tests.support import reports
-from tests.support.earlier import EARLIER, FIRST, LATEST, copy_suite, releases_with
+from tests.support.earlier import EARLIER, FIRST, RELEASE_0_11, copy_suite, releases_with
 from tests.support.harness.small_suite import invoke
 from tests.support.harness.suites import grid_texts
 
@@ -69,8 +69,8 @@ def test_todays_findings_are_not_changed() -> None:
 
 
 def test_findings_that_counted_operations_too_keep_their_requests() -> None:
-    stored = json.loads((LATEST / "run/findings.json").read_bytes())["sides"]["leader"]
-    side = read_findings(LATEST / "run").sides["leader"]
+    stored = json.loads((RELEASE_0_11 / "run/findings.json").read_bytes())["sides"]["leader"]
+    side = read_findings(RELEASE_0_11 / "run").sides["leader"]
     for group, old in zip(
         [side.requests, *side.phases], [stored["requests"], *stored["phases"]], strict=True
     ):
@@ -150,7 +150,7 @@ def test_fresh_keeps_the_report_of_a_suite_that_it_cannot_analyse_again(
 
 @pytest.mark.long
 def test_fresh_keeps_the_reports_of_a_run_that_has_lost_a_history(tmp_path: Path) -> None:
-    folder = copytree(LATEST / "run", tmp_path / "run")
+    folder = copytree(RELEASE_0_11 / "run", tmp_path / "run")
     rmtree(folder / "leaderless")
     result = invoke("report", folder, "--fresh")
     assert (result.exit_code, "leaderless" in result.stderr) == (2, True)

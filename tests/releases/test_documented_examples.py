@@ -112,9 +112,9 @@ def test_the_clients_read_and_write(
     try:
         address = re.findall(r"127\.0\.0\.1:\d+", shell.output("up raft --nodes 1"))[0]
         monkeypatch.setattr(sys, "argv", ["client.py", address])
-        [store] = blocks("docs/reference/python-client.md", "python")
+        store, *stubs = blocks("docs/reference/grpc-api.md", "python")
         exec(store.replace("127.0.0.1:7000", address), {})
-        exec("".join(blocks("docs/reference/grpc-api.md", "python")), {})
+        exec("".join(stubs), {})
     finally:
         shell.output("down")
     assert capsys.readouterr().out == "b'milk'\n[b'green']\n[b'red']\n"

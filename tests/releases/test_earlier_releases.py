@@ -31,6 +31,7 @@ from tests.support.earlier import (
     EARLIER,
     FIRST,
     LATEST,
+    RELEASE_0_11,
     copy_suite,
     releases_with,
     restore_database,
@@ -39,7 +40,7 @@ from tests.support.harness.dynamo_cluster import SECOND, Cluster, compare_and_se
 
 SECOND_SUITE = EARLIER / "d679dd64"  # the release with format 2 of suite.json
 SUITE_FORMATS = {"3f521462": 1, "d679dd64": 2, "187d8bcd": 6}
-STORED_DEFINITIONS = {"4dae28d": 1, "daea6dd": 1, "187d8bcd": 10}
+STORED_DEFINITIONS = {"4dae28d": 1, "daea6dd": 1, "187d8bcd": 10, "a8a04d62": 11}
 CLUSTERS = sorted(path.parent for path in EARLIER.glob("*/up/*/spec.json"))
 ADDRESS = r"127\.0\.0\.1:\d+"
 
@@ -149,7 +150,9 @@ def read_tables(path: Path) -> dict[str, list[dict[str, object]]]:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("release", [EARLIER / "daea6dd", LATEST], ids=lambda path: path.name)
+@pytest.mark.parametrize(
+    "release", [EARLIER / "daea6dd", RELEASE_0_11, LATEST], ids=lambda path: path.name
+)
 def test_a_database_keeps_its_rows_and_a_stored_run_its_metrics(
     release: Path, results: Path
 ) -> None:
@@ -223,14 +226,14 @@ def test_new_csv_columns_go_at_the_end(kind: str, tmp_path: Path) -> None:
     if kind == "grades":
         output = write_grades(tmp_path, [Grade("ada", points=(1, 2))]).read_text("utf-8-sig")
     else:
-        folder = LATEST / "run" if kind == "run" else copy_suite(LATEST / "suite", tmp_path)
+        folder = LATEST / "run" if kind == "run" else copy_suite(RELEASE_0_11 / "suite", tmp_path)
         output = run_command("report", folder, "--format", "csv")
     [released] = csv.reader((LATEST / f"{kind}.csv").read_text(encoding="utf-8").splitlines())
     assert next(csv.reader(output.splitlines()))[: len(released)] == released
 
 
 def test_a_campaign_passes_its_seeds_on_to_the_next() -> None:
-    assert len(_priority_seeds(LATEST / "campaign.jsonl")) > 0
+    assert len(_priority_seeds(RELEASE_0_11 / "campaign.jsonl")) > 0
 
 
 @each_release_with("run")

@@ -10,7 +10,8 @@ from shutil import copytree
 from tests.support.paths import TESTS
 
 EARLIER = TESTS / "earlier"
-FIRST, LATEST = EARLIER / "4dae28d", EARLIER / "187d8bcd"
+FIRST, LATEST = EARLIER / "4dae28d", EARLIER / "a8a04d62"
+RELEASE_0_11 = EARLIER / "187d8bcd"  # the last with findings 3, suite.json 6 and results.db 6
 
 
 def releases_with(name: str) -> list[Path]:

@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from replication.analysis.findings import RunFindings, Verdict
+from replication.analysis.metrics.lookup import metrics_row
 from replication.report.documents.html import to_html_fragment
 from replication.report.documents.model import Block
 from replication.report.documents.terminal import blocks_to_text
@@ -22,6 +23,11 @@ class DisplayedFindings(RunFindings):
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, RunFindings) and _values_of(self) == _values_of(other)
+
+    @property
+    def rows(self) -> list[dict[str, Any]]:
+        """The verdict and the metrics of each side, by name, as in a ``Report``."""
+        return [metrics_row(side, self.measures) for side in self.sides.values()]
 
     def _repr_html_(self) -> str:
         return to_html_fragment(summary_blocks([self]))

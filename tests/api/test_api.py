@@ -187,3 +187,12 @@ def test_every_function_takes_a_string_as_a_path(tmp_path):
     assert (runs / "results.db").is_file()
     (tmp_path / "needs.toml").touch()
     assert read_needs(str(tmp_path / "needs.toml")) == read_needs(tmp_path / "needs.toml")
+
+
+def test_a_single_run_has_its_metrics_by_name() -> None:
+    found = simulate(load_scenario("leader-crash", ["rate=40/s", "nodes=3"]), runs=None)
+    leader, leaderless = found.rows
+    assert (leader["system"], leaderless["system"]) == ("Raft", "Dynamo")
+    outage_ms = found.sides["leader"].failovers[0].write_outage_ns / 1e6
+    assert leader["write-outage"] == pytest.approx(outage_ms)
+    assert outage_ms > 0 == leaderless["write-outage"]

@@ -144,3 +144,16 @@ def test_an_ambiguous_column_is_detected() -> None:
 def test_each_kind_of_break_is_detected(line: str, expected: list[str], current: Items) -> None:
     name = line.split()[1]
     assert find_breaks(parse([line]), current) == {f"{name}: {problem}" for problem in expected}
+
+
+def test_the_next_release_promises_only_the_results_that_the_manual_lists(current: Items) -> None:
+    records = [f"replication.analysis.findings.{name}" for name in snapshot.RECORDS]
+    lines = [*snapshot.python_lines(records), *snapshot.interface_lines()]
+    promised = parse(snapshot.promised_lines(lines))
+    assert find_breaks(promised, current) == set()
+    assert ("sql", "failovers") not in promised
+    assert promised["sql", "comparison"] == current["sql", "comparison"]
+    section = snapshot.read_page("docs/reference/python-api.md").partition("### Public results")[2]
+    names = {name for fields in snapshot.PUBLIC_FIELDS.values() for name in fields}
+    names |= {*snapshot.PUBLIC_TABLES, *snapshot.PUBLIC_TABLES["findings"]}
+    assert [name for name in names if f"`{name}`" not in section] == []

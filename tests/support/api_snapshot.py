@@ -13,8 +13,8 @@ of each page, as Markdown. A line of ``names.txt`` is ``KIND NAME [DETAIL...]``:
     key      a table of a scenario or a suite, with its keys
     scenario a built-in scenario, with its variants
     names    the built-in suites, systems, metrics, checks or faults
-    findings a record of findings.json, with its fields
-    sql      a table or view of results.db, with its columns
+    findings a public record of findings.json, with its public fields
+    sql      a public table or view of results.db, with its public columns
     proto    a message, enum or service of storage.proto, with its numbered fields or its methods
 """
 
@@ -50,6 +50,18 @@ from replication.v1.storage_pb2 import DESCRIPTOR
 CHECKOUT = Path(replication.__file__).parents[1]
 PACKAGES = ("replication", "leader", "leaderless")
 DIAGRAMS = ("picture", "space_time")  # the fields of findings.json that are not public
+# The public fields of the findings, and the tables of results.db with their public columns.
+PUBLIC_FIELDS = {
+    "run": ("name", "seed", "verdict", "answer", "sides", "expectations"),
+    "run.expectations": ("side", "verdict", "measure"),
+    "run.sides": ("verdict", "findings"),
+    "run.sides.findings": ("check", "verdict", "promised", "summary"),
+}
+PUBLIC_TABLES = {
+    **dict.fromkeys(("measures", "comparison", "failover_report", "conflict_report")),
+    "findings": ("run", "side", "check_name", "verdict", "promised", "summary"),
+}
+RECORDS = {"RunFindings": "run", "SideFindings": "run.sides"}
 USER_PAGES = (
     "README.md",
     "docs/README.md",
@@ -230,6 +242,23 @@ def interface_lines() -> Iterator[str]:
         yield from lines()
 
 
+def promised_lines(lines: Iterable[str]) -> Iterator[str]:
+    """Yield ``lines`` without the fields and columns of results that are only for inspection."""
+    for kind, name, *details in map(str.split, lines):
+        record = re.fullmatch(r"replication\.analysis\.findings\.(\w+Findings)(?:\.(\w+))?", name)
+        if kind == "python" and record:
+            # A script reads these records, and does not construct them.
+            public = PUBLIC_FIELDS[RECORDS[record[1]]]
+            if not record[2]:
+                yield from (f"python {name}.{field}" for field in public)
+        elif kind in ("findings", "sql"):
+            listed = PUBLIC_FIELDS if kind == "findings" else PUBLIC_TABLES
+            if name in listed:
+                yield " ".join([kind, name, *(listed[name] or details)])
+        else:
+            yield " ".join([kind, name, *details])
+
+
 def example_blocks() -> Iterator[str]:
     """Yield a heading for each page, followed by its examples."""
     sys.path.append(str(CHECKOUT))
@@ -253,6 +282,6 @@ def example_blocks() -> Iterator[str]:
 
 if __name__ == "__main__":
     folder = Path(sys.argv[1])
-    names = sorted({*python_lines(public_names()), *interface_lines()})
+    names = sorted({*promised_lines([*python_lines(public_names()), *interface_lines()])})
     (folder / "names.txt").write_text("\n".join([*names, ""]), encoding="utf-8")
     (folder / "examples.txt").write_text("\n".join(example_blocks()), encoding="utf-8")

@@ -16,4 +16,4 @@ def format_rounds(values: Sequence[float], form: str, unit: str = "") -> str:
 
 def describe_rounds(count: int) -> str:
     """Return the caption of a table whose figures come from ``format_rounds``."""
-    return f"Each figure is the median of {count} rounds, with their range in brackets."
+    return f"Each figure is the median of {count} repetitions, with their range in brackets."

@@ -44,8 +44,8 @@ def rates(*values):
         ([(0, "none", "")] * 4 + [(90, "90 ms", "")], "none (none to 90 ms)"),
         ([(900, "900 ms", "")] * 3 + [(1200, "1.2 s", "")] * 2, "900 ms (900 ms to 1.2 s)"),
         ([*rates(1, 2, 3, 4), (9, "at least 9/s", "")], "3/s (1/s to at least 9/s)"),
-        ([*rates(1, 2, 3, 4), None], "1/s to 4/s (unknown in 1 of 5 executions)"),
-        ([None] * 5, "unknown in 5 of 5 executions"),
+        ([*rates(1, 2, 3, 4), None], "1/s to 4/s (unknown in 1 of 5 repetitions)"),
+        ([None] * 5, "unknown in 5 of 5 repetitions"),
     ],
 )
 def test_a_cell_has_the_median_and_the_range_of_all_executions(figures, text):

@@ -230,7 +230,7 @@ def throughput_results(stored):
         stored_estimate(stored, f"scaling.{system}7.ratio.throughput")
         for system in ("leader", "leaderless")
     )
-    source = ", in one execution" if len(summaries) == 1 else ""
+    source = ", in one repetition" if len(summaries) == 1 else ""
     return [
         f"On three nodes with 25 % of a core each, our Raft served writes at {raft} and our Dynamo "
         f"at {dynamo}{source}.",

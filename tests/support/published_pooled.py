@@ -180,7 +180,7 @@ def format_cell(summaries: Sequence[Summary], name: str, *, with_range: bool = T
     )
     if unknown := len(summaries) - len(figures):
         # The median of the others could be biased, so they only get their range.
-        gap = f"unknown in {unknown} of {len(summaries)} executions"
+        gap = f"unknown in {unknown} of {len(summaries)} repetitions"
         ends = dict.fromkeys(text for _, text, _ in figures[:1] + figures[-1:])
         return f"{' to '.join(ends)} ({gap})" if figures else gap
     _, middle, total = median_of_runs(figures)
@@ -197,9 +197,9 @@ def format_cell(summaries: Sequence[Summary], name: str, *, with_range: bool = T
 
 def describe_pooling(summaries: Sequence[Summary]) -> str:
     if len(summaries) == 1:
-        return "The figures are from one execution."
+        return "The figures are from one repetition."
     return (
-        f"Each figure is the median of {len(summaries)} executions, with their range in brackets."
+        f"Each figure is the median of {len(summaries)} repetitions, with their range in brackets."
     )
 
 
@@ -236,6 +236,6 @@ def capacity_table(summaries: Sequence[Summary]) -> list[str]:
         "",
     ]
     for limit, count in Counter(text for each in summaries for text in each["limits"]).items():
-        frequency = f" ({count} of {len(summaries)} executions)" if len(summaries) > 1 else ""
+        frequency = f" ({count} of {len(summaries)} repetitions)" if len(summaries) > 1 else ""
         lines.append(f"- {limit}{frequency}")
     return lines

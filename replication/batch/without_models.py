@@ -71,9 +71,10 @@ class Alternative(Generic[Options]):
     @property
     def label(self) -> str:
         """The text that introduces the command, without a colon."""
+        subject = "the report" if self.options.is_suite and self.options.scenarios else "it"
         noun = "protocol" if len(self.protocols) == 1 else "protocols"
         what = "timeouts" if self.is_substitute else "settings"
-        text = f"To run it on our {noun} {join_names(self.protocols)}"
+        text = f"To run {subject} on our {noun} {join_names(self.protocols)}"
         text += f" with the {what} of {join_names(self.models)}"
         return text + (f", except {join_names(self.omitted, None)}" if self.omitted else "")
 
@@ -295,22 +296,27 @@ def _with_protocol(options: Options, model: Backend, protocol: Backend, locate: 
 
 
 def _settings_for(protocol: Backend, model: SelectedBackend) -> Values:
-    """Return the settings of a model, as far as ``protocol`` has them."""
+    """Return the settings of a model, or only its timeouts if it is built on another protocol."""
     values = stated_settings(model.choice.settings)
-    if values.keys() <= setting_names(protocol.settings_type).keys():
+    if type(model.choice.settings) is protocol.settings_type:
         return values
-    # Raft detects the failure as late as primary-backup does, and has a new leader as late.
     election = model.promises.election
-    assert election is not None, "the model is built on primary-backup"
-    timeout_ns = parse_duration_ns(values["detection_timeout"])
-    spread_ns = max(election.promotion_ns, election.heartbeat_ns)
-    return {
+    assert election is not None, "only leader-based protocols have substitutes"
+    longest_ns = election.timeout_max_ns
+    if "detection_timeout" in values:
+        # Raft detects the failure as late as primary-backup does, and has a new leader as late.
+        values["election_timeout_min"] = values["detection_timeout"]
+        longest_ns = parse_duration_ns(values["detection_timeout"])
+        longest_ns += max(election.promotion_ns, election.heartbeat_ns)
+    timeouts = {
         "heartbeat": values["heartbeat"],
-        "election_timeout_min": values["detection_timeout"],
-        "election_timeout_max": duration_text(timeout_ns + spread_ns),
-        "default_read": "local" if values["default_read"] == "local" else "linearizable",
+        "election_timeout_min": values["election_timeout_min"],
+        "election_timeout_max": duration_text(longest_ns),
+        "default_read": values["default_read"].replace("primary", "linearizable"),
         "priority": values["priority"],
+        "sleep_after": "0s",  # the heartbeats of a model never stop
     }
+    return {k: v for k, v in timeouts.items() if k in setting_names(protocol.settings_type)}
 
 
 def _fewest_settings(
@@ -340,7 +346,11 @@ def _fewest_settings(
     else:
         doubtful = {name: common[name] for name in _DERIVED_SETTINGS if name in common}
     values = {name: value for name, value in common.items() if name in lacking}
-    if differences(values) != {}:
+    # With a share of a core, the timers that are left out follow those that are stated.
+    if remaining := differences(values):
+        values = {name: v for name, v in common.items() if name in values or name in remaining}
+        remaining = differences(values)
+    if remaining != {}:
         return None
     for name in [name for name in values if name in doubtful]:
         fewer = {other: value for other, value in values.items() if other != name}

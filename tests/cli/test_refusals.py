@@ -302,3 +302,37 @@ def test_a_sharded_model_validates_the_crash_of_a_named_node(name):
         f"validate leader-crash --set cluster.leader=like:{name} --set 'fault[1].target=n2'"
     )
     assert result.exit_code == 0, result.output
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("name", "fault", "protocol", "timeout_s"),
+    [
+        ("zookeeper", '{ kind = "split", key = "k0003", at = "1s" }', "sharded", 10),
+        ("redis-sentinel", '{ kind = "split", key = "k0003", at = "1s" }', "sharded", 30),
+        ("postgresql", '{ kind = "leave", target = "n2", at = "1s" }', "raft", 20),
+    ],
+)
+def test_a_protocol_that_has_the_operation_gets_the_timeouts(name, fault, protocol, timeout_s):
+    [command] = offered(f"simulate steady like:{name} --side leader --set 'fault=[{fault}]'")
+    choice = plans_of(command)[0].backends[LEADER]
+    assert (choice.name, choice.settings.election_timeout_min_ns) == (
+        protocol,
+        timeout_s * SECOND_NS,
+    )
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", ["like:etcd", "like:mysql", "like:cassandra"])
+def test_a_share_of_a_core_does_not_lengthen_the_timers_of_the_model(name):
+    original, side = f"simulate disk.toml {name} --set cpu_share=0.25", load_backend(name).family
+    [command] = offered(original)
+    plans = plans_of(command)[0], plans_of(f"replication {original}")[0]
+    assert len({settings_of(plan, side).heartbeat_ns for plan in plans}) == 1
+
+
+@pytest.mark.long
+def test_the_live_page_names_its_own_command():
+    result = invoke("live like:etcd full-disk --seed 4")
+    assert result.exit_code == 2
+    assert re.search("replication live full-disk --leader raft .* --seed 4", result.output)

@@ -150,3 +150,21 @@ class Database:
         self._undo.clear()
         if self.version_changes is not None:
             self.version_changes.append(Restored([]))
+
+
+class DatabaseLayer:
+    """The uncommitted records above ``base``; implements ``leader.raft.uncommitted.Layer``."""
+
+    def __init__(self, base: Database) -> None:
+        self.applied_index = base.applied_index
+        self._base = base
+        self._versions: dict[str, storage_pb2.Version] = {}
+
+    def replay(self, index: Index, data: bytes) -> None:
+        self.applied_index = index
+        for change in primary_backup_pb2.LogRecord.FromString(data).changes:
+            self._versions[change.key] = change.version
+
+    def get(self, key: str) -> storage_pb2.Version | None:
+        version = self._versions.get(key)
+        return self._base.get(key) if version is None else version

@@ -9,6 +9,7 @@ from leader.primary_backup.log import KEYS_SPACE, Database, Epoch, Log
 from leader.primary_backup.settings import ARBITER, PrimaryBackupSettings, is_lossless
 from leader.raft.log import SPACE, Index
 from leader.raft.reads import Keys, ReadResponse, build_read_response
+from leader.raft.uncommitted import Layer
 from leader.v1 import primary_backup_pb2
 from replication.errors import CorruptStore, OperationError
 from replication.node.messages import wrap_event
@@ -224,13 +225,14 @@ class Replica:
             self.counters.rewound_records += event.entries
             self.emit_event(event)
 
-    def read(self, keys: Keys) -> ReadResponse:
+    def read(self, keys: Keys, layer: Layer | None = None) -> ReadResponse:
         self.counters.reads += 1
-        response = build_read_response(self.database.get, keys)
+        state = self.database if layer is None else layer
+        response = build_read_response(state.get, keys)
         served = response.served
         served.node = self.node
         served.term = self.state.config_epoch
-        served.log_index = self.database.applied_index
+        served.log_index = state.applied_index
         return response
 
     def new_message(self) -> primary_backup_pb2.PrimaryBackupMessage:

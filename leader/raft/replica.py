@@ -12,6 +12,7 @@ from leader.raft.settings import RaftSettings
 from leader.raft.snapshot_schedule import SnapshotSchedule
 from leader.raft.snapshots import Snapshots
 from leader.raft.state_machine import MakeMachine, Outcome, StateMachine
+from leader.raft.uncommitted import Layer
 from leader.v1 import raft_pb2
 from replication.errors import CorruptStore, OperationError
 from replication.node.version_changes import VersionChanges
@@ -316,14 +317,15 @@ class Replica:
         )
         self.emit_event(event_pb2.Event(configuration_changed=event))
 
-    def read(self, keys: Keys) -> ReadResponse:
-        """Read one key or several, all at the same log index, from this node's applied state."""
+    def read(self, keys: Keys, layer: Layer | None = None) -> ReadResponse:
+        """Read one key or several at the same log index, from the applied state or ``layer``."""
         self.counters.reads += 1
-        response = build_read_response(self.machine.get, keys)
+        state = self.machine if layer is None else layer
+        response = build_read_response(state.get, keys)
         served = response.served
         served.node = self.node
         served.term = self.term
-        served.log_index = self.machine.applied_index
+        served.log_index = state.applied_index
         return response
 
     def send(self, to: NodeId, message: Message) -> None:

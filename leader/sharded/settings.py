@@ -80,6 +80,8 @@ class ShardedSettings(RaftSettings):
             yield from spread_problems(self.region_members, members)
         if self.elect_on_disconnect:
             yield "elect_on_disconnect is set, but only Raft with a single leader supports it"
+        if self.replay_delay_ns is not None:
+            yield "replay_delay is set, but only Raft with a single leader supports it"
 
     def cautions(self, members: int) -> list[str]:
         notes = RaftSettings.cautions(self, members)

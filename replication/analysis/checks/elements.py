@@ -273,11 +273,15 @@ def _reads_are_fresh(view: View) -> bool:
 
 
 def _may_lose_unacknowledged_writes(view: View) -> bool:
-    """Return whether a write that was read, but not acknowledged, may be lost with a disk.
+    """Return whether a write that was read, but not acknowledged, may be lost.
 
-    Without a total order, a read can return a write that only one replica has.
+    A failover can roll back an uncommitted write that was read. Without a total order, a read can
+    return a write that only one replica has, and that is lost with its disk.
     """
-    return not view.history.promises.one_order and any(
+    promises = view.history.promises
+    if promises.isolation == "read-uncommitted":
+        return True
+    return not promises.one_order and any(
         fault_spec(fault.kind).loses_data and fault.effective for fault in view.history.faults
     )
 

@@ -81,7 +81,8 @@ def check_linearizability_with_coverage(
     weak = view.cached(weak_read_indexes)
     is_guaranteed = finding.promised and not weak
     if finding.promised and finding.verdict is not Verdict.VALID:
-        strong = _check_keys(view, skip=weak) if weak else judgement
+        # A weak read may have returned a write that a failover then rolled back.
+        strong = _check_keys(view.disregarding(weak), skip=weak) if weak else judgement
         if weak and strong.violation_count:
             finding = _build_finding(covered, strong)
             finding.coverage.notes.append(

@@ -26,7 +26,7 @@ from replication.engines.engine import Host
 from replication.errors import ConfigError, NotLeader
 from replication.promises import Promises
 from replication.protocol import MILLISECOND_NS, SECOND_NS, Backend, Family, setting
-from replication.v1 import control_pb2, event_pb2
+from replication.v1 import control_pb2, event_pb2, storage_pb2
 
 GOSSIP_POLL_S = 0.05
 VIEW_TIMEOUT_S = 2.0  # for a node of Redis Cluster to list the others
@@ -457,7 +457,7 @@ backend = Backend(
     title="Redis with Sentinel",
     settings_type=RedisSettings,
     summary=RedisSettings.summary,
-    consistencies=frozenset(),
+    consistencies=frozenset({storage_pb2.CONSISTENCY_LOCAL}),
     promises=promises,
     engine=Redis,
 )
@@ -467,5 +467,6 @@ cluster = replace(
     title="Redis Cluster",
     settings_type=RedisClusterSettings,
     summary=RedisClusterSettings.summary,
+    consistencies=frozenset(),
     engine=RedisCluster,
 )

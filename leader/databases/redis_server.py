@@ -296,7 +296,7 @@ class RedisServer(Engine):
     async def read(
         self, host: Host, key: str, level: storage_pb2.Consistency.ValueType
     ) -> StoredValue | None:
-        text = await self._run_command(host, "GET", self._redis_key(key))
+        text = await self._run_read(host, level, "GET", self._redis_key(key))
         return None if text is None else StoredValue(text)
 
     async def write(
@@ -306,7 +306,8 @@ class RedisServer(Engine):
 
     async def transact(self, host: Host, asked: Transaction) -> Sequence[StoredValue | None]:
         if asked.reads:
-            texts = await self._run_command(host, "MGET", *map(self._redis_key, asked.reads))
+            keys_read = map(self._redis_key, asked.reads)
+            texts = await self._run_read(host, asked.level, "MGET", *keys_read)
             return [None if text is None else StoredValue(text) for text in texts]
         keys = [self._redis_key(key) for key in (*asked.checks, *asked.writes)]
         expected = ["" if text is None else f"={text}" for text in asked.checks.values()]
@@ -314,6 +315,14 @@ class RedisServer(Engine):
         if not await self._run_command(host, "EVAL", COMPARE_AND_SET_SCRIPT, *arguments):
             raise Conflict("a key has a different value")
         return ()
+
+    async def _run_read(
+        self, host: Host, level: storage_pb2.Consistency.ValueType, *command: object
+    ) -> Any:
+        """Run a command that reads. At the level LOCAL, a replica serves it too."""
+        if level == storage_pb2.CONSISTENCY_LOCAL:
+            return await self._clients[host.node, PORT].execute_command(*command)
+        return await self._run_command(host, *command)
 
     async def _run_command(self, host: Host, *command: object) -> Any:
         """Run a Redis command on a master and return the reply.

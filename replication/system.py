@@ -293,6 +293,14 @@ class UsageSource(Protocol):
 
 
 @runtime_checkable
+class WallClockSource(Protocol):
+    """A ``System`` that knows the wall clocks of its nodes' machines, which clients there share."""
+
+    def wall_ns(self, node: NodeId) -> int:
+        """Return the Unix time on that clock, with its faults, even if the node is down."""
+
+
+@runtime_checkable
 class CpuLimitedSystem(Protocol):
     """A ``System`` on real processes that honours ``cluster.cpu_share``."""
 

@@ -11,13 +11,14 @@ from leaderless.dynamo.quorum import (
     WriteBody,
 )
 from leaderless.dynamo.ring import TargetReplicas
-from leaderless.dynamo.settings import Purge, Resolve
+from leaderless.dynamo.settings import CompareAndSet, Purge, Resolve
 from leaderless.v1 import dynamo_pb2
 from replication.errors import InvalidRequest, QuorumTimeout, TooManySiblings, TryAgain
 from replication.protocol import VALUE_BYTES_MAX, Instant, NodeId
 from replication.v1 import event_pb2, storage_pb2
 from replication.values import counters_and_sets
 from replication.values.versions import (
+    TIMESTAMP_NS_MAX,
     Siblings,
     Version,
     Versions,
@@ -48,6 +49,11 @@ class WriteCoordinator:
         self._node = node
         self._handoff = handoff
         self._has_hybrid_clock = node.settings.versions is Versions.HLC
+        # Voldemort's timestamps decide only between versions of different coordinators.
+        self._supersedes_stored = (
+            node.settings.reads_versions_first
+            or node.settings.compare_and_set is CompareAndSet.COORDINATOR
+        )
 
     def start_write(
         self,
@@ -58,11 +64,14 @@ class WriteCoordinator:
         targets: TargetReplicas,
         dead: list[NodeId],
         deadline_ns: int,
+        *,
+        is_conditional: bool = False,
     ) -> None:
         """Start a quorum write: store it locally and send it to the other replicas.
 
         Hints are stored at once for the nodes in ``dead``. Raises OperationError if the write is
-        refused, before anything is stored or sent.
+        refused, before anything is stored or sent. If ``is_conditional``, ``body`` stands for a
+        compare-and-set that has passed its check.
         """
         node = self._node
         absent = targets.primary_by_fallback.get(node.name)
@@ -71,6 +80,7 @@ class WriteCoordinator:
             if refusal is not None:
                 raise TryAgain(f"{node.name} refused hints for {absent}: {refusal}")
         write = self._accept_write(now, body, stand_in=absent is not None)
+        write.is_conditional = is_conditional
         node.counters["writes"] += 1
         encoded = encode(write.siblings)
         if absent is None:
@@ -211,6 +221,8 @@ class WriteCoordinator:
         # Setting fields takes half as long as passing messages to the constructor.
         version = Version()
         version.timestamp_ns = self._timestamp_ns(now, body, stored)
+        if self._supersedes_stored and version.timestamp_ns:
+            version.timestamp_ns = max(version.timestamp_ns, stored.newest_timestamp_ns() + 1)
         version.write_id.CopyFrom(body.write_id)
         dot = version.dot
         dot.actor, dot.counter = self._node.next_dot(body.key, context)
@@ -222,6 +234,8 @@ class WriteCoordinator:
 
     def _timestamp_ns(self, now: Instant, body: WriteBody, stored: Siblings) -> int:
         settings = self._node.settings
+        if body.timestamp_ns > 0 and settings.versions is Versions.LWW:
+            return min(body.timestamp_ns, TIMESTAMP_NS_MAX)
         read_ns = 0
         if self._has_hybrid_clock:
             read_ns = max(stored.newest_timestamp_ns(), context_timestamp_ns(body.context))
@@ -244,11 +258,15 @@ class WriteCoordinator:
                 write.answer.served.CopyFrom(served)
             self._node.send_reply(pending.origin, write.answer)
             return
+        served = self._node.build_served_by_message(pending.acknowledged, pending.targets)
+        if write.is_conditional:
+            self._node.counters["compare_and_sets"] += 1
+            self._node.send_reply(pending.origin, storage_pb2.CompareAndSetResponse(served=served))
+            return
         # Return the writer's context: the key's current vector covers more than it has read.
         newest_ns = write.siblings.newest_timestamp_ns() if self._has_hybrid_clock else 0
         response = storage_pb2.DeleteResponse() if write.is_delete else storage_pb2.PutResponse()
         response.context = encode_context(write.key, write.seen, newest_ns)
-        served = self._node.build_served_by_message(pending.acknowledged, pending.targets)
         response.served.CopyFrom(served)
         response.dot.CopyFrom(write.siblings.versions[write.dot].dot)
         self._node.send_reply(pending.origin, response)

@@ -23,6 +23,7 @@ from replication.errors import (
 from replication.history import Operation, Phase
 from replication.plan.model import PlannedClient, PlannedOperation
 from replication.protocol import MILLISECOND_NS, Family, StorageResponse
+from replication.v1 import storage_pb2
 
 FAILURE_BACKOFF_NS = 20 * MILLISECOND_NS
 
@@ -88,12 +89,14 @@ class Session:
         index: int,
         phase: Phase,
         intended_ns: int | None = None,
+        timestamp_ns: int = 0,
     ) -> Attempt | FinishedOperation:
         """Start an operation, and return its first attempt or its immediate failure.
 
         The previous operation must have ended. ``intended_ns`` is the time at which the operation
         was scheduled to start, by default ``now_ns``. The timeout and the latency count from then.
-        With too little time left, the operation fails without being sent.
+        With too little time left, the operation fails without being sent. A put or a delete carries
+        ``timestamp_ns`` for last-write-wins, unless that is 0.
         """
         assert self._running is None, f"{self.client.name} has an operation in progress"
         intended_ns = now_ns if intended_ns is None else intended_ns
@@ -103,6 +106,8 @@ class Session:
             request = Expired()
         if isinstance(request, OperationError):
             return self._fail(now_ns, operation, request, may_have_applied=False)
+        if timestamp_ns and isinstance(request, storage_pb2.PutRequest | storage_pb2.DeleteRequest):
+            request.timestamp_ns = timestamp_ns
         call = Call(self._router, request, deadline_ns, self._resends)
         if planned.stays_open:
             call.keep_transaction_open(self.client.name, self._last_node)

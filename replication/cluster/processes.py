@@ -403,6 +403,11 @@ class ProcessSystem:
             return before_ns, self._faults.wall_error_ns(node, true_ns)
         return before_ns, host.wall_error_ns
 
+    def wall_ns(self, node: NodeId) -> int:
+        now_ns = self.clock.now_ns()
+        error_ns = self._faults.wall_error_ns(node, self._zeros_ns()[node] + now_ns)
+        return self.clock.unix_ns() + now_ns + error_ns
+
     async def set_disk(self, node: NodeId, state: DiskState) -> DiskCounts:
         """Set a node's disk fault; return how many syncs were slowed or stalled so far."""
         if state.full:

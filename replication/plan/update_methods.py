@@ -20,13 +20,16 @@ def update_method(document: Document, family: Family, chosen: SelectedBackend) -
 
     By default, the clients of leaderless consensus compare and set, like those of a leader, and
     those of a system without compare-and-set put. So do all clients of YCSB F, whose write is
-    unconditional, unless the scenario asks them to retry conflicts. ``read_before_write`` puts.
+    unconditional, unless the scenario asks them to retry conflicts. ``read_before_write`` puts,
+    except on the model of a product with optimistic locking.
     """
     workload, update = document.workload, document.workload.update
     if family not in update.model_fields_set:
-        if workload.kind not in UPDATE_BY_WORKLOAD:
-            return OperationKind.PUT
         if workload.kind is WorkloadKind.YCSB_F and not workload.conflict_retries:
+            return OperationKind.PUT
+        if _locks_optimistically(chosen):
+            return OperationKind.COMPARE_AND_SET
+        if workload.kind not in UPDATE_BY_WORKLOAD:
             return OperationKind.PUT
         refused = refusals(chosen.backend, chosen.choice.settings)
         if OperationKind.COMPARE_AND_SET in refused:
@@ -52,6 +55,7 @@ def update_kinds(
     """
     table, plain = document.workload, (*server_side_update_families(document), *held_open)
     has_method = table.kind in UPDATE_BY_WORKLOAD or "update" in table.model_fields_set
+    has_method = has_method or any(map(_locks_optimistically, backends.values()))
     if not (has_method and workload_update(table)):
         return {}
 
@@ -63,3 +67,8 @@ def update_kinds(
         return OperationKind(update_method(document, family, backends[family]))
 
     return {family: update_kind(family) for family in Family}
+
+
+def _locks_optimistically(chosen: SelectedBackend) -> bool:
+    model = chosen.backend.model
+    return model is not None and model.locks_optimistically

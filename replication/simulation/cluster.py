@@ -195,9 +195,11 @@ class VirtualCluster:
         await self._run_as_step(partial(self.world.nodes[node].set_clock, fault))
         return before_ns, self._wall_error_ns(node)
 
+    def wall_ns(self, node: NodeId) -> int:
+        return self.world.nodes[node].clock.instant(self.world.now_ns).wall_ns
+
     def _wall_error_ns(self, node: NodeId) -> int:
-        now_ns = self.world.now_ns
-        return self.world.nodes[node].clock.instant(now_ns).wall_ns - WALL_START_NS - now_ns
+        return self.wall_ns(node) - WALL_START_NS - self.world.now_ns
 
     async def set_disk(self, node: NodeId, state: DiskState) -> DiskCounts:
         disk = self.world.nodes[node].disk

@@ -341,7 +341,7 @@ class Version(_message.Message):
     value: _builtins.bytes
     tombstone: _builtins.bool
     timestamp_ns: _builtins.int
-    """leaderless, last-write-wins: Unix time on the coordinator's clock"""
+    """leaderless, last-write-wins: Unix time, see PutRequest"""
     update: Global___Update.ValueType
     """set for a counter or a set; a response then holds the whole value"""
     @_builtins.property
@@ -586,6 +586,7 @@ class PutRequest(_message.Message):
     PW_FIELD_NUMBER: _builtins.int
     UPDATE_FIELD_NUMBER: _builtins.int
     RING_VERSION_FIELD_NUMBER: _builtins.int
+    TIMESTAMP_NS_FIELD_NUMBER: _builtins.int
     key: _builtins.str
     value: _builtins.bytes
     context: _builtins.bytes
@@ -597,6 +598,10 @@ class PutRequest(_message.Message):
     """leaderless: how many of them must be primary replicas; 0 = cluster default"""
     update: Global___Update.ValueType
     ring_version: _builtins.int
+    timestamp_ns: _builtins.int
+    """Dynamo with `versions = "lww"`: the write's Unix time on the client's clock, like Cassandra's
+    USING TIMESTAMP. If it is not above 0, the coordinator's clock is used. Others ignore it.
+    """
     @_builtins.property
     def write_id(self) -> Global___WriteId:
         """required"""
@@ -613,10 +618,11 @@ class PutRequest(_message.Message):
         pw: _builtins.int = ...,
         update: Global___Update.ValueType = ...,
         ring_version: _builtins.int | None = ...,
+        timestamp_ns: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["_ring_version", b"_ring_version", "ring_version", b"ring_version", "write_id", b"write_id"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["_ring_version", b"_ring_version", "consistency", b"consistency", "context", b"context", "key", b"key", "pw", b"pw", "ring_version", b"ring_version", "update", b"update", "value", b"value", "w", b"w", "write_id", b"write_id"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_ring_version", b"_ring_version", "consistency", b"consistency", "context", b"context", "key", b"key", "pw", b"pw", "ring_version", b"ring_version", "timestamp_ns", b"timestamp_ns", "update", b"update", "value", b"value", "w", b"w", "write_id", b"write_id"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType__ring_version: _TypeAlias = _typing.Literal["ring_version"]  # noqa: Y015
     _WhichOneofArgType__ring_version: _TypeAlias = _typing.Literal["_ring_version", b"_ring_version"]  # noqa: Y015
@@ -667,12 +673,15 @@ class DeleteRequest(_message.Message):
     W_FIELD_NUMBER: _builtins.int
     PW_FIELD_NUMBER: _builtins.int
     RING_VERSION_FIELD_NUMBER: _builtins.int
+    TIMESTAMP_NS_FIELD_NUMBER: _builtins.int
     key: _builtins.str
     context: _builtins.bytes
     consistency: Global___Consistency.ValueType
     w: _builtins.int
     pw: _builtins.int
     ring_version: _builtins.int
+    timestamp_ns: _builtins.int
+    """see PutRequest"""
     @_builtins.property
     def write_id(self) -> Global___WriteId: ...
     def __init__(
@@ -685,10 +694,11 @@ class DeleteRequest(_message.Message):
         w: _builtins.int = ...,
         pw: _builtins.int = ...,
         ring_version: _builtins.int | None = ...,
+        timestamp_ns: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["_ring_version", b"_ring_version", "ring_version", b"ring_version", "write_id", b"write_id"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["_ring_version", b"_ring_version", "consistency", b"consistency", "context", b"context", "key", b"key", "pw", b"pw", "ring_version", b"ring_version", "w", b"w", "write_id", b"write_id"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_ring_version", b"_ring_version", "consistency", b"consistency", "context", b"context", "key", b"key", "pw", b"pw", "ring_version", b"ring_version", "timestamp_ns", b"timestamp_ns", "w", b"w", "write_id", b"write_id"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     _WhichOneofReturnType__ring_version: _TypeAlias = _typing.Literal["ring_version"]  # noqa: Y015
     _WhichOneofArgType__ring_version: _TypeAlias = _typing.Literal["_ring_version", b"_ring_version"]  # noqa: Y015

@@ -5,13 +5,14 @@ from collections import Counter
 import pytest
 
 from leaderless.dynamo import DynamoSettings
-from leaderless.dynamo.settings import Fanout, Hints, Quorum
+from leaderless.dynamo.settings import CompareAndSet, Fanout, Hints, Quorum
 from replication.errors import Conflict, Indefinite, QuorumTimeout, QuorumUnreachable
 from replication.fuzz.seeds import find_failure
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.simulation.execute import simulate
 from replication.v1 import storage_pb2
+from replication.values.versions import Versions
 from tests.support.harness.dynamo_campaign import scenario_for_seed
 from tests.support.harness.dynamo_cluster import (
     FIVE_NODES,
@@ -146,9 +147,32 @@ def test_a_lightweight_transaction_that_loses_every_ballot_gives_up_after_a_seco
     assert SECOND <= cluster.now_ns < 1200 * MS
 
 
+def test_a_coordinator_that_compares_alone_refuses_the_second_write_but_not_a_retry():
+    cluster = cluster_of(compare_and_set=CompareAndSet.COORDINATOR, versions=Versions.LWW)
+    first = compare_and_set("a", 1, None, "first")
+    assert round_trips_until_reply(cluster, cluster.send("n1", first)) == 1
+    assert isinstance(cluster.result("n1", compare_and_set("b", 1, None, "second")), Conflict)
+    for request in (first, compare_and_set("b", 2, "first", "second")):
+        assert isinstance(cluster.result("n1", request), storage_pb2.CompareAndSetResponse)
+    assert [cluster.stored_writes(node, "acorn") for node in THREE_NODES] == [["b2"]] * 3
+
+
+@pytest.mark.parametrize(("reads_versions_first", "winner"), [(False, "a1"), (True, "b1")])
+def test_the_timestamps_of_clients_decide_unless_a_write_reads_the_version_first(
+    reads_versions_first, winner
+):
+    cluster = cluster_of(versions=Versions.LWW, reads_versions_first=reads_versions_first)
+    for name, timestamp_ns in (("a1", 2 * SECOND), ("b1", SECOND)):
+        request = put("acorn", name)
+        request.timestamp_ns = timestamp_ns
+        cluster.write("n1", request)
+    assert cluster.stored_writes("n2", "acorn") == [winner]
+
+
 PRODUCTS = {
     "riak": (1, {"quorum": Quorum.SLOPPY.value, "count_vnodes": True, "notices_closed": True}),
     "voldemort": (0, {"reads_versions_first": True, "notices_closed": True}),
+    "optimistic locking": (6, {"compare_and_set": CompareAndSet.COORDINATOR.value}),
     "cassandra": (6, {"lightweight_transactions": True}),
 }
 

@@ -9,7 +9,9 @@ from replication import api
 from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import metric_value
 from replication.backends.registry import load_backend
+from replication.fuzz.seeds import find_failure
 from replication.history import History, Operation, Outcome, Phase
+from replication.history.files import read_history
 from replication.plan.guarantees import effective_guarantees
 from replication.plan.plan import Plan
 from replication.plan.validation.model_limits import model_refusal, withheld_figures
@@ -94,12 +96,42 @@ def test_redis_and_mongodb_lose_only_their_latest_writes(model, fault, age_max_s
     assert lost <= 1.3 * 200 * age_max_s
 
 
-@pytest.mark.parametrize("model", ["cassandra", "scylladb"])
-def test_a_wrong_clock_of_a_server_loses_no_write(model):
-    fault = {"kind": "clock", "target": "n1", "offset": "-2s"}
-    plan = model_plan(model, fault, settings=QUORUM, workload={"keys": {"count": 20}}, seconds=3)
-    assert metric_value(analyse(run(plan)), "stale-reads") == lost_writes(plan) == 0
-    assert model_refusal(plan, SIDE, on_processes=True)
+@pytest.mark.parametrize(
+    ("model", "offset", "placement", "loses_writes"),
+    [
+        ("cassandra", "-2s", ["n1", "n2"], True),
+        ("scylladb", "500ms", ["n2", "n3"], True),
+        ("cassandra", "-2s", ["n1", "n3"], False),  # n2 only coordinates
+        ("scylladb", "-2s", ["n2"], False),  # the timestamps of one application keep increasing
+    ],
+)
+def test_a_wrong_clock_loses_writes_only_if_it_skews_some_of_the_clients(
+    model, offset, placement, loses_writes
+):
+    fault = {"kind": "clock", "target": "n2", "offset": offset}
+    workload = {"keys": {"count": 4}, "placement": placement}
+    plan = model_plan(model, fault, settings=QUORUM, workload=workload, seconds=3)
+    side = analyse(run(plan))
+    assert (metric_value(side, "lost-writes") > 0) == loses_writes
+    assert (metric_value(side, "stale-reads") > 0) == loses_writes
+    assert any(note.kind == "weak-fault" for note in plan.notes) != loses_writes
+
+
+def test_a_wrong_clock_skews_the_clients_on_real_processes_too(tmp_path):
+    fault = {"kind": "clock", "target": "n2", "offset": "1h", "at": "500ms"}
+    workload = {"keys": {"count": 30}, "placement": ["n1", "n2"]}
+    scenario = model_scenario("cassandra", fault, settings=QUORUM, workload=workload, seconds=2)
+    api.run(scenario, [SIDE], runs=tmp_path)
+    history = read_history(tmp_path / "latest" / SIDE.value)
+    seen = (version for each in history.operations for version in each.seen)
+    stamps_ns = {version.write_id: version.timestamp_ns for version in seen}
+    earliest_ns = min(stamps_ns.values())
+    is_ahead = {
+        (history.clients[each.client], stamps_ns[each.write_id] - earliest_ns > 600 * SECOND_NS)
+        for each in requests(history, 0.5, 1.2)
+        if each.write_id in stamps_ns
+    }
+    assert is_ahead == {("n1", False), ("n2", True)}
 
 
 # Zones and regions.
@@ -232,6 +264,33 @@ def test_riak_withholds_reads_that_fallbacks_on_other_nodes_could_decide(target,
 
 
 # Voldemort.
+
+
+@pytest.mark.parametrize(
+    ("workload", "is_refused"),
+    [
+        ({"kind": "counter"}, True),
+        ({"kind": "set", "update": "compare-and-set"}, True),
+        ({"read_before_write": True}, True),
+        ({"kind": "counter", "update": "put"}, False),  # it discards the version that it has read
+    ],
+)
+def test_voldemort_refuses_an_update_whose_version_is_obsolete(workload, is_refused):
+    racing = {"keys": {"count": 2}, "arrival": {"kind": "open", "rate": "80/s", "think": "30ms"}}
+    side = analyse(run(model_plan("voldemort", workload=racing | workload, seconds=2)))
+    assert bool(metric_value(side, "refused-conflicts")) == is_refused
+    assert (metric_value(side, "lost-updates") == 0) == is_refused
+
+
+def test_voldemort_loses_updates_that_replicas_on_both_sides_of_a_partition_accept():
+    partition = {"kind": "partition", "target": "n1", "for": "10s"}
+    workload = {"kind": "set", "keys": {"count": 3}, "clients": 30}
+    plan = model_plan(
+        "voldemort", partition, settings={"r": 1, "w": 1}, workload=workload, seconds=13
+    )
+    simulated = simulate(plan, SIDE)
+    assert metric_value(analyse(simulated.history), "lost-updates") > 0
+    assert find_failure(simulated) is None
 
 
 def test_voldemort_waits_for_a_silent_node_among_the_first_two_replicas_and_then_avoids_it():

@@ -68,15 +68,33 @@ def test_every_figure_that_a_model_gives_agrees_with_its_database(name):
 
 @pytest.mark.long
 @pytest.mark.parametrize("name", FAULT_FREE_CASES)
-@pytest.mark.parametrize("announces_commits", [True, False])
-def test_a_model_has_as_few_stale_reads_as_its_database_if_it_announces_commits(
-    name, announces_commits
+@pytest.mark.parametrize("waits_for_heartbeat", [False, True])
+def test_a_model_has_as_few_stale_reads_as_its_database_unless_it_waits_for_a_heartbeat(
+    name, waits_for_heartbeat
 ):
-    case = FAULT_FREE_CASES[name]
-    settings = {} if announces_commits else {"announce_commits": False}
+    case, settings = FAULT_FREE_CASES[name], {}
+    if waits_for_heartbeat:
+        replays = "replay_delay" in load_models()[case.pair.model].presets
+        settings = {"replay_delay": "none"} if replays else {"announce_commits": False}
     history = simulate(make_plan(case.model_scenario(settings), 1), Family.LEADER).history
     difference = count_stale_reads(history).stale_share - stored_read_counts()[name].stale_share
-    assert (abs(difference) <= STALE_SHARE_TOLERANCE) == announces_commits
+    assert (abs(difference) <= STALE_SHARE_TOLERANCE) != waits_for_heartbeat
+
+
+@pytest.mark.long
+def test_a_read_just_after_a_write_is_stale_about_as_often_as_at_a_real_postgresql_standby():
+    runs = json.loads((ROOT / "docs/add-ons/record.json").read_text(encoding="utf-8"))["runs"]
+    measured = median(
+        run["figures"]["stale-reads"] / run["recount"]["reads"]
+        for run in runs
+        if run["row"] == "patroni-standby-reads" and not (run["doubt"] or run["busy"])
+    )
+    tables = tomllib.loads((ROOT / "scenarios/real-stale-reads.toml").read_text("utf-8"))
+    workload = tables["workload"] | {"consistency": {"leader": {"get": "local"}}}
+    pair = PAIRS["postgresql"]
+    scenario = pair_scenario(pair, pair.model_backend, {}, [], 1, workload)
+    history = simulate(make_plan(scenario, 1), Family.LEADER).history
+    assert 1 / 2 < count_stale_reads(history).stale_share / measured < 2
 
 
 @pytest.mark.long

@@ -176,7 +176,7 @@ def test_a_scenario_is_invalid_if_the_product_does_not_allow_it(model, keys, pla
         ("cassandra", QUORUM, kill("n1"), False),
         ("cassandra", QUORUM, kill("majority"), True),
         ("cassandra", QUORUM, POWER_LOSS, True),
-        ("cassandra", QUORUM, WRONG_CLOCK, True),
+        ("cassandra", QUORUM, WRONG_CLOCK, False),
         ("cassandra", {}, {"kind": "pause", "target": "n1"}, False),
         ("mongodb-w1", {}, kill("leader"), True),
         ("redis-sentinel", {}, kill("leader"), False),
@@ -214,7 +214,7 @@ def test_the_checks_before_a_run_refuse_it_with_the_reason():
         with pytest.raises(ConfigError, match=model_refusal(plan, plan.families[0])):
             check(plan, plan.families)
     check_plan_supported(replace(plan, title="Storm (seed 7)"), plan.families)
-    plan = model_plan("cassandra", WRONG_CLOCK)
+    plan = model_plan("cassandra", POWER_LOSS)
     check_plan_supported(plan, plan.families)
     with pytest.raises(model_limits.OnlySimulated):
         check_prerequisites(plan, plan.families)

@@ -8,14 +8,27 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import metric_value
+from replication.analysis.withheld import withholds_staleness
+from replication.backends.models import LIKE, load_models
+from replication.backends.registry import load_backend
+from replication.checker.view import View
+from replication.fuzz.seeds import find_failure
 from replication.history import Outcome, Phase
-from replication.protocol import MILLISECOND_NS
+from replication.plan.validation.model_limits import withheld_figures
+from replication.protocol import MILLISECOND_NS, Family
 from replication.simulation.execute import simulate
 from tests.support.harness.model_pairs import model_plan
 
 pytestmark = pytest.mark.long
 
 ONE_KEY = {"mix": {"get": 0.9, "put": 0.1}, "keys": {"count": 1}, "clients": 3}
+LOCAL = {"consistency": {"leader": {"get": "local"}}}
+UNKNOWN_LAG = ["rds", "aurora", "cockroachdb", "spanner"]
+REPLICA_READERS = [
+    name
+    for name in load_models()
+    if load_backend(LIKE + name).family is Family.LEADER and name not in UNKNOWN_LAG
+]
 QUORUM = {"consistency": {"leaderless": {"get": "quorum", "put": "quorum"}}}
 
 
@@ -34,14 +47,53 @@ def reads_of(history):
     return [op for op in history.operations if op.phase is Phase.LOAD and not op.kind.is_write]
 
 
-@pytest.mark.parametrize("model", ["zookeeper", "galera", "dynamodb"])
+@pytest.mark.parametrize("model", REPLICA_READERS)
 def test_followers_are_stale_only_if_their_messages_are_late(model):
     delay = {"kind": "delay", "delay": "80ms", "target": "follower"}
     shares = []
     for faults in ([], [delay]):
-        history = history_of(model_plan(model, *faults, workload=ONE_KEY))
+        history = history_of(model_plan(model, *faults, workload=ONE_KEY | LOCAL))
         shares.append(figure_of(history, "stale-reads") / len(reads_of(history)))
     assert shares[0] < 0.02 < shares[1]
+
+
+@pytest.mark.parametrize("model", [*UNKNOWN_LAG, "dynamodb"])
+def test_a_model_withholds_the_staleness_of_replicas_that_it_does_not_imitate(model):
+    for level, is_withheld in (("local", True), ("lease", False)):
+        plan = model_plan(model, workload={"consistency": {"leader": {"get": level}}})
+        assert withholds_staleness(withheld_figures(plan, Family.LEADER)) == is_withheld
+
+
+@pytest.mark.parametrize("model", ["mongodb", "postgresql", "mysql-semi-sync"])
+def test_the_staleness_of_a_replica_does_not_depend_on_the_gap_between_writes(model):
+    workload = {**ONE_KEY, **LOCAL, "arrival": {"kind": "open", "rate": "15/s"}}
+    history = history_of(model_plan(model, cluster={"nodes": 5}, workload=workload, seconds=20))
+    assert len({read.node for read in reads_of(history)}) == 3
+    assert (analyse(history).staleness.max_age_ms or 0) < 2
+
+
+@pytest.mark.parametrize("kind", ["set", "append", "counter", "transfers"])
+@pytest.mark.parametrize(
+    ("model", "settings"),
+    [
+        ("mongodb", {"election_timeout_min": "1s"}),
+        ("postgresql", {"detection_timeout": "1s", "synchronous_mode": True}),
+    ],
+)
+def test_reading_a_write_that_is_rolled_back_violates_no_guarantee(model, settings, kind):
+    partition = {"kind": "partition", "target": "leader", "for": "3s"}
+    plan = model_plan(
+        model, partition, settings=settings, workload={"kind": kind, **LOCAL}, seconds=5
+    )
+    simulated = simulate(plan, Family.LEADER)
+    view = View(simulated.history)
+    rolled_back = {
+        write_id
+        for event in view.events_named("log_truncated")
+        for write_id in event.fields["write_ids"]
+    }
+    assert rolled_back & view.first_seen_ns.keys()
+    assert find_failure(simulated) is None
 
 
 @pytest.mark.parametrize(

@@ -7,12 +7,13 @@ models with the stored counts, and ``model_counts.py`` defines the cases and the
 
 The databases with a leader mostly wait for their timers, so up to four run at once. Cassandra runs
 alone, and so do the cases without a fault, because load on the machine causes stale reads. Those
-cases take about a minute, and the argument "no fault" selects them. A run during which the
+cases take about two minutes, and the argument "no fault" selects them. A run during which the
 machine was too busy is repeated, and never stored.
 """
 
 import argparse
 import json
+import os
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict
@@ -112,10 +113,14 @@ def store(name: str, counts: Counts) -> None:
 
 
 def store_fault_free(name: str, counts: ReadCounts) -> None:
-    """Store the counts with a version of their own, because they can be measured separately."""
+    """Store the counts with a version of their own, because they can be measured separately.
+
+    The machine's load average is stored too, because other programs can delay a replica.
+    """
     stored, database = read_file(), FAULT_FREE_CASES[name].pair.database
     version = component_versions(database)[database]
-    stored["fault_free_cases"][name] = {"version": version, **asdict(counts)}
+    load = round(os.getloadavg()[0], 1)
+    stored["fault_free_cases"][name] = {"version": version, **asdict(counts), "load_average": load}
     write_file(stored)
 
 

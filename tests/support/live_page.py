@@ -4,12 +4,20 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from threading import Thread
 from typing import Any
+from urllib.parse import parse_qs
 
 from replication.addons.live.engine import AnySession
-from replication.addons.live.server import Server
+from replication.addons.live.server import PAGE, Server
 
 LIMIT_MS = 120_000  # generous, for a busy machine; no assertion depends on it
 DRAWN = "() => new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))"
+
+SHOWN = """() => {
+    const all = selector => [...document.querySelectorAll(selector)];
+    const boxes = all(".outcomes li, .state, .loss, .captions, #background, #keys .on");
+    const nodes = all(".node").map(node => node.ariaLabel);
+    return {nodes, texts: boxes.map(box => box.textContent)};
+}"""
 
 
 @contextmanager
@@ -22,6 +30,23 @@ def serve(port: int = 0, real: Callable[[], AnySession] | None = None) -> Iterat
         finally:
             server.shutdown()
             thread.join()
+
+
+def open_modules(chromium: Any, **sources: str) -> Any:
+    """Return an empty page that can import the live page's modules, or ``sources`` instead."""
+
+    def respond(route: Any) -> None:
+        name = route.request.url.rpartition("/")[2].removesuffix(".js")
+        if not name:
+            route.fulfill(content_type="text/html", body="")
+            return
+        source = sources.get(name) or (PAGE / f"{name}.js").read_text(encoding="utf-8")
+        route.fulfill(content_type="text/javascript", body=source)
+
+    page = chromium.new_page()
+    page.route("**/*", respond)
+    page.goto("http://localhost/")  # no request leaves the browser
+    return page
 
 
 class Page:
@@ -41,6 +66,18 @@ class Page:
     def seconds(self) -> float:
         return float(self.page.inner_text("#clock:not(:empty)").split()[0])
 
+    @property
+    def now_ns(self) -> int:
+        """The exact time that the page shows."""
+        return round(float(self.page.get_attribute("#time", "aria-valuenow")) * 1e9)
+
+    @property
+    def log(self) -> list[tuple[int, str]]:
+        """The time and the text of each action in the page's URL."""
+        fragment = parse_qs(self.page.evaluate("location.hash.slice(1)"))
+        items = [item.split(":", 1) for log in fragment.get("log", ()) for item in log.split(";")]
+        return [(int(at_ns), action) for at_ns, action in items]
+
     def wait_until(self, script: str) -> None:
         self.page.wait_for_function(script)
 
@@ -49,8 +86,38 @@ class Page:
         self.wait_until(f"document.querySelector('{state}').textContent.includes('{text}')")
 
     def wait_until_drawn(self) -> None:
-        """Wait for the next frame, which shows the effect of earlier keys and clicks."""
+        """Wait until the page has carried out all earlier keys and clicks, and has drawn them."""
+        self.page.wait_for_selector("#sides[aria-busy=false]")
         self.page.evaluate(DRAWN)
+
+    def press(self, *keys: str) -> None:
+        for key in keys:
+            self.page.keyboard.press(key)
+        self.wait_until_drawn()
+
+    def rewind_to_start(self) -> None:
+        """Pause the page at 0 s, so that nothing that follows depends on the machine's speed."""
+        self.page.click("#time", position={"x": 1, "y": 10})
+        self.wait_until_drawn()
+
+    def skip_to_end(self) -> None:
+        """Pause a page that replays a saved run, and move to just after the last action."""
+        self.page.click("#play")
+        # The page hides the button if it has already played that far.
+        self.page.dispatch_event("#notice button:text('Skip to the end')", "click")
+        self.wait_until_drawn()
+
+    def reload(self) -> None:
+        self.page.reload()
+        self.page.wait_for_selector("#clock:not(:empty)")
+        self.wait_until_drawn()
+
+    def texts(self, selector: str) -> list[str]:
+        return list(self.page.locator(selector).all_text_contents())
+
+    def shown(self) -> dict[str, Any]:
+        """Return the time, and all that the page says about the clusters at that time."""
+        return {"now_ns": self.now_ns, **self.page.evaluate(SHOWN)}
 
     def continue_to_question(self) -> None:
         """Continue a paused lesson through its captions, until it asks a question."""

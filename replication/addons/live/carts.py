@@ -1,21 +1,25 @@
 """Shopping carts for the live page: the items in each stored version, and those that it lost."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import reduce
 from operator import or_
 from typing import Any
 
 from replication.client.requests import split_elements
+from replication.history import NodeEvent
 from replication.plan.model import Update
 from replication.plan.plan import Plan
 from replication.protocol import NodeId, RequestBody
 from replication.v1 import storage_pb2
+from replication.wording.phrases import join_names
 
 ITEMS = (
     "tea", "milk", "eggs", "rice", "jam", "figs", "soap", "oil", "nuts", "salt", "ham", "kiwi",
     "corn", "tofu", "pie", "oats", "cod", "peas", "buns", "cola", "leek", "feta", "beef", "yam",
+    "lime", "pear", "plum", "kale", "tuna", "beer", "wine", "cake", "mint", "dill", "sage", "bran",
+    "soda", "chai", "brie", "naan", "pita", "okra", "crab", "lamb", "pork", "miso", "soup", "rye",
 )  # fmt: skip
 SHOWN_ITEMS_MAX = 8  # per cart; the page shows the newest
 _ELEMENT = re.compile(r"c(\d+)-(\d+)")  # a client, and the number of its operation
@@ -57,13 +61,43 @@ class CartTracker:
         return self._item_name(write_id.replace(":", "-"))
 
     def _item_name(self, element: str) -> str:
-        """Return the name of an element such as "c1-18". The clients take the names in turn."""
+        """Return the name of an element such as "c1-18", which no other element has.
+
+        The clients take the names in turn, and number them from the second round on: "figs2".
+        """
         match = _ELEMENT.fullmatch(element)
         if match is None:
             return element
         # A client's operations are numbered from 1, and each of its writes follows a read.
         client, earlier_writes = int(match[1]) - 1, int(match[2]) // 2 - 1
-        return ITEMS[(earlier_writes * self.clients + client) % len(ITEMS)]
+        rounds, place = divmod(earlier_writes * self.clients + client, len(ITEMS))
+        return f"{ITEMS[place]}{rounds + 1}" if rounds else ITEMS[place]
+
+    def describe_event(self, event: NodeEvent) -> str:
+        """Return the caption of an event that compares versions of a cart, or "" for any other.
+
+        A version is named after its newest item. The usual captions would read as if that item
+        were the whole cart.
+        """
+        fields = event.fields
+        match event.name:
+            case "version_dropped":
+                loser, winner = self._newest_items([fields["dropped"], fields["winner"]])
+                return f"discards the cart with {loser}: the one with {winner} is newer"
+            case "siblings_created":
+                carts = [f"one with {item}" for item in self._newest_items(fields["versions"])]
+                return f"keeps {len(carts)} carts as siblings: {join_names(carts)}"
+            case "siblings_resolved":
+                write_id, old = fields["resolved_by"], fields["dropped"]
+                before = reduce(or_, (self._written.get(each["write_id"], 0) for each in old), 0)
+                if missing := self._newest(before & ~self._written.get(write_id, 0)):
+                    return f"replaces its carts with one that lacks {join_names(missing)}"
+                kept, added = join_names(self._newest_items(old)), self.item_added_by(write_id)
+                return f"stores the merged cart, which keeps {kept} and adds {added}"
+        return ""
+
+    def _newest_items(self, versions: Sequence[Mapping[str, Any]]) -> list[str]:
+        return [self.item_added_by(version["write_id"]) for version in versions]
 
     def record_contents(self, node: NodeId, key: str, write_ids: Sequence[str]) -> dict[str, Any]:
         """Record the siblings that a replica now stores, and return fields of a "holds" fact.

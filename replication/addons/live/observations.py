@@ -207,14 +207,17 @@ class FactEmitter:
             self._election_due_ns[node] = due_ns
             left_ns = None if due_ns is None else due_ns - local_ns
             self.emit("timer", time_ns, n=node, left=left_ns)
-        log = (ballot.vote, ballot.commit_index, [*ballot.entries])
+        vote_term = self._states.get(node, UNKNOWN_STATE)[1]
+        log = (ballot.vote, ballot.commit_index, [*ballot.entries], vote_term)
         if self._logs.get(node) != log:
             self._logs[node] = log
             entries = [
                 [index, term, write and colour_name_of_write(write)]
                 for index, term, write in log[2]
             ]
-            self.emit("log", time_ns, n=node, vote=log[0], commit=log[1], entries=entries)
+            self.emit(
+                "log", time_ns, n=node, vote=log[0], term=vote_term, commit=log[1], entries=entries
+            )
 
     def emit_fields(self, time_ns: int, node: NodeId, fields: list[tuple[str, str]]) -> None:
         """Emit a replica's fields, if they have changed."""
@@ -294,11 +297,6 @@ class FactEmitter:
                 self._emit_loss(event.time_ns, write)
             stored_key = str(fields.get("key") or "")
             key, description = key_label(stored_key), self._describe_event(event, stored_key)
-            if kind == "version_dropped" and self._is_cart(stored_key):
-                loser, winner = (
-                    self._value_label(fields[role]["write_id"]) for role in ("dropped", "winner")
-                )
-                description = f"discards the cart with {loser}: the one with {winner} is newer"
             self.emit(
                 "event",
                 event.time_ns,
@@ -311,6 +309,8 @@ class FactEmitter:
 
     def _describe_event(self, event: NodeEvent, key: str) -> str:
         """Describe a node's event about ``key`` with the page's labels."""
+        if self._carts and self._is_cart(key) and (caption := self._carts.describe_event(event)):
+            return caption
         if key in self._user_keys:
             # The user's key stays as it was typed, even if it looks like a write id.
             event = replace(event, fields={**event.fields, "key": _KEY_PLACEHOLDER})

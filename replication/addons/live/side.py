@@ -25,6 +25,7 @@ from replication.errors import OperationError
 from replication.history import NodeEvent
 from replication.node.events import event_record
 from replication.node.invariants import Frame
+from replication.plan.fault_kinds import fault_spec
 from replication.plan.model import PlannedFault, ResolvedFault
 from replication.plan.plan import Plan
 from replication.protocol import Core, Family, NodeId, RequestBody, request_keys
@@ -94,6 +95,7 @@ class SimulatedClusterObserver:
         self._starting: set[NodeId] = set()
         self._injections: dict[int, Any] = {}  # injection tasks of the user's faults, by number
         self._has_many_leaders = family is Family.LEADER and not promises.has_leader
+        self._polled_ns = 0  # the time of the previous poll
         self._polled_busy_ns: dict[NodeId, int] = {}
         self._faults: dict[int, int | None] = {}
         with self._loop.as_running_loop():
@@ -138,6 +140,7 @@ class SimulatedClusterObserver:
 
     def close(self) -> None:
         """Cancel the run's tasks, which would otherwise keep the cluster in memory forever."""
+        self._simulate_until(self.world.now_ns + 1)  # a scheduled command starts its task
         tasks = asyncio.all_tasks(self._loop.as_asyncio)
         for task in tasks:
             task.cancel()
@@ -152,20 +155,33 @@ class SimulatedClusterObserver:
                 except Exception as error:
                     self.cluster.fail(error)
 
+    def _schedule_command(self, command: Callable[[], None]) -> None:
+        """Execute a user's command one nanosecond from now.
+
+        The page has already drawn the current instant. A user who rewinds to it must see it as it
+        was, without any part of the command.
+        """
+        self.world.timeline.schedule_after(1, lambda _: command(), None)
+
     def inject(self, fault: PlannedFault) -> None:
         """Inject an unplanned fault."""
-        with self._loop.as_running_loop():
+
+        def start_injection() -> None:
             task = self._loop.create_task(self._execution.nemesis.inject(fault))
             self._injections[fault.number] = task
 
+        self._schedule_command(start_injection)
+
     def heal(self, number: int) -> None:
         """Heal the fault with this ``number``, whether the plan or the user injected it."""
-        if number in self._healing:
-            return
-        self._healing.add(number)
-        with self._loop.as_running_loop():
+
+        def start_healing() -> None:
             injection = self._injections.pop(number, None) or self._completed_future()
             self._loop.create_task(self._execution.nemesis.heal_after_injection(injection, number))
+
+        if number not in self._healing:
+            self._healing.add(number)
+            self._schedule_command(start_healing)
 
     def _completed_future(self) -> Any:
         done = self._loop.create_future()
@@ -176,9 +192,12 @@ class SimulatedClusterObserver:
 
     def send_request(self, request: UserRequest) -> None:
         """Send a read or a write of the user."""
-        send = self._user.announce(request, self.world.now_ns)
-        with self._loop.as_running_loop():
+
+        def start_request() -> None:
+            send = self._user.announce(request, self.world.now_ns)
             self._loop.create_task(send())
+
+        self._schedule_command(start_request)
 
     def submit_for_user(self, home: NodeId, attempt: Attempt, sink: AttemptSink) -> bool:
         """Send an attempt of the user's client at ``home`` (``UserCluster``)."""
@@ -190,8 +209,12 @@ class SimulatedClusterObserver:
 
     def set_background(self, is_running: bool) -> None:
         """Stop or resume the background clients. Their requests in progress still end."""
-        self._execution.driver.is_suspended = not is_running
-        self._facts.emit("background", self.world.now_ns, running=is_running)
+
+        def switch_clients() -> None:
+            self._execution.driver.is_suspended = not is_running
+            self._facts.emit("background", self.world.now_ns, running=is_running)
+
+        self._schedule_command(switch_clients)
 
     # Messages, when they leave (``simulation.watching.TrafficObserver``).
 
@@ -294,20 +317,34 @@ class SimulatedClusterObserver:
                     facts.emit_ballot(world.now_ns, name, ballot, local_ns)
         self._poll_starting_nodes()
         facts.emit_losses(world.now_ns)
+        self._polled_ns = world.now_ns
 
     def _poll_role(self, name: NodeId) -> None:
         """Report a node as down or paused, or report its role if it has just started or resumed.
 
         Later role changes arrive as events, unless key ranges have separate leaders.
         """
-        node, now_ns = self.world.nodes[name], self.world.now_ns
-        if not node.alive:
-            self._facts.emit_inactive(now_ns, name, "down")
-        elif node.paused:
-            self._facts.emit_inactive(now_ns, name, "paused")
+        node = self.world.nodes[name]
+        if not node.alive or node.paused:
+            state = "paused" if node.alive else "down"
+            self._facts.emit_inactive(self._fault_change_ns(name), name, state)
         elif self._facts.role(name) in ("", *INACTIVE_ROLES):
             assert node.core is not None, "a running node has a core"
-            self._facts.emit_status(now_ns, name, node.core.status())
+            self._facts.emit_status(self._fault_change_ns(name), name, node.core.status())
+
+    def _fault_change_ns(self, name: NodeId) -> int:
+        """Return when a fault last stopped or released a node since the previous poll, or else now.
+
+        The page then draws the node's new state from the same instant as the fault.
+        """
+        times_ns = [
+            time_ns
+            for record in self._execution.nemesis.records
+            if name in record.nodes and (record.takes_down or fault_spec(record.kind).pauses)
+            for time_ns in (record.injected_ns, record.healing_ns)
+            if time_ns is not None and time_ns > self._polled_ns
+        ]
+        return max(times_ns, default=self.world.now_ns)
 
     def _poll_starting_nodes(self) -> None:
         """Report the nodes that are still down, although the fault that stopped them has ended."""
@@ -316,7 +353,7 @@ class SimulatedClusterObserver:
             if record.takes_down and record.healing_ns is not None and record.healed_ns is None:
                 starting.update(node for node in record.nodes if not self.cluster.is_running(node))
         for node in sorted(starting - self._starting):
-            self._facts.emit("starting", self.world.now_ns, n=node)
+            self._facts.emit("starting", self._fault_change_ns(node), n=node)
         self._starting = starting
 
     def _poll_faults(self) -> None:

@@ -6,10 +6,13 @@ partition. Every request opens new connections, so a request to the other side i
 the client knows that it had no effect.
 
 Each of these clients remembers the causal context of its last successful request for a key. Its
-next write therefore replaces what it has read or written itself, and nothing that only the client
-at another node has seen. So a write after a read of siblings resolves them (Dynamo §4.4).
+next write therefore replaces what that request has read or written, and nothing that only the
+client at another node has seen. So a write after a read of siblings resolves them (Dynamo §4.4).
+A request waits for the client's earlier requests for the same key, because it needs their context.
 """
 
+import asyncio
+from collections import defaultdict
 from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Any, Protocol
@@ -67,6 +70,7 @@ class UserClients:
         self._client_prefix = client_prefix
         self._key_prefix = key_prefix + USER_KEY_PREFIX
         self._contexts: dict[NodeId, dict[str, CausalContext]] = {node: {} for node in plan.nodes}
+        self._turns = defaultdict[tuple[NodeId, str], asyncio.Lock](asyncio.Lock)  # by node and key
         self._ended: list[tuple[UserRequest, Operation]] = []  # and not reported yet
 
     def announce(
@@ -97,7 +101,8 @@ class UserClients:
         clock = self._cluster.clock
         driver = LoadDriver(_Location(self._cluster, request.node, timeout_ns))
         operations = self._plan.adapt_operations(iter([planned]), self._family)
-        await driver.run([(session, operations)], LoadWindow(clock.now_ns(), None, Phase.LOAD))
+        async with self._turns[request.node, request.key]:
+            await driver.run([(session, operations)], LoadWindow(clock.now_ns(), None, Phase.LOAD))
         self._ended.append((request, driver.operations[0]))
 
     def emit_outcomes(self) -> None:

@@ -49,7 +49,8 @@ def clusters(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Any]]:
     from replication.addons.service.detached import start_protocol_cluster, stop_cluster
     from replication.cluster.launcher import ClusterSpec
 
-    root = tmp_path_factory.mktemp("up")
+    root = tmp_path_factory.mktemp("project") / "runs" / "up"  # as `replication up` does
+    root.mkdir(parents=True)
     states = []
     try:
         for name, family in (("raft", Family.LEADER), ("dynamo", Family.LEADERLESS)):

@@ -1,9 +1,11 @@
 """The cart lesson: nodes show items, and the items that captions call lost disappear."""
 
+import re
 from typing import Any
 
 import pytest
 
+from replication.addons.live.carts import ITEMS, CartTracker
 from replication.addons.live.engine import Engine
 from replication.addons.live.library import InstalledScenarios
 
@@ -57,3 +59,23 @@ def test_an_item_name_stands_for_the_same_write_on_both_sides() -> None:
             [cart] = [fact["carts"] for fact in facts if fact["f"] == "holds"][-1]
             assert {*cart["items"]} == {*added[side]}
     assert added["leader"].items() < added["leaderless"].items()
+
+
+@pytest.mark.long
+def test_the_captions_of_siblings_name_the_items_that_the_node_then_has() -> None:
+    facts = play_lesson("leaderless.dynamo.versions=dvv")["leaderless"]
+    events = [fact for fact in facts if fact.get("kind", "").startswith("siblings_")]
+    assert {event["kind"] for event in events} == {"siblings_created", "siblings_resolved"}
+    for event in events:
+        stored = [fact for fact in facts if fact["f"] == "holds" and fact["n"] == event["n"]]
+        carts = next(fact["carts"] for fact in stored if fact["t"] >= event["t"])
+        words = {*re.findall(r"\w+", event["words"])}
+        assert {"nuts", "oil"} <= words & {*ITEMS} <= {i for cart in carts for i in cart["items"]}
+        assert "keeps" in words
+        assert words.isdisjoint({"replaces", "discards", "lacks"})
+
+
+def test_no_two_items_have_the_same_name() -> None:
+    """A lost item would otherwise seem to return."""
+    writes = [f"c{client}:{sequence}" for client in (1, 2) for sequence in range(2, 1000, 2)]
+    assert len({*map(CartTracker(2).item_added_by, writes)}) == len(writes)

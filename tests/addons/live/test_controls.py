@@ -72,7 +72,8 @@ def test_a_url_of_an_earlier_release_opens_and_survives_a_click(browser: Any, ad
     page.page.click("#play")
     saved = page.page.url
     assert saved.endswith(log)
-    assert page.page.is_hidden("#notice")
+    assert "replaying a saved run with 4 actions" in page.page.inner_text("#notice p")
+    page.page.click("#notice button:text('OK')")
     assert "W=1" in page.page.inner_text("[data-side=leaderless] .settings")
     page.page.click("#time", position={"x": 185, "y": 50})
     page.wait_until_drawn()
@@ -138,6 +139,7 @@ def test_the_badge_counts_versions_only_if_both_sides_have_written(
 ) -> None:
     page = Page(browser, f"{address}#log=1000000000:cut:{sides};4000000000:heal")
     page.page.click("#play")
+    page.page.dispatch_event("#notice button:text('OK')", "click")  # it covers the timeline
     assert "c1 and c5" in page.page.inner_text("#hint")
     page.page.click("#time", position={"x": 1200, "y": 50})
     page.wait_until_drawn()

@@ -121,6 +121,7 @@ def test_any_text_survives_the_url_and_rewinding(browser: Any, server: Server) -
     page.page.wait_for_selector(".client.idle")
     page.run_for(0.5)
     assert page.page.url == url
+    assert page.page.is_hidden("#notice"), "the replay of the saved actions is over"
     assert page.page.locator(".client.idle").count() == 10
     for side in ("leader", "leaderless"):
         assert page.page.text_content(f"[data-side={side}] .asked") == f"n3: {key} = {value}"

@@ -24,7 +24,7 @@ from replication.plan.load import list_scenarios
 from replication.plan.moments import CHANGED, OBSERVATIONS, PLACEHOLDER, parse_condition
 from replication.protocol import Family
 from tests.support.lesson_truth import MS, Recording, Truth
-from tests.support.live_page import Page, serve
+from tests.support.live_page import Page, open_modules, serve
 
 pytestmark = [pytest.mark.long, pytest.mark.needs("chromium")]
 
@@ -225,23 +225,6 @@ def live_page(chromium: Any) -> Iterator[Any]:
         page = Page(chromium, server.address).page
         yield page
         page.close()
-
-
-def open_modules(chromium: Any, **sources: str) -> Any:
-    """Return an empty page that can import the live page's modules, or ``sources`` instead."""
-
-    def respond(route: Any) -> None:
-        name = route.request.url.rpartition("/")[2].removesuffix(".js")
-        if not name:
-            route.fulfill(content_type="text/html", body="")
-            return
-        source = sources.get(name) or (PAGE / f"{name}.js").read_text(encoding="utf-8")
-        route.fulfill(content_type="text/javascript", body=source)
-
-    page = chromium.new_page()
-    page.route("**/*", respond)
-    page.goto("http://localhost/")  # no request leaves the browser
-    return page
 
 
 @pytest.fixture(scope="module")

@@ -127,3 +127,27 @@ def test_every_offered_system_serves_the_user(system: list[str]) -> None:
     for side in SIDES:
         assert run.outcomes(side) == ["ok", "ok"]
         assert run.values(side) == {"a"}
+
+
+@pytest.mark.long
+def test_a_client_replaces_its_own_write_that_was_still_in_progress() -> None:
+    writes = [(100, ["write", "n1", "x", "tea"]), (110, ["write", "n1", "x", "milk"])]
+    run = Run(1000, *writes, (110, ["read", "n1", "x"]), (700, ["write", "n1", "x", "cocoa"]))
+    for side in SIDES:
+        assert run.outcomes(side) == ["ok"] * 4
+        assert run.facts(side, "outcome", number=3)[0]["seen"] == [("milk", 2)]
+        assert {len(fact["values"]) for fact in run.facts(side, "holds", key="yours/x")} == {1}
+        assert run.values(side) == {"cocoa"}
+
+
+@pytest.mark.long
+def test_all_of_a_command_is_shown_from_the_instant_after_it() -> None:
+    """So whatever time a user rewinds to, the page shows either all of an action or none of it."""
+    first = ["kill", "n1"], ["pause", "n2"], ["write", "n3", "x", "a"], ["background", "off"]
+    run = Run(300, *((100, command) for command in first), (200, ["heal"]))
+    for side in SIDES:
+        begun = [fact for f in ("fault", "request", "background") for fact in run.facts(side, f)]
+        begun += run.facts(side, "node", role="down") + run.facts(side, "node", role="paused")
+        assert [fact["t"] for fact in begun] == [100 * MS + 1] * 6
+        resumed = next(fact for fact in run.facts(side, "node", n="n2") if fact["t"] > 200 * MS)
+        assert [resumed["t"], run.facts(side, "starting")[0]["t"]] == [200 * MS + 1] * 2

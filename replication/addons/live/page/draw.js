@@ -1,5 +1,5 @@
 // SVG rendering of one moment: the ring of nodes, the messages in flight, and the timeline.
-import {drawClient, drawValues} from "./figures.js";
+import {drawClient, drawValues, fitWidth} from "./figures.js";
 import {MS, USER_KEY_PREFIX, until, within} from "./state.js";
 import {COLOURS, svgElement} from "./svg.js";
 
@@ -139,20 +139,20 @@ export class Ring {                    // draws one cluster
   }
 
   drawNode(group, side, key, t, waiting, lastIndex) {
-    const node = group.dataset.node, {role, led, leader} = side.role(node, t), stored = side.storedAt(node, key, t);
+    const node = group.dataset.node, {role, led} = side.role(node, t), stored = side.storedAt(node, key, t);
     const clients = this.clientsOf(node);
     const isStarting = side.isStarting(node, t), isIdle = side.areClientsStopped(t);
     const values = role === "down" ? [] : stored?.deleted ? ["deleted"] : stored?.values ?? [];
-    const log = side.log(node, t);
+    const log = side.log(node, t), vote = role === "follower" && side.openVote(node, t);
     const carts = values.length && stored.carts, dropped = carts ? side.droppedItems(node, key, t) : [];
-    const renderKey = JSON.stringify([role, isStarting, led, key, values, stored?.requests, dropped, stored?.guest, clients.filter(client => waiting.has(client)), isIdle, leader, log?.t, lastIndex]);
+    const renderKey = JSON.stringify([role, isStarting, led, key, values, stored?.requests, dropped, stored?.guest, clients.filter(client => waiting.has(client)), isIdle, vote, log?.t, lastIndex]);
     const timeoutLeft = role === "follower" ? side.timeoutLeft(node, t) : 0;
     this.timers[node]?.setAttribute("stroke-dasharray", `${timeoutLeft} 1`);
     if (this.renderKeys[node] === renderKey) return;
     this.renderKeys[node] = renderKey;
     const [x, y] = this.position(node), r = this.r, [fill, ink, roleLabel] = ROLES[isStarting ? "starting" : role] ?? ["var(--paper)", "var(--soft)", "…"];
     const label = led > 1 ? `leads ${led}`                 // number of key ranges
-      : role === "follower" && !leader && log?.vote ? `voted ${log.vote}` : roleLabel;
+      : vote ? `voted ${vote}` : roleLabel;
     const caption = (dy, size, weight, text) => svgElement("text",
       {x, y: y + dy, "text-anchor": "middle", "font-size": size, "font-weight": weight, style: `fill:${ink}`}, text);
     const parts = [svgElement("circle", {cx: x, cy: y, r, fill, stroke: role === "down" ? ink : "var(--soft)", class: isStarting ? "body starting" : "body",
@@ -218,7 +218,7 @@ function drawCarts(x, y, carts, dropped, isHint) {
   rows.forEach((items, row) => items.forEach((item, column) => {
     const isLost = hasLoss && row > 0, isCount = item.startsWith("+"), itemX = left + column * width, itemY = y + 3 + row * height;
     if (!isCount && !isLost) card.append(svgElement("rect", {x: itemX + 1, y: itemY + 1, width: width - 2, height: height - 2, rx: 4, fill: itemColour(item)}));
-    card.append(svgElement("text", {x: itemX + width / 2, y: itemY + 22, "text-anchor": "middle", "font-size": 24, "font-weight": 600,
+    card.append(svgElement("text", {x: itemX + width / 2, y: itemY + 22, "text-anchor": "middle", "font-size": 24, "font-weight": 600, ...fitWidth(item, 24, width - 4),
       style: isLost ? "fill:var(--bad);text-decoration:line-through" : `fill:${isCount ? "var(--ink)" : "#fff"}`}, item));
   }));
   return card;
@@ -234,7 +234,7 @@ function drawReceipt(x, y, lostWrites) {
   paper.append(svgElement("rect", {x: -54, width: 108, height: 72, rx: 5, fill: "var(--paper)", stroke: "var(--bad)", "stroke-width": 6}),
     svgElement("text", {y: 27, "text-anchor": "middle", "font-size": 25, "font-weight": 700}, lostWrites.length > 1 ? `ok ×${lostWrites.length}` : "ok"),
     svgElement("rect", {x: -46, y: 34, width: 92, height: 31, rx: 4, fill: COLOURS[value] ?? "#555"}),
-    svgElement("text", {y: 57, "text-anchor": "middle", "font-size": 24, "font-weight": 600, style: "fill:#fff"}, value || "delete"),
+    svgElement("text", {y: 57, "text-anchor": "middle", "font-size": 24, "font-weight": 600, ...fitWidth(value, 24, 88), style: "fill:#fff"}, value || "delete"),
     svgElement("path", {d: "M-50 68L50 32", stroke: "var(--bad)", "stroke-width": 7}));
   return paper;
 }

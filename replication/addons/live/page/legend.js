@@ -21,6 +21,9 @@ const SYMBOLS = [
   [dot("var(--soft)", 4), "heartbeat or ack"], [dot("var(--bad)"), "lost message"],
   [[svgElement("text", {x: 24, y: 27, "text-anchor": "middle", "font-size": 22, style: "fill:var(--bad);text-decoration:line-through"}, "tea")], "item dropped from a cart"],
   [bar("var(--bad)"), "timeline: client waits"], [bar("var(--fault)", {opacity: .5}), "timeline: fault"],
+  [bar("var(--candidate)", {opacity: .8}), "timeline: siblings"], [bar("var(--good)", {x: 21, width: 6}), "timeline: served"],
+  [[...dot("var(--bad)", 14), svgElement("path", {d: "M18 14l12 12m0 -12l-12 12", stroke: "#fff", "stroke-width": 4})], "timeline: lost write"],
+  [[svgElement("path", {d: "M24 12l-9 16h18z", fill: "var(--ink)"})], "timeline: lesson stop"],
 ];
 
 export function drawLegend(box) {

@@ -20,26 +20,46 @@ function describeRead(side, request, outcome, t) {
   return [values.length > 1 ? "siblings" : "answered", ...returned];
 }
 
+const valuesOf = facts => [...new Map(facts.flatMap(fact => fact.requests.map((number, i) => [number, {value: fact.values[i], request: number}]))).values()];
+const listNodes = facts => facts.map(({n}) => n).join(", ");
+
+// Returns the values that took the place of a write on the first node that replaced it.
+// `histories` has the facts about what each node has stored for the key.
+function firstReplacement(histories, number, isLater) {
+  const replacements = histories.flatMap(facts => facts.slice(1).flatMap((after, i) => {
+    const before = facts[i].requests;
+    if (!before.includes(number) || after.requests.includes(number)) return [];
+    return {t: after.t, values: valuesOf([after]).filter(value => !before.includes(value.request) && isLater(value))};
+  }));
+  return replacements.filter(({values}) => values.length).sort((a, b) => a.t - b.t)[0]?.values;
+}
+
 function describeWrite(side, request, outcome, t) {
   if (outcome.outcome === "fail") return ["refused", outcome.cause];
-  const stored = Object.keys(side.nodes).sort((a, b) => a.localeCompare(b, "en", {numeric: true})).map(node => side.storedAt(node, request.key, t)).filter(Boolean);
-  const holders = stored.filter(({requests}) => requests.includes(request.number)), where = `on ${holders.map(({n}) => n).join(", ")}`;
-  const otherValues = facts => [...new Map(facts.flatMap(fact => fact.requests.map((number, i) => [number, {value: fact.values[i], request: number}]))).values()]
-    .filter(other => other.request !== request.number);
-  const siblings = otherValues(holders), others = otherValues(stored);
-  if (outcome.outcome !== "ok") return ["unknown", `${outcome.cause}; ${holders.length ? `now ${where}` : "no node shows it"}`];
-  const loss = until(side.lost, t).find(write => write.request === request.number);
+  const nodes = Object.keys(side.nodes).sort((a, b) => a.localeCompare(b, "en", {numeric: true}));
+  const histories = nodes.map(node => until(side.stored[`${node}/${request.key}`] ?? [], t)).filter(facts => facts.length), stored = histories.map(facts => facts.at(-1));
+  // As in the drawing, a crashed node shows no values.
+  const isUp = ({n}) => side.role(n, t).role !== "down", hasWrite = ({requests}) => requests.includes(request.number);
+  const copies = stored.filter(hasWrite), holders = copies.filter(isUp);
+  const where = holders.length ? `on ${listNodes(holders)}` : copies.length ? `only on ${listNodes(copies)} (down)` : "";
+  if (outcome.outcome !== "ok") return ["unknown", `${outcome.cause}; ${where ? `now ${where}` : "no node shows it"}`];
+  const losses = until(side.lost, t), loss = losses.find(write => write.request === request.number);
   if (loss) return ["lost", loss.discarded ? "acknowledged, then discarded by LWW" : "acknowledged, but the cluster lost it"];
+
+  const isLater = other => !(side.outcomes.get(other.request)?.t < request.t) && !losses.some(write => write.request === other.request);   // or concurrent
+  const later = valuesOf(stored.filter(fact => !hasWrite(fact) && (isUp(fact) || !holders.length))).filter(isLater);
+  // A write that was replaced between two polls of the nodes is in no history.
+  const replacement = later.length && (firstReplacement(histories, request.number, isLater) ?? (copies.length ? null : later));
+  if (replacement) return ["acknowledged", "then replaced by ", ...listValues(replacement), holders.length ? `; still ${where}` : ""];
+  const siblings = valuesOf(holders).filter(other => other.request !== request.number);
   if (siblings.length) return ["siblings", "acknowledged, next to ", ...listValues(siblings)];
-  if (holders.length) return ["acknowledged", where];
-  const later = others.filter(other => !(side.outcomes.get(other.request)?.t < request.t));   // or concurrent
-  return ["acknowledged", ...(later.length ? ["then replaced by ", ...listValues(later)] : ["no node shows it"])];
+  return ["acknowledged", where || "no node shows it"];
 }
 
 // Returns the request's status at time t, followed by its description.
 function describe(side, request, t, playing) {
   const outcome = side.outcomes.get(request.number);
-  if (!outcome || outcome.t > t) return ["waiting", playing ? "" : "press Play to follow it"];
+  if (!outcome || outcome.t > t) return ["waiting", playing ? "" : "follow it with Play or event ▶"];
   return (request.value === null ? describeRead : describeWrite)(side, request, outcome, t);
 }
 
@@ -55,7 +75,7 @@ export function drawOutcomes(list, side, t, playing) {
   const renderKey = JSON.stringify(rows);
   if (list.dataset.renderKey === renderKey) return;
   list.dataset.renderKey = renderKey;
-  const isLonger = rows.length > list.children.length, scrolled = list.scrollTop;
+  const scrolled = list.scrollTop, followsNewest = rows.length > list.children.length || scrolled + list.clientHeight >= list.scrollHeight - 1;
   list.replaceChildren(...rows.map(([{number, node, key, value}, [status, ...parts]]) => {
     const name = element("bdi", "", key.slice(USER_KEY_PREFIX.length));
     const asked = value === null ? [`${node}: read `, name] : [`${node}: `, name, " = ", drawPart({value, request: number})];
@@ -64,5 +84,5 @@ export function drawOutcomes(list, side, t, playing) {
     row.title = [...row.children].map(cell => cell.textContent).join("\n");
     return row;
   }));
-  list.scrollTop = isLonger ? list.scrollHeight : scrolled;
+  list.scrollTop = followsNewest ? list.scrollHeight : scrolled;
 }

@@ -4,6 +4,9 @@ import {MS, USER_KEY_PREFIX, until, within} from "./state.js";
 const NOTICE_DURATION_MAX = 1000 * MS;     // for systems that report no suspicions
 const SUGGESTED_VALUES = ["tea", "coffee", "juice", "water", "milk", "cocoa"];
 
+// Texts that look the same are the same, so that a stray space does not make another key.
+const textOf = field => field.value.toWellFormed().normalize().trim().replace(/\s+/g, " ");
+
 export class RequestForm {
   // `run` executes a command. `onChange` is called when the user has chosen another node.
   constructor(form, run, onChange) {
@@ -17,7 +20,7 @@ export class RequestForm {
       const {key, value} = this.fields, kind = event.submitter.value, texts = kind === "write" ? [key, value] : [key];
       this.error.textContent = texts.map(field => this.problem(field)).filter(Boolean).join(" ");
       if (this.error.textContent) return;
-      run(kind, this.node, ...texts.map(field => field.value.toWellFormed()));
+      run(kind, this.node, ...texts.map(textOf));
       const place = SUGGESTED_VALUES.indexOf(value.value);
       if (kind === "write" && place >= 0) value.value = SUGGESTED_VALUES[(place + 1) % SUGGESTED_VALUES.length];
     };
@@ -38,8 +41,8 @@ export class RequestForm {
     if (document.activeElement !== this.fields.key) this.fields.key.value = key.slice(USER_KEY_PREFIX.length);
   }
 
-  problem({name, value}) {
-    const length = [...value].length;
+  problem(field) {
+    const {name} = field, length = [...textOf(field)].length;
     if (!length) return `Type a ${name}.`;
     return length > this.lengthMax ? `The ${name} has ${length} characters, but it may have at most ${this.lengthMax}. Nothing was sent.` : "";
   }

@@ -113,6 +113,11 @@ export class Side {
     return within(stored, t - DROPPED_ITEM_DURATION, t).flatMap(fact => fact.dropped ?? []).filter(item => !kept.includes(item));
   }
   log(node, t) { return last(this.logs[node], t); }
+  openVote(node, t) {                      // the node's vote, if it has not yet learned who won the election of its term
+    const {term} = this.role(node, t), log = this.log(node, t);
+    if (!log?.vote || log.term !== term) return "";
+    return until(this.nodes[node] ?? [], t).some(state => state.term === term && state.leader) ? "" : log.vote;
+  }
   timeoutLeft(node, t) {                  // remaining fraction of the node's election timeout
     const timer = last(this.timers[node], t);
     return timer?.left ? Math.max(0, 1 - (t - timer.t) / timer.left) : 0;
@@ -120,13 +125,23 @@ export class Side {
   activeFaults(t) { return this.faults.filter(fault => fault.t <= t && (fault.until ?? Infinity) > t); }
   partition(t) { return this.activeFaults(t).findLast(fault => fault.sides.length > 1); }
   conflictCount(key, t) {                     // number of conflicting values: siblings, or those written on different sides of a partition
-    const partition = this.partition(t), nodes = Object.keys(this.nodes);
-    const siblings = Math.max(0, ...nodes.map(node => this.role(node, t).role === "down" ? 0 : this.storedAt(node, key, t)?.values.length ?? 0));
-    if (!partition) return siblings;
-    // A side that only keeps an old value is stale, but not in conflict.
-    const newValuesOn = side => nodes.filter(node => side.includes(node) && this.role(node, t).role === "replica")
-      .map(node => this.storedAt(node, key, t)).filter(stored => stored?.t > partition.t + REPLICATION_DURATION).flatMap(stored => stored.values);
-    return Math.max(siblings, new Set(partition.sides.map(side => newValuesOn(side).at(-1)).filter(Boolean)).size);
+    const siblings = Object.keys(this.nodes).map(node => this.role(node, t).role === "down" ? 0 : this.storedAt(node, key, t)?.values.length ?? 0);
+    const partitions = this.faults.filter(fault => fault.t <= t && fault.sides.length > 1);
+    return Math.max(0, ...siblings, ...partitions.map(partition => this.divergedCount(partition, key, t)));
+  }
+  // Returns the number of values that the sides of a partition have written separately.
+  // After the partition has healed, a value counts until the last replica on its side has replaced it or handed it over.
+  divergedCount(partition, key, t) {
+    const splitUntil = Math.min(t, partition.until ?? t);
+    const newValuesOf = node => {
+      const stored = this.storedAt(node, key, splitUntil), current = this.storedAt(node, key, t);
+      // A side that only keeps an old value is stale, but not in conflict.
+      if (this.role(node, t).role !== "replica" || !(stored?.t > partition.t + REPLICATION_DURATION)) return [];
+      const isKept = value => current?.values.includes(value) && within(this.stored[`${node}/${key}`], splitUntil, t).every(later => later.values.includes(value));
+      return stored.values.filter(isKept);
+    };
+    const newValuesOn = side => Object.keys(this.nodes).filter(node => side.includes(node)).flatMap(newValuesOf);
+    return new Set(partition.sides.map(side => newValuesOn(side).at(-1)).filter(Boolean)).size;
   }
   leader(t) {
     const leaders = Object.keys(this.nodes).filter(node => this.role(node, t).role === "leader");

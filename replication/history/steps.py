@@ -6,7 +6,27 @@ between ``⟦`` and ``⟧``. Reports display such an id as a coloured letter.
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from enum import StrEnum
 from typing import Any, Literal
+
+
+class Mechanism(StrEnum):
+    """What a scenario's ``trace`` key can ask a simulation to show step by step."""
+
+    OFF = "off"
+    FAILOVER = "failover"
+    SPLIT_BRAIN = "split-brain"
+    QUORUMS = "quorums"
+    HINTED_HANDOFF = "hinted-handoff"
+    MERKLE_TREES = "merkle-trees"
+    GOSSIP = "gossip"
+    MULTI_LEADER = "multi-leader"
+
+    @property
+    def family(self) -> str:
+        """The side whose run can show this mechanism."""
+        has_leaders = self in (Mechanism.FAILOVER, Mechanism.SPLIT_BRAIN, Mechanism.MULTI_LEADER)
+        return "leader" if has_leaders else "leaderless"
 
 
 @dataclass(slots=True, eq=False)
@@ -79,7 +99,7 @@ class Row:
 
 @dataclass(slots=True)
 class Trace:
-    """The few steps of a run that show why a guarantee was violated."""
+    """The few steps of a run that show why a guarantee was violated, or how a mechanism works."""
 
     headline: str
     words: str  # description of the violation

@@ -12,8 +12,8 @@ from replication.wording.suggestions import closest_name
 Path: TypeAlias = tuple[str | int, ...]
 
 _SECTIONS = (
-    *("title", "question", "answer", "measures", "run", "cluster", "leader", "leaderless"),
-    *("workload", "fault", "expect", "simulation", "swarm"),
+    *("title", "question", "answer", "measures", "trace", "run", "cluster", "leader"),
+    *("leaderless", "workload", "fault", "expect", "simulation", "swarm"),
 )
 
 

@@ -21,6 +21,7 @@ _UNUSED_PARTS = {
     "expect": "expectations",
     "measures": "metrics",
     "answer": "answer",
+    "trace": "trace",
     "variant": "variants",
     "moment": "moments",
     "swarm": "[swarm]",

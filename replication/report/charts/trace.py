@@ -1,4 +1,4 @@
-"""Draws the trace of a violation as a sequence diagram, with a column per node and client.
+"""Draws a trace as a sequence diagram, with a column per node and client.
 
 Each row is one step of the trace. A replica's line has the colour of the version that it stores.
 The diagram comes in several widths. The narrowest, for phones, omits the message labels and relies
@@ -20,7 +20,7 @@ from replication.history.steps import Arrow, Trace
 from replication.report.charts import svg
 from replication.report.documents import formats
 from replication.report.documents.html import template_environment, to_html
-from replication.report.documents.model import Chart, Document
+from replication.report.documents.model import Chart, Document, Table
 from replication.wording.printable import escape_unprintable
 
 TOP = 82
@@ -81,6 +81,18 @@ def trace_chart(trace: Trace, heading: str) -> Chart:
         drawings=Markup("".join(_TraceDiagram(trace, size).render() for size in SIZES)),
     )
     return Chart("", Markup(html))
+
+
+def sequence_chart(trace: Trace) -> Chart:
+    """Return a trace that violates nothing, as a diagram next to the plain list of its rows."""
+    template = template_environment().get_template("sequence.html")
+    rows = [
+        [formats.format_time(row.at_ns, trace.origin_ns), escape_unprintable(row.words)]
+        for row in trace.rows
+    ]
+    drawings = Markup("".join(_TraceDiagram(trace, size).render() for size in SIZES))
+    html = template.render(rows=rows, drawings=drawings)
+    return Chart("", Markup(html), Table(["time", "event"], rows))
 
 
 def trace_page(trace: Trace) -> str:

@@ -43,6 +43,7 @@ from replication.report.pages.page_header import header_blocks
 from replication.report.pages.topic_reports import topic_links, topic_sections
 from replication.report.sections import checks, detail_tables
 from replication.report.sections.capacity import capacity_chart, steps_table
+from replication.report.sections.mechanism_trace import trace_answer, trace_blocks
 from replication.report.sections.throughput import node_shares_chart, slices_table, throughput_chart
 from replication.wording.amounts import DASH, format_exact_duration
 from replication.wording.notes import Note, Priority
@@ -67,6 +68,7 @@ def run_report(run: RunFindings, trace: Trace | None = None) -> Document:
     link = checks.first_violation_link(run)
     notes = collect_notes([run])
     blocks: list[Block | None] = [
+        *trace_answer([run]),
         *header_blocks(run, [summary.headline(run)], topic_links(run)),
         *summary.advice_blocks([run]),
         *note_paragraphs(notes, Priority.WARNING),
@@ -74,6 +76,7 @@ def run_report(run: RunFindings, trace: Trace | None = None) -> Document:
         Paragraph(Span("Step by step: the anomaly", href="#trace"))
         if traced and not is_answer
         else None,
+        *trace_blocks([run], is_drawn=True),
         summary.main_table([run]),
         *_main_charts(run),
         *summary.note_blocks([run], notes),
@@ -88,7 +91,9 @@ def run_report(run: RunFindings, trace: Trace | None = None) -> Document:
 def all_results(run: RunFindings) -> Iterator[Block]:
     """Yield every metric and the reason for every verdict, without the details by topic."""
     notes = collect_notes([run])
+    yield from trace_answer([run])
     yield from summary.headline_blocks([run])
+    yield from trace_blocks([run])
     yield from note_paragraphs(notes, Priority.WARNING)
     yield setup_facts([run])
     yield summary.main_table([run])

@@ -46,6 +46,7 @@ from replication.report.labels.verdicts import (
 )
 from replication.report.notes.collect import collect_notes, note_paragraphs
 from replication.report.sections.differences import difference_blocks
+from replication.report.sections.mechanism_trace import trace_answer, trace_blocks
 from replication.report.sections.metric_rows import named_values, summary_metrics
 from replication.report.sections.run_table import full_table
 from replication.report.sections.variant_table import variant_tables
@@ -58,7 +59,9 @@ COLUMNS_MAX = 4  # of the table with phases; more variants are rows
 def shared_summary(runs: Sequence[RunFindings]) -> Iterator[Block]:
     """Yield the summary to paste into an issue or a chat."""
     yield Heading(sanitize_prose(runs[0].question or runs[0].title))
+    yield from trace_answer(runs)
     yield from headline_blocks(runs)
+    yield from trace_blocks(runs)
     notes = collect_notes(runs)
     yield from note_paragraphs(notes, Priority.WARNING)
     yield setup_facts(runs, with_faults=has_many_columns(runs))

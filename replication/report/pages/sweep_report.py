@@ -33,6 +33,7 @@ from replication.report.notes.collect import collapsed_notes, collect_notes, not
 from replication.report.pages import summary
 from replication.report.sections.capacity import capacity_chart, steps_table
 from replication.report.sections.checks import violation_blocks
+from replication.report.sections.mechanism_trace import trace_answer, trace_blocks
 from replication.wording.notes import Priority
 
 CHARTS_MAX = 4  # of metrics on a page
@@ -46,7 +47,8 @@ def sweep_report(runs: Sequence[RunFindings]) -> Document:
     changes = changed_settings({name: group[0] for name, group in groups.items()})
     columns = columns_of(runs)
     variants = [sweep.Variant(c.series, changes[c.variant], c.is_control) for c in columns]
-    blocks: list[Block] = [*summary.headline_blocks(runs)]
+    blocks: list[Block] = [*trace_answer(runs), *summary.headline_blocks(runs)]
+    blocks += trace_blocks(runs, is_drawn=True)
     notes = collect_notes(runs)
     blocks += note_paragraphs(notes, Priority.WARNING)
     blocks += summary.advice_blocks(runs)

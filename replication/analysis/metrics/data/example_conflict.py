@@ -1,7 +1,7 @@
 """Selects the conflict of a run that is easiest to follow, as the example for reports."""
 
 from bisect import bisect_right
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from replication.analysis.checks.last_write_wins import timestamps_by_write_id
@@ -24,12 +24,15 @@ class ExampleConflict:
     discard: SiblingSet | None = None  # a replica's report that last-write-wins discarded one
 
 
-def select_conflict(view: View) -> ExampleConflict | None:
+def select_conflict(
+    view: View, is_suitable: Callable[[ExampleConflict], bool] = lambda conflict: True
+) -> ExampleConflict | None:
     """Return the clearest conflict of a run, or None if no read shows the result of a conflict.
 
     In order of importance, the conflict was not due to a blind write, was resolved, arose across a
     partition or during another fault, had only two versions, and began from one common version.
     Short values break ties. Two deletes are no conflict, since either leaves the key empty.
+    Only conflicts for which ``is_suitable`` holds are considered.
     """
     keeps_siblings = view.history.promises.keeps_siblings
     candidates = _sibling_conflicts(view) if keeps_siblings else _discarding_conflicts(view)
@@ -38,7 +41,8 @@ def select_conflict(view: View) -> ExampleConflict | None:
         for conflict in candidates
         if any(write.kind is not OperationKind.DELETE for write in conflict.writes)
     )
-    return min(conflicts, key=lambda conflict: _rank(view, conflict), default=None)
+    ranked = sorted(conflicts, key=lambda conflict: _rank(view, conflict))
+    return next(filter(is_suitable, ranked), None)
 
 
 def fault_during(view: View, conflict: ExampleConflict) -> FaultWindow | None:

@@ -39,11 +39,14 @@ def select_writes(view: View) -> Example | None:
 
 
 def _is_between_leaders(view: View, conflict: ExampleConflict) -> bool:
-    """Return whether two leaders accepted the writes, and one of them reported the conflict."""
+    """Return whether two leaders accepted the writes, and reported their conflict."""
     first, second = conflict.writes
     if first.node == second.node or not (is_plain(first) and is_plain(second)):
         return False
-    return any(event.at_ns <= end_ns(conflict.read) for event in _resolutions(view, conflict))
+    resolutions = [*_resolutions(view, conflict)]
+    # With siblings, each leader must have accepted its write before it got the other one.
+    is_reported = len(resolutions) == (1 if conflict.discard else 2)
+    return is_reported and any(event.at_ns <= end_ns(conflict.read) for event in resolutions)
 
 
 def _resolutions(view: View, conflict: ExampleConflict) -> Iterator[TraceEvent]:
@@ -75,6 +78,8 @@ def _siblings(view: View, own: Operation, other: Operation) -> TraceEvent | None
     for event in events_of(view, "siblings_created", node, own.invoke_ns, key=own.key):
         write_ids = {version["write_id"] for version in event.fields["versions"]}
         if {own.write_id, other.write_id} <= write_ids:
+            if event.time_ns < end_ns(own):
+                return None  # the other write may have been there first
             fields = {"own": own.write_id, "other": other.write_id}
             return TraceEvent(event.time_ns, "kept-both", node, [other.node or ""], fields)
     return None

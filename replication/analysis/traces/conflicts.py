@@ -74,12 +74,14 @@ def _discard(view: View, own: Operation, other: Operation) -> TraceEvent | None:
 
 
 def _siblings(view: View, own: Operation, other: Operation) -> TraceEvent | None:
-    node = own.node or ""
+    """Return when ``other`` joined ``own`` at its leader; None if it may have been there first."""
+    node, was_own_first = own.node or "", False
     for event in events_of(view, "siblings_created", node, own.invoke_ns, key=own.key):
         write_ids = {version["write_id"] for version in event.fields["versions"]}
-        if {own.write_id, other.write_id} <= write_ids:
-            if event.time_ns < end_ns(own):
-                return None  # the other write may have been there first
+        if other.write_id in write_ids:
+            if own.write_id not in write_ids or not (was_own_first or event.time_ns > end_ns(own)):
+                return None
             fields = {"own": own.write_id, "other": other.write_id}
             return TraceEvent(event.time_ns, "kept-both", node, [other.node or ""], fields)
+        was_own_first |= own.write_id in write_ids
     return None

@@ -44,7 +44,7 @@ def _handoff(view: View, hint: NodeEvent) -> Example | None:
     if not is_plain(write) or target in write.replicas:
         return None
     is_fallback = bool(hint.fields.get("stand_in"))
-    fields = {"write": write.write_id, "is_fallback": is_fallback}
+    fields = {"write": write.write_id, "is_fallback": is_fallback, "coordinator": write.node}
     faults = faults_between(view, write.invoke_ns, hint.time_ns, [target])[-1:]
     events = [
         *fault_events(view, faults, delivery.at_ns),

@@ -197,7 +197,9 @@ def _repair(event: TraceEvent, values: Values) -> EventText | None:
                     f"{node} is not a replica of the key, but stores {value} as a fallback node, "
                     f"with a hint that it is meant for {peers[0]}."
                 )
-            return EventText(text, f"hint for {peers[0]}")
+            sender = fields["coordinator"]
+            arrows = [(sender, node, value)] if sender != node else []
+            return EventText(text, f"hint for {peers[0]}", arrows)
         case "hint-delivered":
             text = f"{node} can reach {peers[0]}, and hands the hinted write over to it."
             return EventText(text, "", [(node, peers[0], "hinted write")])
@@ -242,7 +244,7 @@ def _hash_comparison(event: TraceEvent) -> EventText:
     own, theirs = own[:digits], theirs[:digits]
     hashes = ", ".join(f"{text} on {name}" for name, text in sorted([(node, own), (peer, theirs)]))
     level, count = fields["level"], fields["hashes_sent"]
-    reply, label = f"the hashes of its {count} children", f"{count} hashes"
+    reply, label = f"the hashes of the {count} children", f"{count} hashes"
     if fields["is_leaf"]:
         reply, label = "the hash of each key in it", "key hashes"
     subject = f"Level {level}: the hash of a {'leaf' if fields['is_leaf'] else 'child'} differs"

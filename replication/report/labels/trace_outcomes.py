@@ -33,7 +33,7 @@ def describe_outcome(side: SideFindings, trace: MechanismTrace, name: str) -> st
             text = f"{name} elected {facts['new']} in place of its leader {facts['old']}"
             for failover in side.failovers:
                 if failover.fault == facts.get("fault") and failover.write_outage_ns:
-                    bound = "at least " if failover.lower_bounds else ""
+                    bound = "at least " if "write_outage_ns" in failover.lower_bounds else ""
                     outage = format_duration_ns(failover.write_outage_ns)
                     text += f", and writes were unavailable for {bound}{outage}"
             return f"{text}."

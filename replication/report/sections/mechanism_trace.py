@@ -41,7 +41,7 @@ class _Variant:
 
 def trace_answer(runs: Sequence[RunFindings]) -> Iterator[Block]:
     """Yield the sentence on what the trace shows, unless the scenario's own headline answers."""
-    if len(runs) == 1 and runs[0].answer_form:
+    if _has_own_headline(runs):
         return
     for shown in _variants(runs)[:1]:
         if shown.trace.outcome not in (TraceOutcome.NOT_SEEN, TraceOutcome.NOT_SIMULATED):
@@ -66,6 +66,8 @@ def trace_blocks(runs: Sequence[RunFindings], *, is_drawn: bool = False) -> Iter
             f"There is no trace, because no example of {NOUNS[trace.mechanism]} occurred."
         )
         return
+    if trace.events and _has_own_headline(runs) and len(runs[0].sides) > 1:
+        yield Paragraph(f"These events are from {shown.name}:")
     if trace.events:
         yield sequence_chart(_diagram(shown)) if is_drawn else _event_list(shown)
     sentences = [
@@ -77,6 +79,10 @@ def trace_blocks(runs: Sequence[RunFindings], *, is_drawn: bool = False) -> Iter
     ]
     if text := " ".join(filter(None, sentences)):
         yield Paragraph(sanitize_prose(text, _SENTENCE_CHARACTERS_MAX))
+
+
+def _has_own_headline(runs: Sequence[RunFindings]) -> bool:
+    return len(runs) == 1 and bool(runs[0].answer_form)
 
 
 def _variants(runs: Sequence[RunFindings]) -> list[_Variant]:
@@ -143,7 +149,8 @@ def _diagram(variant: _Variant) -> Trace:
     """Return the events as rows and arrows, with a column for each node that takes part."""
     trace, side = variant.trace, variant.side
     is_gossip = trace.mechanism is Mechanism.GOSSIP
-    rows, arrows, down = [], [], set()
+    rows, arrows = [], []
+    down: dict[str, int] = {}  # the row in which each node crashed
     for index, event in enumerate(trace.events):
         text = describe_trace_event(event, trace.values)
         node = event.node
@@ -152,14 +159,14 @@ def _diagram(variant: _Variant) -> Trace:
         row = Row(event.at_ns, node, sanitize_prose(text.sentence), text.label)
         if event.kind in ("crashed", "wiped"):
             row.down = None if node in down else True
-            down.add(node)
+            down.setdefault(node, index)
         elif event.kind == "restarted" and node in down:
             row.down = False
-            down.remove(node)
+            del down[node]
         rows.append(row)
         for sender, receiver, label in text.arrows:
             if receiver == node:
-                arrows.append(Arrow(sender, receiver, label, None, index))
+                arrows.append(Arrow(sender, receiver, label, down.get(sender), index))
             else:
                 arrows.append(Arrow(sender, receiver, label, index, index, "answer"))
     names = [*(row.node for row in rows), *(n for a in arrows for n in (a.sender, a.receiver))]

@@ -548,7 +548,7 @@ class _Checker:
     @sentence(
         r"(?:NODES compare their Merkle trees of key range \d+\. The hash of the root|Level (\d): "
         r"the hash of a (?:child|leaf)) differs \((\w+) on NODE, (\w+) on NODE\), so NODE sends "
-        r"the hash(?:es of its (\d+) children| of each key in it)\."
+        r"the hash(?:es of the (\d+) children| of each key in it)\."
     )
     def hashes(self, pair, level, one_hash, one, other_hash, other, node, count):
         printed = {one: one_hash, other: other_hash}

@@ -17,6 +17,7 @@ from replication.history import History, NodeEvent
 from replication.history.steps import Mechanism
 from replication.node.invariants import Result
 from replication.protocol import Family, NodeId, RequestBody
+from replication.v1.storage_pb2 import PutRequest
 
 
 class MessageLog:
@@ -46,12 +47,25 @@ class MessageLog:
         history.events = sorted([*history.events, *self.events], key=lambda event: event.time_ns)
 
 
-class _HeartbeatLog(MessageLog):
-    """Derives ``last_heartbeat``: a leader's last message to a node before it began an election."""
+class _FailoverLog(MessageLog):
+    """Derives ``last_heartbeat`` and ``write_resent``.
+
+    The first is a leader's last message to a node before that node began an election. The second is
+    the last request of a redirected write. The history has only the node that served the write,
+    which differs if the request was forwarded.
+    """
 
     def __init__(self) -> None:
         super().__init__()
         self._arrivals_ns: defaultdict[tuple[NodeId, NodeId], list[int]] = defaultdict(list)
+        self._last_puts: dict[str, tuple[int, NodeId]] = {}  # by write id
+
+    def on_client_request(
+        self, client: str, node: NodeId, body: RequestBody, at_ns: int | None
+    ) -> None:
+        if isinstance(body, PutRequest):
+            write_id = f"{body.write_id.client_id}:{body.write_id.sequence}"
+            self._last_puts[write_id] = self.now_ns(), node
 
     def on_peer_messages(
         self, sender: NodeId, receiver: NodeId, messages: Sequence[Message], at_ns: int | None
@@ -71,6 +85,10 @@ class _HeartbeatLog(MessageLog):
                 if count := bisect_right(arrivals_ns, event.time_ns):
                     at_ns, fields = arrivals_ns[count - 1], {"leader": leader}
                     self.events.append(NodeEvent(at_ns, event.node, "last_heartbeat", fields))
+        for write in history.operations:
+            if write.redirects and write.write_id in self._last_puts:
+                at_ns, node = self._last_puts[write.write_id]
+                self.events.append(NodeEvent(at_ns, node, "write_resent", {"id": write.write_id}))
         super().add_to(history)
 
 
@@ -141,5 +159,5 @@ class _MerkleLog(MessageLog):
 
 def message_log(mechanism: Mechanism, family: Family) -> MessageLog | None:
     """Return the log that a trace of ``mechanism`` needs on one side, if it needs any."""
-    logs = {Mechanism.FAILOVER: _HeartbeatLog, Mechanism.MERKLE_TREES: _MerkleLog}
+    logs = {Mechanism.FAILOVER: _FailoverLog, Mechanism.MERKLE_TREES: _MerkleLog}
     return logs[mechanism]() if mechanism in logs and mechanism.family == family else None

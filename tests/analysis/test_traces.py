@@ -41,6 +41,10 @@ OTHERS = {
     "primary-crash": ("leader-crash", ["cluster.leader=primary_backup"], "leader-replaced"),
     "three-nodes": ("leader-crash", ["cluster.nodes=3", "pre_vote=false"], "leader-replaced"),
     "drift": ("leader-crash", ["simulation.clock.drift_ppm=50000"], "leader-replaced"),
+    "one-way": ("one-way-leader", ["trace=failover"], "leader-replaced"),
+    "pause": ("leader-pause", ["trace=failover"], "leader-replaced"),
+    "forwarding": ("leader-crash", ["cluster.leader=like:etcd"], "leader-replaced"),
+    "many-hints": ("outage-beyond-window:hints-alone", ["trace=hinted-handoff"], "replica-hint"),
     "w3": ("async-loses-writes:leaderless", ["w=3"], "quorums-overlap"),
     "overlap": ("quorum-table:n3-w2-r2", [], "quorums-overlap"),
     "strict-hints": ("hinted-handoff:strict-hints", [], "replica-hint"),
@@ -61,6 +65,14 @@ def run(name, overrides=(), seed=1):
 
 def summary_of(*runs):
     return blocks_to_text(summary_blocks(runs, width=80), 80)
+
+
+def is_accepted(recording, events):
+    try:
+        check_events(recording, events)
+    except AssertionError:
+        return False
+    return True
 
 
 def checked_events(case, seed):
@@ -98,9 +110,8 @@ def test_the_checker_accepts_the_events_but_no_other_node_or_time(case):
             other = (absent or [node for node in nodes if node != named[0]])[0]
             wrong.append((seconds, words[: named.start()] + other + words[named.end() :]))
         for event in wrong:
-            with pytest.raises(AssertionError):
-                check_events(recording, [*events[:position], event, *events[position + 1 :]])
-                pytest.fail(f"the checker accepts {event} in place of {events[position]}")
+            changed = [*events[:position], event, *events[position + 1 :]]
+            assert not is_accepted(recording, changed), event
 
 
 @pytest.mark.long
@@ -109,7 +120,7 @@ def test_observing_the_messages_does_not_change_the_run(case):
     plan, history, _ = run(SHOWN[case][0])
     family = Family(history.family)
     plain = simulate(replace(plan, trace=Mechanism.OFF), family, closely=True).history
-    derived = "last_heartbeat", "hashes_differed"
+    derived = "last_heartbeat", "write_resent", "hashes_differed"
     assert plain.operations == history.operations
     assert plain.events == [event for event in history.events if event.name not in derived]
     assert len(plain.events) < len(history.events)
@@ -160,7 +171,7 @@ def test_a_run_without_an_example_says_so():
     _, _, findings = run("hinted-handoff:hints", ["trace=gossip"])
     text = summary_of(findings)
     assert printed_events(text) == []
-    assert "There is no trace, because no example of an update" in text
+    assert "There is no trace, because the run has no clear example of an update" in text
 
 
 @pytest.mark.parametrize(("name", "is_said"), [("hinted-handoff", False), ("mine", True)])

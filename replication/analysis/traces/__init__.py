@@ -35,6 +35,8 @@ def trace_mechanism(view: View) -> MechanismTrace | None:
         return None
     if history.problems or history.interrupted or history.control_windows is not None:
         return None
+    if history.withheld:  # the events could show a figure that the model is known to get wrong
+        return None
     if not history.simulated:
         return MechanismTrace(mechanism, TraceOutcome.NOT_SIMULATED)
     example = _SELECTORS[mechanism](view)

@@ -147,16 +147,18 @@ def _vote_event(view: View, change: _Succession) -> Iterator[TraceEvent]:
 
 def _redirect_events(view: View, change: _Succession) -> Iterator[TraceEvent]:
     """Yield how a write found the new leader, preferring one that began at the old leader."""
+    requests = events_of(view, "write_resent", change.new, change.at_ns)
+    resent_ns = {event.fields["id"]: event.time_ns for event in requests}
     redirected = (
         write
         for write in _acknowledged(view, change.new, change.term)
-        if write.redirects and write.first_node and (write.turned_ns or 0) >= change.at_ns
+        if write.first_node and write.write_id in resent_ns
     )
     write = min(redirected, key=lambda each: each.first_node != change.old, default=None)
     if write is not None:
         fields = {"write": write.write_id, "key": write.key, "redirects": write.redirects}
         nodes = [write.first_node or "", change.new]
-        yield TraceEvent(write.turned_ns or 0, "redirected", write.client, nodes, fields)
+        yield TraceEvent(resent_ns[write.write_id], "redirected", write.client, nodes, fields)
         yield acknowledgement_event(view, write)
 
 

@@ -41,9 +41,12 @@ def _handoff(view: View, hint: NodeEvent) -> Example | None:
     if not earlier or active not in ([], earlier[-1:]) or delivery is None:
         return None
     write = earlier[-1]
-    if not is_plain(write) or target in write.replicas:
-        return None
     is_fallback = bool(hint.fields.get("stand_in"))
+    took_part = (holder in write.fallbacks or bool(active)) if is_fallback else holder == write.node
+    if not (is_plain(write) and took_part) or target in write.replicas:
+        return None
+    if any(write.invoke_ns < later.invoke_ns < delivery.at_ns for later in writes):
+        delivery.fields["is_only_write"] = False
     fields = {"write": write.write_id, "is_fallback": is_fallback, "coordinator": write.node}
     faults = faults_between(view, write.invoke_ns, hint.time_ns, [target])[-1:]
     events = [
@@ -70,7 +73,8 @@ def _delivery(view: View, hint: NodeEvent) -> TraceEvent | None:
         delivered += event.number("hints")
         is_complete = delivered >= sum(at_ns <= event.time_ns for at_ns in stored_ns)
         if event.time_ns > hint.time_ns and is_complete:
-            return TraceEvent(event.time_ns, "hint-delivered", holder, [target])
+            fields = {"is_only_write": delivered == 1}
+            return TraceEvent(event.time_ns, "hint-delivered", holder, [target], fields)
     return None
 
 

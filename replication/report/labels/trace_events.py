@@ -59,6 +59,8 @@ def _fault(event: TraceEvent, values: Values) -> EventText | None:
             return EventText("The partition heals.", "partition heals")
         case "fault":
             return EventText(f"A fault begins: {fields['words']}.", "fault begins")
+        case "fault-ended":
+            return EventText(f"A fault ends: {fields['words']}.", "fault ends")
     return None
 
 
@@ -152,10 +154,11 @@ def _election(event: TraceEvent, values: Values) -> EventText | None:
             text = f"{node} becomes the leader of term {fields['term']}, in place of {peers[0]}."
             return EventText(text, f"leader of term {fields['term']}")
         case "redirected":
-            value, redirects = values[fields["write"]], pluralize(fields["redirects"], "redirect")
+            value, redirects = values[fields["write"]], fields["redirects"]
+            times = "once" if redirects == 1 else f"{redirects:,} times"
             text = (
-                f"Client {node} had sent its write of {_value(value)} to {peers[0]}. After "
-                f"{redirects} by nodes that are not the leader, it sends the write to {peers[1]}."
+                f"Client {node} had sent its write of {_value(value)} to {peers[0]}. It was "
+                f"redirected {times}, and now sends the write to the new leader {peers[1]}."
             )
             return EventText(text, "", [(node, peers[1], f"write {value} again")])
         case "rejoined":
@@ -191,7 +194,7 @@ def _repair(event: TraceEvent, values: Values) -> EventText | None:
         case "suspected":
             return EventText(f"{node} suspects that {peers[0]} is down.", f"suspects {peers[0]}")
         case "hint-stored":
-            text = f"{node} stores a hint that {peers[0]} has missed {value}."
+            text = f"{node} stores a hint, which reminds it to send {value} to {peers[0]} later."
             if fields["is_fallback"]:
                 text = (
                     f"{node} is not a replica of the key, but stores {value} as a fallback node, "
@@ -202,7 +205,14 @@ def _repair(event: TraceEvent, values: Values) -> EventText | None:
             return EventText(text, f"hint for {peers[0]}", arrows)
         case "hint-delivered":
             text = f"{node} can reach {peers[0]}, and hands the hinted write over to it."
-            return EventText(text, "", [(node, peers[0], "hinted write")])
+            label = "hinted write"
+            if not fields["is_only_write"]:
+                text = (
+                    f"{node} can reach {peers[0]}, and has now handed over the latest values of "
+                    "all the keys for which it had hints."
+                )
+                label = "hinted keys"
+            return EventText(text, "", [(node, peers[0], label)])
         case "hint-refused":
             reason = "has no room for more hints"
             if fields["reason"] == "window":

@@ -200,4 +200,4 @@ def describe_difference(side: SideFindings, trace: MechanismTrace) -> str:
             return "the store kept both concurrent writes as siblings"
         case TraceOutcome.NO_CONFLICT:
             return "no replica had to resolve a conflict"
-    return f"there was no example of {NOUNS[trace.mechanism]}"
+    return f"there was no clear example of {NOUNS[trace.mechanism]}"

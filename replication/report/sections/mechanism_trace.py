@@ -63,14 +63,14 @@ def trace_blocks(runs: Sequence[RunFindings], *, is_drawn: bool = False) -> Iter
         return
     if trace.outcome is TraceOutcome.NOT_SEEN:
         yield Paragraph(
-            f"There is no trace, because no example of {NOUNS[trace.mechanism]} occurred."
+            f"There is no trace, because the run has no clear example of {NOUNS[trace.mechanism]}."
         )
         return
-    if trace.events and _has_own_headline(runs) and len(runs[0].sides) > 1:
-        yield Paragraph(f"These events are from {shown.name}:")
     if trace.events:
         yield sequence_chart(_diagram(shown)) if is_drawn else _event_list(shown)
+    is_unnamed = trace.events and _has_own_headline(runs) and len(runs[0].sides) > 1
     sentences = [
+        f"These events are from {shown.name}." if is_unnamed else "",
         describe_overlap(trace),
         explain_equal_hashes(trace),
         explain_rounds(trace),

@@ -6,6 +6,7 @@ does not read the nodes' events either, from which the trace is selected.
 
 import re
 from collections import defaultdict, deque
+from itertools import pairwise
 
 from replication.errors import NotLeader
 from replication.simulation.execute import simulate
@@ -206,7 +207,7 @@ class _Checker:
     def check_result(self, answer, text):
         returned = {name_of(version.write_id) for version in answer.body.versions}
         present, *absent = re.split(r" instead of |, but not ", text)
-        named = {self.writes[value][1] for value in re.findall(r"\b[A-Z]\b", present)}
+        named = {self.writes[value][1] for value in re.findall(r'\b[A-Z]\b|"\w+"', present)}
         assert named <= returned
         assert returned.isdisjoint(self.writes[v][1] for v in re.findall(r"[A-Z]", "".join(absent)))
         count = re.search(r"(\d+) (?:older|other) values|(an older|another) value", present)
@@ -251,9 +252,10 @@ class _Checker:
     def healing(self):
         assert any(f.kind == "partition" and self.is_now(f.healed_ns) for f in self.history.faults)
 
-    @sentence(r"A fault begins: (.+)\.")
-    def fault(self, words):
-        assert any(self.is_now(f.injected_ns) and f.words == words for f in self.history.faults)
+    @sentence(r"A fault (begins|ends): (.+)\.")
+    def fault(self, verb, words):
+        faults = [fault for fault in self.history.faults if fault.words == words]
+        assert any(self.is_now(f.injected_ns if verb == "begins" else f.healed_ns) for f in faults)
 
     # Requests.
 
@@ -402,8 +404,8 @@ class _Checker:
         assert max(leaders)[1] == old
 
     @sentence(
-        r"Client (\S+) had sent its write of VALUE to NODE\. After (\d+) redirects? by nodes that "
-        r"are not the leader, it sends the write to NODE\."
+        r"Client (\S+) had sent its write of VALUE to NODE\. It was redirected "
+        r"(?:once|(\d+) times), and now sends the write to the new leader NODE\."
     )
     def redirected(self, client, value, first, count, node):
         puts = [
@@ -422,7 +424,7 @@ class _Checker:
             if answer.receiver == client and isinstance(answer.body, NotLeader) and answer.arrivals
             if attempts[0].left_ns < answer.left_ns < attempts[-1].left_ns
         ]
-        assert len(refusals) == int(count)
+        assert len(refusals) == int(count or 1)
         self.writes[value] = resent[0].body.key, name_of(resent[0].body.write_id)
 
     @sentence(r"The old leader NODE learns of term (\d+), and follows NODE\.")
@@ -486,33 +488,48 @@ class _Checker:
     )
     def fallback_hint(self, node, value, target):
         self.agree("holder", node)
+        self.known["hinted_ns"] = self.at_ns
         assert self.has_stored(node, value) == [False, True]
         assert node not in self.run.owners[self.known["key"]]
         received = [step.received.body for step in self.steps_now(node) if step.received]
         batches = [body.batch for body in received if hasattr(body, "batch")]
         assert any(store.hint_for == target for batch in batches for store in batch.stores)
 
-    @sentence(r"NODE stores a hint that NODE has missed VALUE\.")
-    def replica_hint(self, node, target, value):
+    @sentence(r"NODE stores a hint, which reminds it to send VALUE to NODE later\.")
+    def replica_hint(self, node, value, target):
         self.agree("holder", node)
         self.agree("target", target)
+        self.known["hinted_ns"] = self.at_ns
         assert self.has_stored(node, value) == [False, True]
         assert self.has_stored(target, value) == [False, False]
 
-    @sentence(r"NODE can reach NODE, and hands the hinted write over to it\.")
-    def handed_over(self, node, target):
+    @sentence(
+        r"NODE can reach NODE, and (?:hands the hinted write over to it|(has now) handed over the "
+        r"latest values of all the keys for which it had hints)\."
+    )
+    def handed_over(self, node, target, is_last_of_many):
         self.agree("holder", node)
         self.agree("target", target)
-        received = [step.received for step in self.steps_now(node) if step.received]
-        numbers = {n for m in received if m.sender == target for n in m.body.batch.stored}
-        stores = [
-            store
+        keys = {
+            store.number: store.key
             for message in self.run.messages
             if (message.sender, message.receiver) == (node, target)
             for store in message.body.batch.stores
+        }
+        confirmed = [
+            (step.at_ns, keys.get(number))
+            for step in self.run.steps
+            if step.node == node and step.received and step.received.sender == target
+            for number in step.received.body.batch.stored
+            if self.known["hinted_ns"] < step.at_ns <= self.at_ns + SLACK_NS
         ]
-        assert any(store.number in numbers and store.key == self.known["key"] for store in stores)
-        assert self.has_stored(target, next(iter(self.writes)))[1]
+        now = [key for at_ns, key in confirmed if self.is_now(at_ns)]
+        assert now
+        if is_last_of_many:
+            assert self.known["key"] in [key for _, key in confirmed]
+        else:
+            assert self.known["key"] in now
+            assert self.has_stored(target, next(iter(self.writes)))[1]
 
     @sentence(
         r"At the end, NODES ha(?:s|ve) VALUE"
@@ -670,7 +687,7 @@ class _Checker:
         states = self.run.versions[node, key]
         changes = [
             (before, after)
-            for (_, before), (at_ns, after) in zip(states, states[1:], strict=False)
+            for (_, before), (at_ns, after) in pairwise(states)
             if self.is_now(at_ns) and self.writes[own][1] in before
             if self.writes[other][1] in after.keys() - before.keys()
         ]

@@ -56,7 +56,9 @@ class Recording:
         self.operations += observer._execution.driver.operations
         for time_ns, name, event in world.events:
             if time_ns > self.zero_ns:
-                self.first_events.setdefault((event.WhichOneof("kind"), name), time_ns)
+                # An event that waited for a disk sync is first known in this sample.
+                known_ns = max(time_ns, self.zero_ns + next(reversed(self.nodes), 0) + 1)
+                self.first_events.setdefault((event.WhichOneof("kind"), name), known_ns)
             for write in event.log_truncated.write_ids:
                 self.discarders.setdefault(f"{write.client_id}:{write.sequence}", set()).add(name)
         before = next(reversed(self.nodes.values()), {})

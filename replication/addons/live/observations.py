@@ -282,8 +282,12 @@ class FactEmitter:
             discarded=discarded,
         )
 
-    def emit_events(self, events: Iterable[NodeEvent]) -> None:
-        """Emit node events, and the role changes and lost writes that they imply."""
+    def emit_events(self, events: Iterable[NodeEvent], earliest_ns: int = 0) -> None:
+        """Emit node events, and the role changes and lost writes that they imply.
+
+        A node reports an event only after its disk has synced, so the page may already have drawn
+        the event's time. Its caption therefore begins at ``earliest_ns`` at the earliest.
+        """
         for event in events:
             kind, fields = event.name, event.fields
             if kind == "commands_executed":
@@ -299,7 +303,7 @@ class FactEmitter:
             key, description = key_label(stored_key), self._describe_event(event, stored_key)
             self.emit(
                 "event",
-                event.time_ns,
+                max(event.time_ns, earliest_ns),
                 n=event.node,
                 kind=kind,
                 key=key,

@@ -296,9 +296,8 @@ class SimulatedClusterObserver:
         operations.clear()
         self._user.emit_outcomes()
         self._poll_faults()
-        facts.emit_events(
-            NodeEvent(time_ns, name, *event_record(event)) for time_ns, name, event in world.events
-        )
+        events = (NodeEvent(at_ns, name, *event_record(each)) for at_ns, name, each in world.events)
+        facts.emit_events(events, earliest_ns=self._polled_ns + 1)
         world.events.clear()
         for name in (*world.spec.nodes, *world.spec.spares):
             node = world.nodes[name]

@@ -151,3 +151,17 @@ def test_all_of_a_command_is_shown_from_the_instant_after_it() -> None:
         assert [fact["t"] for fact in begun] == [100 * MS + 1] * 6
         resumed = next(fact for fact in run.facts(side, "node", n="n2") if fact["t"] > 200 * MS)
         assert [resumed["t"], run.facts(side, "starting")[0]["t"]] == [200 * MS + 1] * 2
+
+
+@pytest.mark.long
+def test_no_caption_begins_at_a_time_that_the_page_has_already_drawn() -> None:
+    """Some of these writes create siblings just before a poll, and reach the disk after it."""
+    engine, captions = Engine(LIBRARY), []
+    engine.answer({"open": {}})
+    for number in range(100):
+        engine.answer({"do": ["write", f"n{number % 5 + 1}", f"x{number // 5}", "a"]})
+        response = engine.answer({"run": 10})
+        events = [fact for fact in response["sides"]["leaderless"] if fact["f"] == "event"]
+        captions += [event["t"] - (response["now"] - 10 * MS) for event in events]
+    engine.close()
+    assert min(captions) == 1

@@ -31,7 +31,7 @@ def as_chosen(
     for question in questions:
         if question.needs:
             side = chosen_side(answers.get(question.name))
-            chosen = {"scenario": _chosen_scenario(question, answers, lab)}
+            chosen = {"scenario": chosen_scenario(question, answers, lab)}
             if side in [*Family]:
                 chosen["side"] = side
         follows_choice = question.needs or question.of_choice
@@ -39,7 +39,8 @@ def as_chosen(
     return asked
 
 
-def _chosen_scenario(question: Question, answers: Mapping[str, Any], lab: Lab) -> str:
+def chosen_scenario(question: Question, answers: Mapping[str, Any], lab: Lab) -> str:
+    """Return the question's scenario with the student's variant; raise ValueError if invalid."""
     key = question.variant_answer
     if not key:
         return question.scenario

@@ -104,6 +104,12 @@ def matches_figure(answer: object, printed: str, metric: str) -> bool:
     return False
 
 
+def require_figure(answer: object, metric: str) -> None:
+    """Raise ValueError with advice unless a report could print ``answer`` for ``metric``."""
+    if squeeze(answer) not in _NO_VALUE and metric_unit(metric) is not Unit.LEVEL:
+        parse_figure(answer, metric)
+
+
 def _may_be_rounded(value: float, metric: str) -> bool:
     """Return whether ``value`` is neither a count nor 100 %, which claims that nothing failed."""
     unit = Unit.DURATION if unit_ns(metric) else metric_unit(metric)

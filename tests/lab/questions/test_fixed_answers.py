@@ -140,10 +140,13 @@ def test_check_names_missing_and_malformed_answers(monkeypatch):
     monkeypatch.chdir(hand_in("ada", size=4, letter="e"))
     result = invoke("lab", "check")
     assert result.exit_code == 1
-    assert "no points for parts 2 and 3" in flat(result)
+    assert flat(result).startswith(
+        "0 of 5 points; grading decides another 1 "
+        "1 answer is missing: wait. 1 answer is unreadable: letter."
+    )
     assert 'letter is "e", expected "a", "b" or "c"' in flat(result)
     assert "wait has no answer yet" in flat(result)
-    assert "0 of 0, 6 in grading" in flat(invoke("lab", "--course", "checks"))
+    assert "0 of 5, 1 in grading" in flat(invoke("lab", "--course", "checks"))
 
 
 def test_grading_marks_the_answers_and_explains_wrong_ones():

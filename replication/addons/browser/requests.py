@@ -102,7 +102,12 @@ class Requests:
                 page = write_failure_report(RUNS, result.number, result.failure, trace)
             report = {"report": page and page.as_posix(), "hasTrace": trace is not None}
             parts.append(_describe_result(result) | report)
-        return {"parts": parts, "pages": _read_reports()}
+        return {"parts": parts, "pages": _read_reports(), "unanswered": _describe_unanswered(lab)}
+
+    def unanswered(self, work: Work) -> Response:
+        """Return the warning of ``lab submit`` about missing and unreadable answers, or ""."""
+        lab, _ = self._start_lab(work)
+        return {"unanswered": _describe_unanswered(lab)}
 
     def open_file(self, lab: str, name: str, content: str) -> Response:
         """Return the files of ``lab`` and the assignment in a file, whose bytes are in Base64."""
@@ -238,6 +243,7 @@ def _describe_result(result: "PartResult") -> Response:
         "points": part.points,
         "isPrivate": part.private,
         "isSecret": part.is_secret,
+        "isUndecided": result.is_undecided,
         "score": result.score,
         "ran": result.ran,
         # The release that alone can grade this part, or "" if its score counts.
@@ -247,6 +253,12 @@ def _describe_result(result: "PartResult") -> Response:
         "printed": failure.printed if failure else result.printed,
         "replaySeed": result.seed if has_run else None,
     }
+
+
+def _describe_unanswered(lab: "Lab") -> str:
+    from replication.lab.questions.unanswered import find_unanswered
+
+    return find_unanswered(lab.part, lab, Path()).describe()
 
 
 def _write_text(name: str, text: str) -> None:

@@ -176,6 +176,15 @@ def test_runs_of_one_scenario_with_different_options_get_different_tabs(site: La
     assert control == f"{graded} --control"
 
 
+def test_a_report_is_kept_if_the_student_leaves_the_lab_during_its_run(site: LabSite) -> None:
+    site.start_lab(9, "ivy", {})
+    with site.python_held():
+        site.page.locator(".command:has-text('simulate') button").first.click()
+        site.open("lab=9")
+    site.page.click(".reading .tabs button:has-text('twenty.toml')", timeout=PYTHON_LIMIT_MS)
+    assert "Gossip" in site.page.frame_locator(".reading iframe").locator("body").inner_text()
+
+
 def test_a_download_opens_again_and_a_wrong_file_changes_nothing(
     site: LabSite, tmp_path: Path
 ) -> None:

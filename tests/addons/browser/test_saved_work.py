@@ -377,6 +377,21 @@ def test_with_blocked_storage_work_lasts_until_the_tab_closes_which_it_warns_of(
     assert warning.value.type == "beforeunload"
 
 
+def test_message_that_there_is_no_saved_work_ends_with_the_first_edit(site: LabSite) -> None:
+    site.start_lab(5, "ada", {})
+    assert "no saved work" in site.page.inner_text("#message")
+    site.paste("# mine")
+    site.page.wait_for_selector("#message", state="hidden")
+
+
+def test_a_download_without_python_says_that_its_answers_were_not_checked(
+    site: LabSite, tmp_path: Path
+) -> None:
+    site.start_lab(1, "ada", {})
+    assert site.download(tmp_path).is_file()
+    site.page.wait_for_selector("#message:has-text('could not be checked')")
+
+
 def test_a_download_without_python_is_graded(
     site: LabSite, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -17,10 +17,13 @@ export function showView(name, title) {
 }
 
 // Shows a message below the view, where it moves no button that the user is about to click. "" removes it.
-export function say(text) {
+export function say(text, {isWarning = false} = {}) {
+  $("#message").classList.toggle("warning", isWarning);
   $("#message span").textContent = text;
   $("#message").hidden = !text;
 }
+
+export const isSaying = text => $("#message span").textContent === text;
 
 export const closeDialogs = () => document.querySelectorAll("dialog[open]").forEach(dialog => dialog.close());
 

@@ -1,13 +1,17 @@
 // A lab: its sheet, an editor for each file, and the results of the checks.
-import {checkedPoints, describePoints, describeSecretPoints, runCheck, totalPoints, totalScore} from "./checks.js";
-import {$, choose, element, say, showView} from "./dom.js";
+import {describePoints, describeResults, runCheck, totalPoints} from "./checks.js";
+import {$, choose, element, isSaying, say, showView} from "./dom.js";
 import {Editor} from "./editor.js";
 import {mentionOtherVersions, openRestore} from "./restore.js";
 import {readBase64, saveZip} from "./transfer.js";
 import {openLive, openReport, showReport} from "./viewer.js";
 
+const ANSWERS = "answers.toml";
 const OPEN_MEGABYTES_MAX = 50;
 const button = (text, onclick) => element("button", {onclick}, text);
+
+// Sends "change" when a simulation ends, because the student may have left its lab and come back meanwhile.
+export const reportEvents = new EventTarget();
 
 function selectTab(section, index) {
   [...$(".panes", section).children].forEach((pane, other) => {
@@ -18,7 +22,7 @@ function selectTab(section, index) {
 
 export class LabView {
   constructor(lab, catalogue, student, python) {
-    Object.assign(this, {lab, catalogue, student, python, saved: student.work, task: lab, editors: {}, reports: [], activity: ""});
+    Object.assign(this, {lab, catalogue, student, python, saved: student.work, task: lab, editors: {}, shownReports: [], activity: ""});
     const view = this.view = showView("lab", `Lab ${lab.number}: ${lab.title}`);
     for (const [name, original] of Object.entries(lab.files)) {
       const box = $(".editors", view).appendChild(element("div"));
@@ -83,6 +87,7 @@ export class LabView {
   showVisit() {
     this.task = this.lab;
     this.closeReports();
+    this.drawReports();
     this.drawSheet();
     this.drawResults();
     this.drawLock();
@@ -127,14 +132,15 @@ export class LabView {
   }
 
   // Returns the response, or null if there is none to use. An error is shown with the results.
-  async request(activity, name, values = {}) {
-    if (this.saved.student) return this.call(activity, name, {work: this.work, ...values});
+  // `keep` gets a successful response even if the student has left the lab.
+  async request(activity, name, values = {}, keep) {
+    if (this.saved.student) return this.call(activity, name, {work: this.work, ...values}, keep);
     this.student.ask();
     return null;
   }
 
   // Like `request`, for a call that does not need the work.
-  async call(activity, name, values) {
+  async call(activity, name, values, keep) {
     if (this.isBusy) return null;
     const {saved} = this, error = $(".error", this.view);
     this.activity = activity;
@@ -142,6 +148,7 @@ export class LabView {
     error.textContent = "";
     this.revealResults();
     const response = await this.python.call(name, values);
+    if (!response.error) keep?.(response);
     this.activity = "";
     this.drawHeading();
     // The response is for the student who asked.
@@ -174,27 +181,38 @@ export class LabView {
   // Each report gets a tab next to the instructions, so that the student can copy numbers from it.
   async simulate(written) {
     const {command, solutions, missing} = this.withSolutions(written.replace(/--seed \S+/, "--seed {seed}"));
-    const response = await this.request("Simulating…", "simulate_lab", {command, solutions}), reading = $(".reading", this.view);
-    if (!response) return;
+    const reports = this.saved.reports(this.lab.name), reading = $(".reading", this.view);
+    const keep = response => {
+      reports.set(command, response);
+      reportEvents.dispatchEvent(new Event("change"));
+    };
+    if (!await this.request("Simulating…", "simulate_lab", {command, solutions}, keep)) return;
     if (missing.length) say(missing.map(name => `You have no ${name} in this browser, so the built-in system ran in its place.`).join(" "));
-    if (!this.reports.includes(command)) {
-      const number = this.reports.push(command);
-      // The commands of a sheet may differ only in an option.
-      const label = command.replace("replication simulate ", "").replace(" --seed {seed}", "");
-      $(".tabs", reading).append(button(label, () => selectTab(reading, number)));
-      $(".panes", reading).append(element("div", {className: "frame"}));
-    }
-    const index = 1 + this.reports.indexOf(command);
-    showReport($(".panes", reading).children[index], response.pages, response.report);
+    const index = 1 + [...reports.keys()].indexOf(command);
     selectTab(reading, index);
-    $(".tabs", reading).hidden = false;
     $(".tabs", reading).children[index].focus();
+  }
+
+  // Shows those of the visit's reports of this lab that are new to this view. It selects none of them.
+  drawReports() {
+    const reading = $(".reading", this.view), tabs = $(".tabs", reading), panes = $(".panes", reading);
+    [...this.saved.reports(this.lab.name)].forEach(([command, response], index) => {
+      if (index === this.shownReports.length) {
+        // The commands of a sheet may differ only in an option.
+        const label = command.replace("replication simulate ", "").replace(" --seed {seed}", "");
+        tabs.append(Object.assign(button(label, () => selectTab(reading, index + 1)), {ariaPressed: false}));
+        panes.append(element("div", {className: "frame", hidden: true}));
+      }
+      if (response !== this.shownReports[index]) showReport(panes.children[index + 1], response.pages, response.report);
+      this.shownReports[index] = response;
+      tabs.hidden = false;
+    });
   }
 
   closeReports() {                         // they are of another student's seed
     const reading = $(".reading", this.view);
     for (const report of reading.querySelectorAll(":is(.tabs, .panes) > :not(:first-child)")) report.remove();
-    this.reports = [];
+    this.shownReports = [];
     selectTab(reading, 0);
     $(".tabs", reading).hidden = true;
   }
@@ -213,7 +231,19 @@ export class LabView {
     const {work} = this, {fileBytesMax} = this.catalogue;
     saveZip(this.catalogue.courseZip ? {...work, course_folder: true} : work);
     const oversized = Object.keys(work.files).find(name => new Blob([work.files[name]]).size > fileBytesMax);
-    if (oversized) say(`The zip was saved, but it cannot be graded: ${oversized} is larger than ${fileBytesMax / 1e6} MB.`);
+    if (oversized) say(`The zip was saved, but it cannot be graded: ${oversized} is larger than ${fileBytesMax / 1e6} MB.`, {isWarning: true});
+    else if (ANSWERS in work.files) this.warnOfUnanswered(work);
+  }
+
+  // The zip is saved first, because Python may be loading or busy.
+  async warnOfUnanswered(work) {
+    const {saved} = this, waiting = "The zip was saved. Looking for missing answers…";
+    say(waiting);
+    const {unanswered, error} = await this.python.call("unanswered", {work});
+    if (saved !== this.student.work) return;
+    if (error) say("The zip was saved, but it could not be checked for missing answers.");
+    else if (unanswered) say(`The zip of lab ${this.lab.number} was saved, but it is incomplete. ${unanswered} Press Check for the details.`, {isWarning: true});
+    else if (isSaying(waiting)) say("The zip was saved, and no answer is missing.");
   }
 
   async open(file) {
@@ -274,6 +304,7 @@ export class LabView {
   drawResults() {
     const check = this.latestCheck;
     $(".error", this.view).textContent = check?.error ?? "";
+    $(".unanswered", this.view).textContent = check?.unanswered ?? "";
     this.drawHeading();
     this.drawParts(check?.parts ?? this.task.parts, check?.pages && check);
   }
@@ -284,7 +315,7 @@ export class LabView {
     const parts = isChecked ? check.parts : this.task.parts;
     const earlier = describePoints(this.lab, this.saved, this.catalogue.version);
     let points = earlier ? `Last check: ${earlier}` : `${totalPoints(parts)} points, not checked yet`;
-    if (isChecked) points = `${totalScore(parts) ?? "?"} of ${checkedPoints(parts)} points${describeSecretPoints(parts)}`;
+    if (isChecked) points = describeResults(parts);
     const heading = $("h2", results), text = this.activity || (check?.isRunning ? "Checking…" : points);
     // A screen reader would announce the same text again after every keystroke.
     if (heading.textContent !== text) heading.textContent = text;
@@ -297,8 +328,8 @@ export class LabView {
     $(".results ol", this.view).replaceChildren(...parts.map((part, index) => {
       const [className, mark] = part.score ? ["passed", "✔"] : part.ownRelease ? ["ungraded", "?"] : part.ran ? ["failed", "✘"] : ["", "○"];
       const item = element("li", {className}, element("h3", {}, element("b", {}, mark), element("span", {}, `${index + 1}. ${part.name}`),
-        element("small", {}, part.ran ? `${part.ownRelease ? "?" : part.score} of ${part.points}` : `${checked && part.isSecret ? "? of " : ""}${part.points}`)));
-      const skipReason = part.isPrivate ? "This part is private: it runs only in grading." : part.skipReason;
+        element("small", {}, part.ran ? `${part.ownRelease ? "?" : part.score} of ${part.points}` : `${checked && part.isSecret ? `${part.isUndecided ? "?" : 0} of ` : ""}${part.points}`)));
+      const skipReason = part.skipReason || (part.isPrivate && "This part is private: it runs only in grading.");
       if (skipReason) item.append(element("p", {}, skipReason));
       if (part.ownRelease) item.append(element("p", {}, `Not graded, because you began this lab with release ${part.ownRelease}.`));
       if (part.ran) item.append(...part.reasons.map(reason => element("p", {className: reason.startsWith("Hint: ") ? "hint" : ""}, reason)));

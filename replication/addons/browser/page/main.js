@@ -2,7 +2,7 @@
 import {checkEvents, describePoints} from "./checks.js";
 import {$, closeDialogs, element, say, showView} from "./dom.js";
 import {download} from "./download.js";
-import {LabView} from "./lab.js";
+import {LabView, reportEvents} from "./lab.js";
 import {unpack} from "./link.js";
 import {migrateFormat1} from "./migration.js";
 import {Python} from "./python.js";
@@ -69,6 +69,7 @@ async function showCurrentView() {
 python.addEventListener("change", drawState);
 student.addEventListener("change", () => view?.loadWork());
 checkEvents.addEventListener("change", ({detail}) => view.showCheck?.(detail));
+reportEvents.addEventListener("change", () => view.drawReports?.());
 storageEvents.addEventListener("change", () => {
   $("#restore").close();
   view?.loadWork();

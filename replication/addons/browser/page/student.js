@@ -1,11 +1,12 @@
 // Who is working in this tab. Students may share a browser, so the id is stored nowhere: each visit begins without one.
-import {$, choose, closeDialogs, say} from "./dom.js";
-import {SITE} from "./storage.js";
+import {$, choose, closeDialogs, isSaying, say} from "./dom.js";
+import {SITE, storageEvents} from "./storage.js";
 import {SavedWork, UnnamedWork, studentsWithWork} from "./work.js";
 
 const IDLE_MINUTES_MAX = 30;
 const IDLE_CHECK_INTERVAL_MS = 10_000;
 const dialog = $("#who"), field = $("#student");
+const noWorkMessage = id => `This browser has no saved work of "${id}" yet.`;
 
 // It sends a "change" event when a visit begins or ends. `work` is then a new object.
 export class Student extends EventTarget {
@@ -26,6 +27,9 @@ export class Student extends EventTarget {
     this.#tabs.onmessage = ({data: id}) => {
       if (id !== this.id) this.#leave(id ? "Another id was entered in another tab." : "You have signed out in another tab.");
     };
+    for (const type of ["write", "change"]) storageEvents.addEventListener(type, () => {
+      if (isSaying(noWorkMessage(this.id)) && studentsWithWork().includes(this.id)) say("");
+    });
     // The Back button can show the page again without loading it.
     addEventListener("pagehide", () => this.#leave(""));
     setInterval(() => this.#leaveIfIdle(), IDLE_CHECK_INTERVAL_MS);
@@ -60,7 +64,7 @@ export class Student extends EventTarget {
       [...similar, typed].map(each => [`Continue as "${each}"`, each]));
     if (id === null) return;
     this.enter(id);
-    if (!known.includes(id) && $("#message").hidden) say(`This browser has no saved work of "${id}" yet.`);
+    if (!known.includes(id) && $("#message").hidden) say(noWorkMessage(id));
   }
 
   #leaveIfIdle() {

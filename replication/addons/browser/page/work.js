@@ -2,9 +2,11 @@
 //
 //   ["file", course, student, path]          a version, or null for the original text
 //   ["copy", course, student, path, timeMs]  a version that was replaced, with `reason` and `isAutomatic`
-//   ["points", course, student, lab]         {score, total, version, files} of the last check
+//   ["points", course, student, lab]         {score, total, undecided, version, files} of the last check
 //
 // The student "" stands for work without an id. A `timeMs` of 0 is unknown, and so is a `score` of null.
+// `total` leaves out the parts that a check cannot mark. `undecided` is how many of their points grading may still award,
+// and earlier releases did not store it.
 // A path is "05-quorums/quorum.py" or "scenario/NAME". A version is {text, lockFormat}. The latter is the format of
 // lab.lock when the work began, which tells the grader whose numbers and checks the student saw.
 import {keys, load, remove, save} from "./storage.js";
@@ -36,6 +38,8 @@ export class SavedWork {
   #savedMs = new Map();
   // This visit's latest check of each lab (checks.js), by the lab's name. Only its points are stored.
   checks = new Map();
+  // This visit's reports, which are too large to store: for each lab's name, a Map from a command to its response.
+  #reports = new Map();
 
   constructor(course, student) { Object.assign(this, {course, student}); }
 
@@ -79,6 +83,11 @@ export class SavedWork {
     if (!this.student) return {copies: [], ofOtherCourses: [], withoutId};
     const ofOtherCourses = findVersions("file", path, (course, student) => course !== this.course && student === this.student);
     return {copies: this.#copies(path), ofOtherCourses, withoutId};
+  }
+
+  reports(lab) {
+    if (!this.#reports.has(lab)) this.#reports.set(lab, new Map());
+    return this.#reports.get(lab);
   }
 
   // Returns undefined if the lab has not been checked.

@@ -196,3 +196,13 @@ def test_the_report_of_a_stored_run_has_its_events_again(tmp_path, monkeypatch):
     assert len(events) >= 5
     for options in ([], ["--fresh"]):
         assert printed_events(CliRunner().invoke(main, ["report", *options]).stdout) == events
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("case", "words"),
+    [("split-brain", "A network partition separates"), ("one-way", "A fault begins: one-way")],
+)
+def test_only_a_partition_in_both_directions_separates_the_nodes(case, words):
+    _, events = checked_events(case, 1)
+    assert events[0][1].startswith(words)

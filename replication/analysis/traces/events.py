@@ -7,7 +7,7 @@ from typing import Any
 
 from replication.analysis.records.traces import TraceEvent, TraceOutcome
 from replication.checker.view import FaultWindow, View, end_ns
-from replication.history import NodeEvent, Operation, OperationKind, Outcome, Phase
+from replication.history import FaultRecord, NodeEvent, Operation, OperationKind, Outcome, Phase
 
 _FAULTS_MAX = 2
 _VALUE_CHARACTERS_MAX = 24
@@ -72,7 +72,7 @@ def fault_events(view: View, windows: Iterable[FaultWindow], until_ns: int) -> I
             if start is not None and start.time_ns <= until_ns:
                 is_empty = fault.kind == "wipe"
                 yield TraceEvent(start.time_ns, "restarted", node, [], {"is_empty": is_empty})
-        elif fault.kind == "partition" and len(sides) == 2 and _is_two_way(view, window, sides):
+        elif fault.kind == "partition" and _separates(fault, sides, nodes):
             yield TraceEvent(window.start_ns, "partitioned", sides[0][0], [], {"sides": sides})
             if fault.healed_ns is not None and fault.healed_ns <= until_ns:
                 yield TraceEvent(fault.healed_ns, "healed", sides[0][0])
@@ -82,17 +82,11 @@ def fault_events(view: View, windows: Iterable[FaultWindow], until_ns: int) -> I
                 yield TraceEvent(fault.healed_ns, "fault-ended", node, [], {"words": fault.words})
 
 
-def _is_two_way(view: View, window: FaultWindow, sides: list[list[str]]) -> bool:
-    """Return whether the nodes reported that a partition drops messages in both directions."""
-    blocked = set()
-    for event in view.events_named("link_faults_changed"):
-        if window.start_ns <= event.time_ns < window.end_ns:
-            for link in event.fields.get("faults", ()):
-                pair = event.node, link["peer"]
-                if link["loss"] == 1:
-                    blocked.add(pair[::-1] if link["inbound"] else pair)
-    one, other = sides
-    return bool(one and other) and {(one[0], other[0]), (other[0], one[0])} <= blocked
+def _separates(fault: FaultRecord, sides: list[list[str]], nodes: Sequence[str]) -> bool:
+    """Return whether a partition divides all nodes into two ``sides`` that exchange nothing."""
+    if len(sides) != 2 or not all(sides) or fault.is_one_way:
+        return False
+    return sorted([*sides[0], *sides[1]]) == sorted(nodes)
 
 
 def replicas_of(view: View, key: str) -> list[str]:

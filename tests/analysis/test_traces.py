@@ -82,8 +82,7 @@ def checked_events(case, seed):
     trace = findings.sides[history.family].trace
     assert trace.outcome == outcome
     assert len(events) == len(trace.events)
-    recording = Recording(plan, Family(history.family), events)
-    assert recording.history.operations == history.operations
+    recording = Recording(plan, history, events)
     check_events(recording, events)
     return recording, events
 

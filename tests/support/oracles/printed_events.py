@@ -9,6 +9,7 @@ from collections import defaultdict, deque
 from itertools import pairwise
 
 from replication.errors import NotLeader
+from replication.protocol import Family
 from replication.simulation.execute import simulate
 from replication.simulation.recording import Recorder
 from replication.v1 import event_pb2, storage_pb2
@@ -16,6 +17,7 @@ from replication.v1 import event_pb2, storage_pb2
 # Times are rounded to milliseconds, and a message leaves shortly after the step that sends it.
 SLACK_NS = 800_000
 MILLISECOND_NS = 1_000_000
+BEFORE_NS, AFTER_NS = 200_000_000, 20_000_000  # every node takes a step in the longer time
 UNITS_NS = {"ns": 1, "µs": 1e3, "ms": 1e6, "s": 1e9}
 NODE = r"n\d+"
 SENTENCES = []
@@ -67,9 +69,15 @@ class _ObservedSteps(deque):
 class _RequestRecorder(Recorder):
     """A recorder that also lists the clients' requests, including those that no node received."""
 
-    def __init__(self):
-        super().__init__()
+    def __init__(self, until_ns):
+        super().__init__(until_ns=until_ns)
         self.client_requests = []
+        self.departures_ns = {}  # by message; one may wait for a disk write after its step
+
+    def on_peer_messages(self, sender, receiver, messages, at_ns):
+        super().on_peer_messages(sender, receiver, messages, at_ns)
+        for body in messages:
+            self.departures_ns[self.find_delivered(receiver, body)] = self.now_ns()
 
     def on_client_request(self, client, node, body, at_ns):
         super().on_client_request(client, node, body, at_ns)
@@ -77,9 +85,15 @@ class _RequestRecorder(Recorder):
 
 
 class Recording:
-    """A run with all of its steps, and the states that the printed ``events`` speak of."""
+    """A replay of ``history`` up to the last of the printed ``events``, with all of its steps.
 
-    def __init__(self, plan, family, events):
+    It also has the states that the events speak of, from shortly before each event.
+    """
+
+    def __init__(self, plan, history, events):
+        self.history = history
+        self.times_ns = [history.load_start_ns + seconds * 1e9 for seconds, _ in events]
+        until_ns = round(self.times_ns[-1]) + AFTER_NS
         text = " ".join(words for _, words in events)
         self.keys = set(re.findall(r"\b(?:k\d{4}|cart)\b", text))
         self.partitions = [int(number) for number in re.findall(r"key range (\d+)", text)]
@@ -88,13 +102,20 @@ class Recording:
         self.versions = defaultdict(list)  # by node and key: (time, versions by write id)
         self.trees = defaultdict(list)  # by node: (step, the hashes of the named Merkle tree)
         self.owners = {}
-        self.recorder = _RequestRecorder()
+        self.recorder = _RequestRecorder(until_ns)
         self.steps = self.recorder.steps = _ObservedSteps(self)
-        self.history = simulate(plan, family, recorder=self.recorder, closely=True).history
+        replay = simulate(plan, Family(history.family), recorder=self.recorder, closely=True)
+        completed = [
+            [op for op in each.operations if op.complete_ns and op.complete_ns < until_ns]
+            for each in (history, replay.history)
+        ]
+        assert completed[0] == completed[1]
         self.steps.sample()
         self.messages = [message for step in self.steps for message in step.sent]
 
     def sample(self, step, core):
+        if not any(-AFTER_NS < at_ns - step.at_ns < BEFORE_NS for at_ns in self.times_ns):
+            return
         if self.needs_status:
             self.statuses[step.node].append((step.at_ns, core.status()))
         dynamo = getattr(core, "_node", None) if hasattr(core, "_handoff") else None
@@ -577,13 +598,14 @@ class _Checker:
         parent = self.known.get("tree_node")
         assert int(level or 0) == self.known.get("level", -1) + 1
         for step, own in self.run.trees[node]:
-            bodies = [m.body.anti_entropy for m in step.sent if m.receiver == peer]
+            sent = [m for m in step.sent if self.is_now(self.run.recorder.departures_ns.get(m))]
+            bodies = [message.body.anti_entropy for message in sent if message.receiver == peer]
             parts = [
                 (r, r.node) for b in bodies for r in b.ranges if len(r.digests) == int(count or 0)
             ]
             parts += [(k, k.leaf) for b in bodies for k in b.keys if count is None]
             earlier = [hashes for each, hashes in self.run.trees[peer] if each.at_ns < step.at_ns]
-            for part, place in parts if self.is_now(step.at_ns) else ():
+            for part, place in parts:
                 is_next = place == 0 if parent is None else (place - 1) // 8 == parent
                 if (
                     is_next

@@ -63,7 +63,8 @@ class _FailoverLog(MessageLog):
     def on_client_request(
         self, client: str, node: NodeId, body: RequestBody, at_ns: int | None
     ) -> None:
-        if isinstance(body, PutRequest):
+        # A node that forwards a request also sends it like a client.
+        if isinstance(body, PutRequest) and client == body.write_id.client_id:
             write_id = f"{body.write_id.client_id}:{body.write_id.sequence}"
             self._last_puts[write_id] = self.now_ns(), node
 

@@ -144,8 +144,8 @@ def test_a_summary_of_variants_opens_with_the_one_that_shows_the_mechanism(hando
     assert text.splitlines()[1].startswith("In Dynamo (hints), n2 kept the write as a hint for n1")
     before_setup = " ".join(text.partition("\nCluster")[0].split())
     assert before_setup.endswith(
-        "With no-hints, n1 never got a write that it had missed; "
-        "with strict-hints, the replica n4 kept the hint itself and delivered it."
+        "With Dynamo (no-hints), n1 never got a write that it had missed; "
+        "with Dynamo (strict-hints), the replica n4 kept the hint itself and delivered it."
     )
 
 

@@ -40,7 +40,8 @@ RAFT, DYNAMO = "election timeout 300-600 ms", "N=3 R=2 W=2, strict quorum, keeps
         (
             "leaderless",
             ["quorum=sloppy", "pw=1"],
-            "N=3 R=2 W=2, sloppy quorum (PR=0 PW=1 must not be fallback nodes), keeps siblings",
+            "N=3 R=2 W=2, sloppy quorum (a read needs 0 and a write 1 non-fallback replies), "
+            "keeps siblings",
         ),
         ("leaderless", ["workload.replicas={get=1}"],
          "N=3 R=1 W=2, strict quorum, keeps siblings"),

@@ -118,6 +118,8 @@ def request_event(view: View, operation: Operation) -> TraceEvent:
         fields["replicas"] = replicas_of(view, operation.key) if operation.replicas else []
     else:
         fields["is_final"] = operation.phase is Phase.FINAL
+        promises = view.history.promises
+        fields["is_of_all"] = len({*operation.replicas}) == promises.n > promises.r
     kind = "write-sent" if operation.kind.is_write else "read-sent"
     return TraceEvent(operation.invoke_ns, kind, operation.client, [operation.node or ""], fields)
 

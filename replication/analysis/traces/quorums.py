@@ -82,9 +82,10 @@ def _overlapping_pairs(view: View) -> Iterator[_Pair]:
 def _clearest(view: View, pairs: Iterator[_Pair]) -> _Pair | None:
     """Return the pair that is easiest to follow.
 
-    In order of importance, a disk with the write was lost before the read, the quorums share few
-    nodes, a fault was active, fallback nodes took part only if the read missed the write, a client
-    of the workload read, and it got no siblings. The shortest pair wins a tie.
+    In order of importance, a disk with the write was lost before the read, the read did not get
+    a later write instead, the quorums share few nodes, a fault was active, fallback nodes took part
+    only if the read missed the write, a client of the workload read, and it got no siblings. The
+    shortest pair wins a tie.
     """
 
     def rank(pair: _Pair) -> tuple[int, ...]:
@@ -92,6 +93,7 @@ def _clearest(view: View, pairs: Iterator[_Pair]) -> _Pair | None:
         fallbacks = bool(write.fallbacks) + bool(read.fallbacks)
         return (
             not _wiped_nodes(view, pair),
+            not (pair.is_returned or _returns_only_older_writes(view, pair)),
             len(pair.overlap),
             not any(w.start_ns <= write.invoke_ns for w in _faults(view, pair)),
             fallbacks if pair.is_returned else -fallbacks,
@@ -102,6 +104,11 @@ def _clearest(view: View, pairs: Iterator[_Pair]) -> _Pair | None:
 
     usable = (pair for pair in pairs if all(is_plain(op) and op.replicas for op in pair))
     return min((pair for pair in usable if not pair.write.is_preload), key=rank, default=None)
+
+
+def _returns_only_older_writes(view: View, pair: _Pair) -> bool:
+    seen = [view.writes.get(version.write_id) for version in pair.read.live]
+    return all(each and each.invoke_ns < pair.write.invoke_ns for each in seen)
 
 
 def _faults(view: View, pair: _Pair) -> list[FaultWindow]:
@@ -124,10 +131,7 @@ def _wiped_nodes(view: View, pair: _Pair) -> list[str]:
 def _example(view: View, pair: _Pair, outcome: TraceOutcome) -> Example:
     write, read = pair
     response = response_event(view, read, [write])
-    response.fields["is_stale"] = outcome in (
-        TraceOutcome.READ_MISSED,
-        TraceOutcome.FALLBACK_MISSED,
-    )
+    response.fields["is_stale"] = _returns_only_older_writes(view, pair)
     events: list[TraceEvent] = [
         *fault_events(view, _faults(view, pair), end_ns(read)),
         *write_events(view, write),

@@ -84,7 +84,8 @@ def _request(event: TraceEvent, values: Values) -> EventText | None:
             return EventText(text, "", [*arrows, (node, fields["client"], "acknowledged")])
         case "read-sent":
             reader = upper_first(_reader(node, fields["is_final"]))
-            text = f"{reader} reads {key}, through the coordinator {peers[0]}."
+            scope = " from all its replicas" if fields["is_of_all"] else ""
+            text = f"{reader} reads {key}{scope}, through the coordinator {peers[0]}."
             return EventText(text, "", [(node, peers[0], "read")])
         case "read-answered" | "read-later":
             result, label = _read_result(event, values)
@@ -157,8 +158,9 @@ def _election(event: TraceEvent, values: Values) -> EventText | None:
             value, redirects = values[fields["write"]], fields["redirects"]
             times = "once" if redirects == 1 else f"{redirects:,} times"
             text = (
-                f"Client {node} had sent its write of {_value(value)} to {peers[0]}. It was "
-                f"redirected {times}, and now sends the write to the new leader {peers[1]}."
+                f"Client {node} had sent its write of {_value(value)} to {peers[0]}. Nodes that "
+                f"were not the leader have refused it {times}, and the client now sends it to the "
+                f"new leader {peers[1]}."
             )
             return EventText(text, "", [(node, peers[1], f"write {value} again")])
         case "rejoined":
@@ -172,7 +174,10 @@ def _split_brain(event: TraceEvent, values: Values) -> EventText | None:
     value = values.get(fields.get("write", ""), "")
     match event.kind:
         case "went-alone":
-            text = f"The leader {node} stops waiting for followers before it acknowledges a write."
+            text = (
+                f"The leader {node} gives up waiting for its followers, and switches to "
+                "asynchronous replication."
+            )
             return EventText(text, "stops waiting")
         case "new-leader-acknowledged" | "old-leader-acknowledged":
             subject = f"The new leader {node}"
@@ -236,7 +241,7 @@ def _repair(event: TraceEvent, values: Values) -> EventText | None:
                 text = f"In that leaf, the key {first} differs, so {peers[0]} sends it to {node}"
             if count > 1:
                 more = [f"{count - len(fields['keys'])} more"] * (count > len(fields["keys"]))
-                text += f", along with {join_names([*fields['keys'][1:], *more])}"
+                text += f", in one batch with {join_names([*fields['keys'][1:], *more])}"
             return EventText(f"{text}.", "", [(peers[0], node, pluralize(count, "key"))])
         case "repaired":
             keys = pluralize(fields["count"], "key")

@@ -1,7 +1,9 @@
 """Says in words how the trace of a mechanism ends, for the run that is shown and for the others."""
 
+from collections.abc import Iterator
+
 from replication.analysis.findings import SideFindings
-from replication.analysis.metrics.lookup import format_metric, metric_value
+from replication.analysis.metrics.lookup import format_metric, is_lower_bound, metric_value
 from replication.analysis.records.traces import MechanismTrace, TraceOutcome
 from replication.history.steps import Mechanism
 from replication.wording.amounts import format_duration_ns, format_number
@@ -16,7 +18,7 @@ NOUNS = {
     Mechanism.GOSSIP: "an update that spread by gossip",
     Mechanism.MULTI_LEADER: "a conflict between two leaders",
 }
-_CATCH_UP = "catch-up-sent"
+_CATCH_UP, _LACKED, _LOST_WRITES = "catch-up-sent", "catch-up-missed", "lost-writes"
 _QUORUM_OUTCOMES = (
     TraceOutcome.WRITE_LOST,
     TraceOutcome.FALLBACK_MISSED,
@@ -36,7 +38,9 @@ def describe_outcome(side: SideFindings, trace: MechanismTrace, name: str) -> st
                     bound = "at least " if "write_outage_ns" in failover.lower_bounds else ""
                     outage = format_duration_ns(failover.write_outage_ns)
                     text += f", and writes were unavailable for {bound}{outage}"
-            return f"{text}."
+            is_lossless = metric_value(side, _LOST_WRITES) == 0
+            is_lossless = is_lossless and not is_lower_bound(side, _LOST_WRITES)
+            return f"{text}. The failover lost no write." if is_lossless else f"{text}."
         case TraceOutcome.TWO_LEADERS:
             loss = f", and writes that {facts['old']} had acknowledged were then lost"
             return (
@@ -63,8 +67,12 @@ def describe_outcome(side: SideFindings, trace: MechanismTrace, name: str) -> st
                 f"{facts['repaired']:,} of {pluralize(side.convergence.keys, 'key')} "
                 f"on {facts['target']}."
             )
-            if sent := metric_value(side, _CATCH_UP):
-                text += f" The whole catch-up sent {format_metric(_CATCH_UP, sent)}."
+            sent, lacked = metric_value(side, _CATCH_UP), metric_value(side, _LACKED)
+            if sent and lacked:
+                text += (
+                    f" The whole catch-up sent {format_metric(_CATCH_UP, sent)} for the "
+                    f"{format_metric(_LACKED, lacked)} that the node lacked."
+                )
             return text
         case TraceOutcome.SPREAD:
             return (
@@ -115,21 +123,36 @@ def _quorum_sizes(trace: MechanismTrace) -> str:
     return f"R + W > N ({r} + {w} > {n})" if r + w > n else f"R + W ≤ N ({r} + {w} ≤ {n})"
 
 
-def explain_rounds(trace: MechanismTrace) -> str:
-    """Return what a round of gossip is; "" for other traces."""
-    if trace.outcome is not TraceOutcome.SPREAD:
-        return ""
-    length = format_duration_ns(trace.facts["round_ns"])
-    return f"In each round of {length}, every node exchanges its updates with one other node."
-
-
-def explain_equal_hashes(trace: MechanismTrace) -> str:
-    """Return why a child in a Merkle tree can have its parent's hash, if one of the trace has."""
-    levels = [event.fields for event in trace.events if event.kind == "hashes-differed"]
-    hashes = [fields[name] for fields in levels for name in ("hash", "peer_hash")]
-    if len({*hashes}) == len(hashes):
-        return ""
-    return "A hash is the XOR of those below it, so it repeats where only one child has any keys."
+def explain_mechanism(side: SideFindings, trace: MechanismTrace) -> Iterator[str]:
+    """Yield the rules of the mechanism without which its events would be puzzling."""
+    match trace.outcome:
+        case TraceOutcome.TWO_LEADERS:
+            yield (
+                "Fencing prevents a split brain: a leader that cannot reach a majority stops "
+                "before another one is elected."
+            )
+        case TraceOutcome.FALLBACK_MISSED | TraceOutcome.FALLBACK_HINT:
+            yield (
+                "A fallback node takes the place of a replica that is unreachable, and the "
+                "coordinator counts the replies that arrive first."
+            )
+        case TraceOutcome.TREES_COMPARED:
+            yield "Every child whose hashes are equal is skipped, with all keys below it."
+            levels = [event.fields for event in trace.events if event.kind == "hashes-differed"]
+            hashes = [fields[name] for fields in levels for name in ("hash", "peer_hash")]
+            if len({*hashes}) < len(hashes):
+                yield "A hash repeats on the next level if only one child has any keys."
+        case TraceOutcome.SPREAD:
+            yield (
+                f"In each round of {format_duration_ns(trace.facts['round_ns'])}, every node picks "
+                "another one, and the two exchange their updates (push-pull). Several nodes can "
+                "pick the same one, so the count can more than double."
+            )
+        case TraceOutcome.DISCARDED if metric_value(side, _LOST_WRITES) == 0:
+            yield (
+                "The discarded write does not count as lost, because a single node would also "
+                "keep only one of two concurrent writes."
+            )
 
 
 def describe_overlap(trace: MechanismTrace) -> str:

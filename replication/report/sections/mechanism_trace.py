@@ -20,21 +20,20 @@ from replication.report.labels.trace_outcomes import (
     describe_difference,
     describe_outcome,
     describe_overlap,
-    explain_equal_hashes,
-    explain_rounds,
+    explain_mechanism,
 )
 from replication.report.labels.variants import columns_of
 from replication.wording.phrases import join_names
 
 _DIFFERENCES_MAX = 6
-_SENTENCE_CHARACTERS_MAX = 800
+_SENTENCE_CHARACTERS_MAX = 1_200
 _TEXTBOOK_SCENARIOS = {command.split()[0].partition(":")[0] for command in TEXTBOOK_TOPICS.values()}
 
 
 @dataclass(frozen=True, slots=True)
 class _Variant:
     name: str  # with the system, and with the seed if there are several
-    label: str  # what tells it from the other variants
+    label: str  # the same, without the seed
     side: SideFindings
     trace: MechanismTrace
 
@@ -72,10 +71,10 @@ def trace_blocks(runs: Sequence[RunFindings], *, is_drawn: bool = False) -> Iter
     sentences = [
         f"These events are from {shown.name}." if is_unnamed else "",
         describe_overlap(trace),
-        explain_equal_hashes(trace),
-        explain_rounds(trace),
+        *explain_mechanism(shown.side, trace),
         _describe_others(others),
         _describe_contrast(shown, others),
+        *_describe_other_targets(shown, others),
     ]
     if text := " ".join(filter(None, sentences)):
         yield Paragraph(sanitize_prose(text, _SENTENCE_CHARACTERS_MAX))
@@ -97,7 +96,7 @@ def _variants(runs: Sequence[RunFindings]) -> list[_Variant]:
                 f"{series.full_name} with seed {side.seed}"
                 if column.runs[1:]
                 else series.full_name,
-                series.label or series.system,
+                series.full_name,
                 side,
                 side.trace,
             )
@@ -141,8 +140,19 @@ def _describe_contrast(shown: _Variant, others: Sequence[_Variant]) -> str:
         return ""
     for other in others:
         if other.trace.outcome is TraceOutcome.QUORUMS_OVERLAP and not other.trace.facts["wiped"]:
-            return f"In an example from {other.label}, t{describe_overlap(other.trace)[1:]}"
+            write = next(event for event in other.trace.events if event.kind == "write-sent")
+            time = format_time(write.at_ns, other.side.load_start_ns)
+            return f"At {time} in {other.label}, t{describe_overlap(other.trace)[1:]}"
     return ""
+
+
+def _describe_other_targets(shown: _Variant, others: Sequence[_Variant]) -> Iterator[str]:
+    """Yield the nodes that a variant's only fault hit, if the events name other ones."""
+    own = [fault.nodes for fault in shown.side.faults]
+    for other in others:
+        targets = [fault.nodes for fault in other.side.faults]
+        if len(own) == len(targets) == 1 and targets[0] and {*targets[0]} != {*own[0]}:
+            yield f"In {other.label}, the fault hit {join_names(targets[0])} instead."
 
 
 def _diagram(variant: _Variant) -> Trace:

@@ -322,10 +322,14 @@ class _Checker:
             assert any(write_id in state for at_ns, state in states if at_ns <= self.at_ns)
 
     @sentence(
-        r"(?:Client (\S+)|After the workload, a client) reads (\w+), through the coordinator NODE\."
+        r"(?:Client (\S+)|After the workload, a client) reads (\w+)"
+        r"( from all its replicas)?, through the coordinator NODE\."
     )
-    def read(self, client, key, node):
+    def read(self, client, key, is_of_all, node):
         self.known["read"] = self.sent_request(client, storage_pb2.GetRequest, key, node)
+        if is_of_all:
+            served = self.first_answer(self.known["read"]).body.served
+            assert set(served.replicas) == self.run.owners[key]
         assert client or self.at_ns > self.history.load_end_ns
 
     @sentence(r"(.+) ha(?:s|ve) answered, so NODE returns (.+)\.")
@@ -425,8 +429,9 @@ class _Checker:
         assert max(leaders)[1] == old
 
     @sentence(
-        r"Client (\S+) had sent its write of VALUE to NODE\. It was redirected "
-        r"(?:once|(\d+) times), and now sends the write to the new leader NODE\."
+        r"Client (\S+) had sent its write of VALUE to NODE\. Nodes that were not the leader "
+        r"have refused it (?:once|(\d+) times), "
+        r"and the client now sends it to the new leader NODE\."
     )
     def redirected(self, client, value, first, count, node):
         puts = [
@@ -457,7 +462,10 @@ class _Checker:
 
     # Split brain.
 
-    @sentence(r"The leader NODE stops waiting for followers before it acknowledges a write\.")
+    @sentence(
+        r"The leader NODE gives up waiting for its followers, "
+        r"and switches to asynchronous replication\."
+    )
     def went_alone(self, node):
         self.agree("old", node)
         released = [a.body for step in self.steps_now(node) for a in step.answers]
@@ -623,7 +631,8 @@ class _Checker:
         return {sync.key for body in bodies for sync in body.anti_entropy.syncs if sync.siblings}
 
     @sentence(
-        r"In that leaf, the key (\w+) differs, so NODE sends it to NODE(?:, along with (.+))?\."
+        r"In that leaf, the key (\w+) differs, so NODE sends it to NODE"
+        r"(?:, in one batch with (.+))?\."
     )
     def keys_sent(self, key, peer, node, others):
         self.agree("key", key)

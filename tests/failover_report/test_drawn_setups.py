@@ -87,7 +87,9 @@ def test_no_anomaly_is_missing_and_all_formats_agree(tmp_path, seed):
     as_html, markdown = to_html(document), to_markdown(document).replace("\\", "")
     terminal = blocks_to_text(page.blocks(), 80)
     assert "<b>Rome" not in as_html
-    assert max(map(len, terminal.splitlines())) <= 80
+    # A command is never wrapped, so that it can be pasted.
+    long_lines = {line.strip() for line in terminal.splitlines() if len(line) > 80}
+    assert long_lines <= {*page.report.alternatives}
     assert not re.search(r"≤ ?\d|partial|normal", terminal)
     visible = html.unescape(re.sub(r"<[^>]+>", "", as_html))
     exported, suites = page.as_json(), fromstring(page.as_junit())

@@ -329,7 +329,7 @@ class _Checker:
         self.known["read"] = self.sent_request(client, storage_pb2.GetRequest, key, node)
         if is_of_all:
             served = self.first_answer(self.known["read"]).body.served
-            assert set(served.replicas) == self.run.owners[key]
+            assert {replica.node for replica in served.replicas} == self.run.owners[key]
         assert client or self.at_ns > self.history.load_end_ns
 
     @sentence(r"(.+) ha(?:s|ve) answered, so NODE returns (.+)\.")

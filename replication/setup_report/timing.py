@@ -172,7 +172,8 @@ class Experiment:
             before_ns = self.fault_start_ns(real=real) + self.transition_ns(real=real)
             if self.setup.duration_ns <= before_ns:
                 problem = f"run.duration ends before the steady state of {self.setup.backend.title}"
-                raise ConfigError([f"{problem}, which begins at {duration_text(before_ns)}"])
+                problem += f", which begins at {duration_text(before_ns)}"
+                raise ConfigError([f"{problem}; leave it out, and the report sizes its runs"])
             return self.setup.duration_ns - before_ns
         writes = _write_fraction(plan)
         shares = {"writes": writes, "reads": 1 - writes}

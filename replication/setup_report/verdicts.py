@@ -74,7 +74,7 @@ class LimitVerdicts(ABC, Generic[Place]):
     def describe_limits(self) -> Iterator[str]:
         """Yield the verdict on the limits. The first sentence lacks its subject."""
         missed: dict[str, list[str]] = {}
-        undecided: dict[str, dict[Place, None]] = {}
+        undecided: dict[tuple[str, str], dict[Place, None]] = {}  # by limit and reason
         for limit in self.column.limits:
             judgements, name = self.judgements(limit), limits.name_limit(limit)
             misses = {row: j for row, j in judgements.items() if j.verdict is Verdict.VIOLATED}
@@ -83,17 +83,21 @@ class LimitVerdicts(ABC, Generic[Place]):
                 worst = f" ({'worst: ' * (len(misses) > 1)}{figure})" if figure else ""
                 missed.setdefault(self.when([*misses]), []).append(name + worst)
             elif not judgements:
-                undecided[f"no run has a result for {name}"] = {}
+                undecided[name, "no run has a result for it"] = {}
             for row, judgement in () if misses else judgements.items():
                 if judgement.verdict is Verdict.UNKNOWN:
-                    undecided.setdefault(judgement.reason, {})[row] = None
+                    undecided.setdefault((name, judgement.reason), {})[row] = None
         for position, (when, names) in enumerate(missed.items()):
             text = f"misses the limit{'s' * (len(names) > 1)} on {join_names(names, None)} {when}."
             yield f"It {text}" if position else text
         if not missed:
             yield "misses none, but not all can be decided." if undecided else "meets them."
-        for reason, rows in undecided.items():
-            yield f"{f'Undecided {self.when([*rows])}'.strip()}: {reason}."
+        # The groups of clients in one fault can have reasons that differ only in a figure.
+        reasons: dict[str, str] = {}
+        for (name, reason), rows in undecided.items():
+            subject = f"The limit on {name} is undecided {self.when([*rows])}".strip()
+            reasons.setdefault(subject, reason)
+        yield from (f"{subject}: {reason}." for subject, reason in reasons.items())
 
     def describe_conditions(self) -> Iterator[str]:
         """Yield the conditions of the limits on data that were met, because a run proves little."""

@@ -47,11 +47,14 @@ def timeout_warnings(document: ScenarioDocument, backends: SelectedBackends) -> 
         and election is not None
         and election.timeout_min_ns < ELECTION_ROUND_TRIPS * trip_ns
     ):
+        shortest, longest = (duration_text(n * ELECTION_ROUND_TRIPS * trip_ns) for n in (1, 2))
+        advice = f"Use {shortest} or more"
+        if hasattr(backends[Family.LEADER].choice.settings, "election_timeout_max_ns"):
+            advice += f", as in election_timeout_min={shortest} and election_timeout_max={longest}"
         yield Note(
             "short-election-timeout",
             f"An election timeout of {duration_text(election.timeout_min_ns)} {too_short}: "
-            "one crash may cause several elections. "
-            f"Use {duration_text(ELECTION_ROUND_TRIPS * trip_ns)} or more.",
+            f"one crash may cause several elections. {advice}.",
             side=Family.LEADER.value,
         )
     # Each has a name, a duration, and the side that it applies to.

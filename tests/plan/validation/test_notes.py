@@ -1,5 +1,7 @@
 """Warnings about settings that may affect a result more than the designs do."""
 
+import re
+
 import pytest
 
 from replication.plan.load import list_scenarios, load_scenario
@@ -28,7 +30,8 @@ def test_there_are_as_many_clients_as_the_rate_needs(
 def test_an_election_timeout_of_a_few_round_trips_causes_a_warning() -> None:
     [warning] = note_texts(load_scenario("steady", WAN).plan.notes)
     assert warning.startswith("An election timeout of 300ms is short for a round trip of 236ms")
-    enough = ('leader.raft.election_timeout_min="1.2s"', 'leader.raft.election_timeout_max="2s"')
+    enough = re.findall(r"election_timeout_m\w+=[\d.]+m?s", warning)
+    assert len(enough) == 2
     assert load_scenario("steady", [*WAN, *enough]).plan.notes == ()
 
 

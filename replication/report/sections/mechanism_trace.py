@@ -140,9 +140,13 @@ def _describe_contrast(shown: _Variant, others: Sequence[_Variant]) -> str:
         return ""
     for other in others:
         if other.trace.outcome is TraceOutcome.QUORUMS_OVERLAP and not other.trace.facts["wiped"]:
-            write = next(event for event in other.trace.events if event.kind == "write-sent")
-            time = format_time(write.at_ns, other.side.load_start_ns)
-            return f"At {time} in {other.label}, t{describe_overlap(other.trace)[1:]}"
+            times = {event.kind: event.at_ns for event in other.trace.events}
+            write, read = (
+                format_time(times[kind], other.side.load_start_ns)
+                for kind in ("write-sent", "read-sent")
+            )
+            example = f"For a write at {write} and a read at {read} in {other.label}"
+            return f"{example}, t{describe_overlap(other.trace)[1:]}"
     return ""
 
 

@@ -142,15 +142,15 @@ def report_command(
     open_if_requested(folder / PAGE)
     if (folder / SUITE_FILE).is_file():
         _report_suite(folder, output, fresh, svg, full)
-    if fresh:
+    if not fresh:
+        findings = read_all_findings(folder)
+        explain_unknown_counts(folder, [side for own in findings for side in own.sides.values()])
+    else:
         from replication import api
 
         single = find_single_run(runs, run)
         announce_analysis(single)
         findings = [api.analyse(single)]
-    else:
-        findings = read_all_findings(folder)
-        explain_unknown_counts(folder, [side for own in findings for side in own.sides.values()])
     if svg is not None:
         one = read_findings(find_single_run(runs, run))
         svg.write_text(outcomes_svg(for_display(one)), encoding="utf-8")

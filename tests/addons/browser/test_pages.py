@@ -95,7 +95,9 @@ def test_lab_5_from_the_starter_to_full_points(site: LabSite) -> None:
     first = step.inner_text()
     step.press("ArrowRight")
     assert step.inner_text() != first
-    page.keyboard.press("Escape")
+    # The key removes the report's frame, which has its own process. Chromium may then never confirm
+    # a real key press, and Playwright would wait for that forever.
+    step.dispatch_event("keydown", {"key": "Escape"})
     page.wait_for_selector("#viewer", state="hidden")
 
     site.paste(read_solution(QUORUMS))

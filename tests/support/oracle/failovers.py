@@ -188,6 +188,19 @@ def _time_without_peers_ns(run: Run, leader: str, start_ns: float, end_ns: float
     return total_ns
 
 
+def _shutdown_ns(run: Run, fault: Fault, leader: str) -> float:
+    """Return how long the leader's peers took to exit, if a graceful fault stopped all of them.
+
+    A node that is shutting down detects nothing, so that time may count as time without peers.
+    """
+    peers = [node for node in run.nodes if node != leader]
+    if not (fault.is_graceful and fault.down.issuperset(peers)):
+        return 0
+    roles = (run.nodes[node].role for node in peers)
+    exits_ns = [each.first(fault.start_ns, lambda role: role.name == "down") for each in roles]
+    return max(exits_ns, default=fault.start_ns) - fault.start_ns
+
+
 def _leader_steps(run: Run, failover: Failover) -> Truths:
     fault, old, new = failover.fault, failover.old, failover.new
     # A node that was a candidate already starts its next election without a change of its role.
@@ -220,7 +233,9 @@ def _leader_steps(run: Run, failover: Failover) -> Truths:
     detected = _step(run, fault, first_ns, min(began_ns, default=inf))
     detected = replace(
         detected,
-        low=detected.low - _time_without_peers_ns(run, old.node, fault.start_ns, first_ns),
+        low=detected.low
+        - _time_without_peers_ns(run, old.node, fault.start_ns, first_ns)
+        - _shutdown_ns(run, fault, old.node),
         high=detected.high
         - _time_without_peers_ns(run, old.node, fault.start_ns, min(began_ns, default=inf)),
     )

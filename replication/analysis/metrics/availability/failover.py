@@ -587,8 +587,8 @@ def _correct_recovery(view: View, window: FaultWindow, step: FailoverStep) -> No
     If only a few clients are affected, the rate of all requests can seem normal by chance.
     """
     start_ns = window.start_ns
-    writes = view.cached(load_outages).get("writes")
-    has_outage = writes is not None and writes.overlapping(start_ns, window.end_ns).longest_ns
+    outages = view.cached(load_outages).values()  # of the writes and of the reads
+    has_outage = any(each.overlapping(start_ns, window.end_ns).longest_ns for each in outages)
     if not has_outage and find_recovery(view, window, start_ns).at_ns == start_ns:
         step.at_ns, step.after_fault_ns, step.lower_bounds = start_ns, 0, []
         step.detail = "not needed, because the service never fell below that level"

@@ -24,6 +24,9 @@ def simulate(folder, text="", only=None, **choices):
     choices = choices if "seeds" in choices else {"seed": 1, **choices}
     options, report, experiments = plan(folder, text, **choices)
     kept = [each for each in experiments if not only or each.case.id.partition(".")[0] in only]
+    # A case may share the runs of another one, as a zone with one node does.
+    needed = {name for each in kept for name in (each.case.id, each.case.same_as)}
+    kept = [each for each in experiments if each.case.id in needed]
     report = replace(report, cases=[each.case for each in kept])
     execution = Execution(FailoverPage, report, kept, options, folder)
     execution.run(lambda status: None)

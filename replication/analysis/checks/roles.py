@@ -5,8 +5,8 @@ from collections import defaultdict
 from dataclasses import dataclass
 from itertools import pairwise
 
-from replication.checker.view import View
-from replication.plan.fault_kinds import fault_spec
+from replication.checker.view import FaultWindow, View
+from replication.plan.fault_kinds import FaultKind, fault_spec
 
 DOWN = "down"
 
@@ -74,13 +74,22 @@ def role_history(view: View) -> RoleHistory:
     for window in view.faults:
         if window.fault.takes_down or fault_spec(window.fault.kind).restarts:
             for node in window.fault.nodes:
-                turns[node].append(RoleChange(node, window.start_ns, DOWN, 0))
+                if not _reports_its_stop(view, window, node):
+                    turns[node].append(RoleChange(node, window.start_ns, DOWN, 0))
     for node_turns in turns.values():
         node_turns.sort(key=lambda turn: turn.at_ns)
         # A node that stops or starts reports no term: it still has its last one.
         for before, turn in pairwise(node_turns):
             turn.term = turn.term or before.term
     return RoleHistory(turns)
+
+
+def _reports_its_stop(view: View, window: FaultWindow, node: str) -> bool:
+    """Return whether a node stopped by itself, which on a full disk it does at its next write."""
+    return window.fault.kind == FaultKind.DISK and any(
+        event.node == node and window.start_ns <= event.time_ns < window.end_ns
+        for event in view.events_named("node_stopping")
+    )
 
 
 def role_at_start(view: View) -> str:

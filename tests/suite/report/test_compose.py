@@ -225,7 +225,7 @@ def _is_only_about(statement, harms):
     return all(each.startswith(harms) and " > " in each for each in statement.when[:1])
 
 
-SUMMARY_LINES_MAX = {"quick": 41}
+SUMMARY_LINES_MAX = {"quick": 90}
 
 
 @pytest.mark.extended

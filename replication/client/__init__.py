@@ -2,8 +2,9 @@
 
     routing       the order of nodes for an operation (pure)
     retries       the attempts of one request (pure)
+    probes        the requests that test a silent or slow node (pure)
     recording     a workload client's operations, as history (pure)
-    session       combines these three: the same on real and on virtual nodes (pure)
+    session       combines these four: the same on real and on virtual nodes (pure)
     requests      builds requests, and records responses in the history (pure)
     final_reads   the final reads of all keys after healing (pure)
     command       routing and retries of an operator's command (pure)

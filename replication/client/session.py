@@ -70,6 +70,8 @@ class Session:
         self.client = client
         self.recorder = Recorder(topology.family)
         self._router = Router(client, topology, shared)
+        self.prober = self._router.prober
+        self.is_leaderless = self._router.is_leaderless
         self._resends = allowed_resends(client, topology)
         self._timeout_ns = operation_timeout_ns
         self._last_latency_ns = 0  # of the last successful attempt

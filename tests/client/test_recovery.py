@@ -10,7 +10,7 @@ time after it has lost a minority, and again from one failover time after the en
    it tests whether a silent node is merely slow. That wait ends with a pause, but can outlast a
    partition that has dropped the read.
 3. Without a leader, clients return to a healthy home node after a few requests, and to one that
-   had the fault within ``TRIAL_INTERVAL_NS``.
+   had the fault within ``RETURN_NS``.
 
 A client whose requests were slow before the fault may also wait for its adaptive timeout.
 During the fault, two kinds of requests are exempt: those of isolated clients, and the writes that
@@ -26,8 +26,8 @@ from collections.abc import Iterator
 import pytest
 
 from leader.primary_backup.core import PrimaryBackupCore
+from replication.client.probes import Prober
 from replication.client.retries import Call
-from replication.client.slow_nodes import TRIAL_INTERVAL_NS
 from replication.history import History, Operation, Outcome, Phase
 from replication.protocol import SECOND_NS
 from tests.support.harness.recovery import PROTOCOLS, WITH_LEADERS, Case, draw_case
@@ -36,7 +36,8 @@ FIRST_SEED = int(os.environ.get("RECOVERY_SEED", "1"))
 SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("RECOVERY_SEEDS", "2")))
 # A client may wait 1 s for each of two silent nodes, and then ignore a redirect for 0.5 s.
 CLIENT_DELAY_NS = 5 * SECOND_NS // 2
-# Of each kind: one shows that another node is fast, one is the trial, and one may overlap them.
+RETURN_NS = 10 * SECOND_NS
+# Of each kind: one shows that another node is fast, and two may overlap it and the probe.
 REQUESTS_AWAY_MAX = 3
 
 
@@ -126,7 +127,7 @@ class Recovery:
                 continue
             home = self.home(request)
             if home in self.faulty:
-                is_due = request.invoke_ns > self.available_ns + TRIAL_INTERVAL_NS
+                is_due = request.invoke_ns > self.available_ns + RETURN_NS
             else:
                 is_due = min(sent[home, True], sent[home, False]) >= REQUESTS_AWAY_MAX
             if is_due and (request.first_node or request.node) != home:
@@ -175,7 +176,7 @@ def test_clients_recover(protocol: str, seed: int) -> None:
     [
         ("raft", 45, Call, "_find_timeout_limit_ns", None, "new leader"),
         ("primary_backup", 914033, Call, "_was_stalled", False, "new leader"),
-        ("dynamo", 17, Call, "_begin_trial", None, "return"),
+        ("dynamo", 17, Prober, "take_due", (), "return"),
         ("primary_backup", 18, PrimaryBackupCore, "_peers_silent_since_ns", {}, "failover"),
     ],
 )
@@ -193,5 +194,5 @@ def test_clients_return_to_a_certifying_node_that_refused_a_read_after_its_resta
 
 
 @pytest.mark.long
-def test_a_node_gets_another_trial_if_a_late_response_follows_the_first():
+def test_a_node_gets_another_probe_if_a_late_response_follows_the_first():
     assert violations("epaxos", 515046) == {}

@@ -40,7 +40,7 @@ def make_router(family=Family.LEADERLESS, replicas=(), distances=None):
 
 def begin(router, now_ms=0, request=storage_pb2.PutRequest, timeout_ms=1000):
     call = Call(router, request(key="k"), (now_ms + timeout_ms) * MS)
-    call.begin(now_ms * MS)
+    call.begin(now_ms * MS, may_be_trial=True)
     return call
 
 
@@ -98,7 +98,7 @@ def test_a_silent_node_is_left_before_a_write_times_out():
 
 
 @pytest.mark.parametrize("error", [None, Indefinite("TIMEOUT")])
-def test_concurrent_timeouts_count_once_and_then_one_request_probes_the_node(error):
+def test_concurrent_timeouts_count_once_and_then_a_client_without_probes_tries_one_request(error):
     router = make_router()
     for call in [begin(router) for _ in range(9)]:
         assert (call.on_error(950 * MS, error) if error else call.on_timeout(950 * MS)) is None
@@ -152,7 +152,7 @@ def test_one_slow_response_after_a_restart_does_not_exclude_a_node(crash, slow_b
     interrupted.on_error(300 * MS, crash)
     interrupted.abandon()
     assert succeed(begin(router, 2000), 2060) == "n1"
-    assert not router.slow_nodes.is_slow(2100 * MS, "n1")
+    assert not router.slow_nodes.is_slow("n1")
 
 
 @pytest.mark.parametrize("cause", [Overloaded(), TryAgain(), QuorumTimeout(1, 2)], ids=repr)

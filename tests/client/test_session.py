@@ -363,14 +363,14 @@ def test_pinned_client_contacts_only_its_home_node(family: Family) -> None:
     assert (contacted, finished_operation(step).outcome) == (["n3"], Outcome.FAIL)
 
 
-def test_a_silent_node_is_avoided_for_a_while() -> None:
+def test_a_silent_node_stays_avoided_while_no_probe_is_answered() -> None:
     session = make_session(Family.LEADERLESS)
     _, step = run_operation(session, put(), [None])
     now_ns = finished_operation(step).complete_ns or 0
     contacted, _ = run_operation(session, put(2), [put_response("n2")], now_ns)
     assert contacted != ["n1"]
-    contacted, _ = run_operation(session, put(3), [put_response("n1")], now_ns + 10 * TIMEOUT_NS)
-    assert contacted == ["n1"]
+    contacted, _ = run_operation(session, put(3), [put_response("n2")], now_ns + 10 * TIMEOUT_NS)
+    assert contacted != ["n1"]
 
 
 def test_hint_naming_a_suspected_leader_is_ignored_until_a_new_term() -> None:

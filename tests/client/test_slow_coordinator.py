@@ -36,9 +36,7 @@ def test_all_clients_leave_the_slow_node_together(changes: tuple[str, ...]) -> N
         for write in writes
         if write.outcome is not Outcome.OK and write.node == SLOW_NODE
     ]
-    *before_leaving_ns, trial_ns = sorted(failures_ns)
-    assert max(before_leaving_ns) < SECOND_NS
-    assert trial_ns < 1.1 * SECOND_NS
+    assert max(failures_ns) < SECOND_NS
 
 
 @pytest.mark.long

@@ -3,9 +3,9 @@
 import pytest
 
 from replication.client.attempts import Attempt
+from replication.client.probes import PROBE_INTERVAL_NS, PROBE_PREFIX
 from replication.client.routing import Topology
 from replication.client.session import Session
-from replication.client.slow_nodes import TRIAL_INTERVAL_NS
 from replication.errors import (
     Conflict,
     Indefinite,
@@ -16,7 +16,7 @@ from replication.errors import (
 )
 from replication.history import OperationKind, Phase
 from replication.plan.model import PlannedClient, PlannedOperation, Route
-from replication.protocol import MILLISECOND_NS, Family, StorageResponse
+from replication.protocol import MILLISECOND_NS, Family, StorageRequest, StorageResponse
 from replication.v1 import storage_pb2
 
 SECOND_NS = 1000 * MILLISECOND_NS
@@ -48,21 +48,8 @@ def nodes_asked(
 
 
 @pytest.mark.parametrize("family", Family)
-def test_client_leaves_a_slow_node_and_returns_later(family: Family) -> None:
-    away = TRIAL_INTERVAL_NS // SECOND_NS
-    nodes = nodes_asked([2, 100, 100, 2, 100, *[2] * (away + 1)], family)
-    assert nodes == ["n1"] * 3 + ["n2", "n1"] + ["n2"] * away + ["n1"]
-
-
-def test_a_node_that_stays_slow_gets_only_one_request_in_each_interval() -> None:
-    away = TRIAL_INTERVAL_NS // SECOND_NS
-    nodes = nodes_asked([2, 100, 100, 2, 100, *([2] * away + [100]) * 4])
-    assert nodes[5:] == (["n2"] * away + ["n1"]) * 4
-
-
-@pytest.mark.parametrize("family", Family)
-def test_client_returns_at_once_to_a_node_that_is_fast_in_its_trial(family: Family) -> None:
-    assert nodes_asked([2, 100, 100, 2, 2, 2, 2], family) == ["n1"] * 3 + ["n2"] + ["n1"] * 3
+def test_no_request_of_the_application_tests_a_slow_node(family: Family) -> None:
+    assert nodes_asked([2, 100, 100, *[2] * 60], family) == ["n1"] * 3 + ["n2"] * 60
 
 
 @pytest.mark.parametrize("latencies_ms", [[2, 100, 2, 100, 2], [100] * 5, [10, 1, 40, 40, 10]])
@@ -122,15 +109,9 @@ def nodes_asked_after(
 def test_client_leaves_a_node_that_answers_with_timeouts(
     family: Family, deduplicates: bool, error: OperationError
 ) -> None:
-    results = [error, error, OK, error, OK, OK]
+    results = [error, error, OK, OK]
     asked = nodes_asked_after(results, family, deduplicates=deduplicates)
-    assert asked == ["n1", "n1", "n2", "n1", "n2", "n2"]
-
-
-@pytest.mark.parametrize("refusal", [Conflict("another value"), QuorumUnreachable(2, 1)])
-def test_a_refused_trial_is_repeated(refusal: OperationError) -> None:
-    asked = nodes_asked_after([TIMEOUT, TIMEOUT, OK, refusal, OK, OK, OK])
-    assert asked == ["n1", "n1", "n2", "n1", "n2", "n1", "n1"]
+    assert asked == ["n1", "n1", "n2", "n2"]
 
 
 def test_timeouts_move_neither_a_pinned_client_nor_one_with_a_leader() -> None:
@@ -191,7 +172,7 @@ def test_requests_that_any_follower_serves_move_as_on_dynamo(
     forwards: bool, kind: OperationKind, level: str | None
 ) -> None:
     session = make_session(Family.LEADER, Route.FOLLOW, forwards=forwards)
-    latencies_ms = [2, 100, 100, 2, 100, *[2] * (TRIAL_INTERVAL_NS // SECOND_NS + 1)]
+    latencies_ms = [2, 100, 100, 2, 2]
     nodes = [serve(session, at, kind, ms, level=level) for at, ms in enumerate(latencies_ms)]
     assert nodes == nodes_asked(latencies_ms)
 
@@ -227,3 +208,115 @@ def test_a_rotating_client_keeps_using_a_slow_node(family: Family, route: Route)
         serve(session, second, OperationKind.GET, ms) for second, ms in enumerate([2, 100] * 5)
     ]
     assert nodes == nodes[:2] * 5
+
+
+def session_that_avoids_its_home(kind: OperationKind = OperationKind.PUT) -> Session:
+    """Return a session at second 4, whose last request took 60 ms at the other node."""
+    session = make_session(Family.LEADERLESS, Route.FOLLOW)
+    nodes = [serve(session, at, kind, ms) for at, ms in enumerate([15, 200, 200, 60])]
+    assert nodes == ["n1", "n1", "n1", "n2"]
+    return session
+
+
+def answer_probe(
+    session: Session, second: int, *results: tuple[int, StorageResponse | OperationError]
+) -> list[StorageRequest]:
+    """Give the requests of the due probe these latencies and results, and return the requests."""
+    now_ns, requests = second * SECOND_NS, []
+    (probe,) = session.prober.take_due(now_ns)
+    for latency_ms, result in results:
+        assert probe.attempt.node == "n1"
+        requests.append(probe.attempt.request)
+        now_ns += latency_ms * MILLISECOND_NS
+        probe = session.prober.on_result(now_ns, probe, result, is_leaderless=True)
+    assert probe is None
+    return requests
+
+
+EMPTY = storage_pb2.GetResponse()
+
+
+@pytest.mark.parametrize(("write_ms", "node"), [(15, "n1"), (200, "n2")])
+def test_only_a_quick_write_probe_ends_the_avoidance_of_slow_writes(write_ms, node) -> None:
+    session = session_that_avoids_its_home()
+    found = storage_pb2.GetResponse(context=b"seen")
+    read, write = answer_probe(session, 4, (1, found), (write_ms, OK))
+    assert read.key == write.key
+    assert write.key.startswith(PROBE_PREFIX)
+    assert write.context == b"seen"
+    assert serve(session, 5, OperationKind.PUT, 15) == node
+
+
+def test_slow_reads_are_probed_without_a_write() -> None:
+    session = session_that_avoids_its_home(OperationKind.GET)
+    answer_probe(session, 4, (15, EMPTY))
+    assert serve(session, 5, OperationKind.GET, 15) == "n1"
+
+
+def test_the_latency_of_a_distant_node_does_not_excuse_a_slow_probe() -> None:
+    session = session_that_avoids_its_home()
+    for second in range(4, 40):
+        answer_probe(session, second, (200, EMPTY), (200, OK))
+        assert serve(session, second + 1, OperationKind.PUT, 60) == "n2"
+
+
+def test_a_slow_node_gets_one_probe_in_each_interval() -> None:
+    session = session_that_avoids_its_home()
+    sent_ns = 4 * SECOND_NS + PROBE_INTERVAL_NS // 2
+    assert session.prober.take_due(sent_ns)
+    serve(session, 5, OperationKind.PUT, 2)
+    assert session.prober.is_idle
+    serve(session, 6, OperationKind.PUT, 2)
+    assert not session.prober.is_idle
+
+
+def test_a_probe_writes_only_a_key_that_the_node_coordinates() -> None:
+    session = session_that_avoids_its_home()
+    forwarded = storage_pb2.GetResponse(served=storage_pb2.Served(node="n2"))
+    first, second, write = answer_probe(session, 4, (1, forwarded), (1, EMPTY), (15, OK))
+    assert first.key != second.key == write.key
+
+
+def test_a_probe_imitates_a_slow_compare_and_set() -> None:
+    session = session_that_avoids_its_home(OperationKind.COMPARE_AND_SET)
+    found = storage_pb2.GetResponse(versions=[storage_pb2.Version(value=b"7")])
+    _, write = answer_probe(session, 4, (1, found), (15, storage_pb2.CompareAndSetResponse()))
+    assert write.expected == b"7"
+
+
+def test_a_refused_probe_is_repeated_at_once() -> None:
+    session = session_that_avoids_its_home()
+    answer_probe(session, 4, (1, QuorumUnreachable(2, 1)))
+    serve(session, 4, OperationKind.PUT, 2)
+    assert not session.prober.is_idle
+
+
+@pytest.mark.parametrize(
+    ("latency_ms", "result", "node"),
+    [
+        (1, EMPTY, "n1"),
+        (1, NotLeader("n2", 1), "n1"),
+        (900, EMPTY, "n2"),
+        (240, Indefinite("TIMEOUT"), "n2"),  # from the adapter of a database
+    ],
+)
+def test_a_silent_node_is_avoided_until_it_answers_a_probe_in_time(latency_ms, result, node):
+    session = make_session(Family.LEADERLESS, Route.FOLLOW)
+    write = PlannedOperation("c1", 1, None, OperationKind.PUT, "k", value="v")
+    session.on_timeout(session.begin(0, write, index=0, phase=Phase.LOAD).deadline_ns)
+    assert {serve(session, at, OperationKind.PUT, 2) for at in range(2, 30)} == {"n2"}
+    answer_probe(session, 30, (latency_ms, result))
+    assert serve(session, 31, OperationKind.PUT, 2) == node
+
+
+def test_a_node_that_answers_only_reads_must_pass_a_write_probe() -> None:
+    session = make_session(Family.LEADERLESS, Route.FOLLOW)
+    for second in (0, 3, 6):
+        write = PlannedOperation("c1", second + 1, None, OperationKind.PUT, "k", value="v")
+        attempt = session.begin(second * SECOND_NS, write, index=second, phase=Phase.LOAD)
+        assert attempt.node == "n1"
+        session.on_timeout(attempt.deadline_ns)
+        answer_probe(session, second + 2, (1, EMPTY))
+    assert serve(session, 9, OperationKind.PUT, 2) == "n2"
+    answer_probe(session, 10, (1, EMPTY), (2, OK))
+    assert serve(session, 11, OperationKind.PUT, 2) == "n1"

@@ -15,10 +15,12 @@ from replication.addons.live.accounts import EXPECTED_TOTAL, BalanceTracker
 from replication.addons.live.carts import CartTracker
 from replication.addons.live.commands import UserRequest
 from replication.addons.live.losses import LossDetector
+from replication.client.probes import PROBE_PREFIX
 from replication.errors import Conflict
 from replication.history import NodeEvent, Operation, OperationKind, Outcome
 from replication.plan.fault_kinds import FaultScope, fault_spec
 from replication.protocol import NodeId
+from replication.runner.without_probes import contents_without_probes
 from replication.v1 import control_pb2, event_pb2
 from replication.wording import phrases
 
@@ -178,7 +180,7 @@ class FactEmitter:
     ) -> None:
         """Emit the changes to a replica's data, given its complete ``contents``."""
         ids_by_key = {}
-        for entry in contents:
+        for entry in contents_without_probes(contents):
             ids = [
                 f"{version.write_id.client_id}:{version.write_id.sequence}"
                 for version in entry.versions
@@ -292,6 +294,8 @@ class FactEmitter:
             kind, fields = event.name, event.fields
             if kind == "commands_executed":
                 continue  # statistics, which would displace the captions of other events
+            if str(fields.get("key")).startswith(PROBE_PREFIX):
+                continue
             if kind == "role_changed":
                 role, term, leader = fields["role"], fields["term"], fields["leader"] or ""
                 self._emit_role(event.time_ns, event.node, role, term, leader)
@@ -424,6 +428,8 @@ def strip_client_prefix(name: str) -> str:
 
 def key_label(key: str) -> str:
     """Return the label that the page shows: "cart" for "k0001" and "replication-live/cart"."""
+    if key.startswith(PROBE_PREFIX):
+        return "probe"
     match = _KEY.fullmatch(key)
     rank = int(match[1]) if match else 0
     if 0 < rank <= len(KEY_LABELS):

@@ -21,6 +21,7 @@ from replication.addons.live.observations import (
 )
 from replication.addons.live.user_client import UserClients
 from replication.client.attempts import Attempt, AttemptSink
+from replication.client.probes import PROBE_PREFIX
 from replication.errors import OperationError
 from replication.history import NodeEvent
 from replication.node.events import event_record
@@ -270,9 +271,10 @@ class SimulatedClusterObserver:
         """Show on the live page that ``client`` sent a request to ``node``."""
         assert not isinstance(body, control_pb2.CommandRequest), "clients send no admin commands"
         is_user = client.endswith(_USER_SUFFIX)
-        if self._money is not None and not is_user:
+        is_workload = not is_user and not request_keys(body)[0].startswith(PROBE_PREFIX)
+        if self._money is not None and is_workload:
             self._money.record_request(body)
-        if self._carts is not None and not is_user:
+        if self._carts is not None and is_workload:
             self._carts.record_request(body)
         kind = "read" if isinstance(body, storage_pb2.GetRequest) else "write"
         key = key_label(request_keys(body)[0])

@@ -12,6 +12,7 @@ from replication.addons.engines.engine import StoredValue
 from replication.addons.engines.host import Host
 from replication.addons.engines.kv_adapter import Store, key_contents
 from replication.addons.maelstrom.requests import PreconditionFailed, RequestClient
+from replication.client.probes import PROBE_PREFIX
 from replication.client.requests import SEPARATOR
 from replication.errors import Indefinite, InvalidRequest, NotLeader
 from replication.protocol import NodeId
@@ -123,6 +124,9 @@ class LinKv(Workload):
         )
 
     async def swap(self, host: Host, key: str, old: str | None, new: str) -> bool:
+        if old is None and key.startswith(PROBE_PREFIX):  # ``prepare`` has not created this key
+            await self.write(host, key, new, storage_pb2.CONSISTENCY_UNSPECIFIED)
+            return True
         self._record_written_key(key)
         before = ABSENT_VALUE if old is None else self._numbers[old]
         body = {"key": self._key_number(key), "from": before, "to": self._encode_value(new)}
@@ -178,6 +182,7 @@ class Broadcast(Workload):
 
         The value has the format that clients use for sets (``client.requests``).
         """
+        self._key_number(key)  # the key of a client's probe is not in the plan
         texts = (await self._read_elements(host.node))[key]
         if not texts:
             return None

@@ -42,28 +42,6 @@ Stored = Mapping[str, Any]  # a JSON object, which tells the stored fields from 
 # The keys of ``SideFindings.client_policy`` as the stored files have them.
 _READ_MODIFY_WRITE = "Read-modify-write"
 _RETRIES = "Retries of a read-modify-write after a conflict"
-# The phrases with which the suites of 0.11.0 stored the conditions and the reasons of guarantees.
-_CONDITIONS = {
-    "": (),
-    "unless the power fails": (Condition.NO_POWER_LOSS,),
-    "unless one disk is lost (W=1)": (Condition.EVERY_DISK,),
-    "unless disks are lost": (Condition.ENOUGH_DISKS,),
-    "if clocks keep their rate": (Condition.CLOCK_RATE,),
-    "if clocks agree": (Condition.CLOCKS_AGREE,),
-    "compare-and-set": (Condition.ONLY_COMPARE_AND_SET,),
-    "siblings": (Condition.MERGED_SIBLINGS,),
-    "atomic update": (),
-    "CRDT": (),
-}
-_ORDERED_BY_PAXOS = ("compare-and-set", "last-write-wins")  # the method, and the conflict strategy
-_REASONS = {
-    "in a failover": Reason.FAILOVER,
-    "with last-write-wins": Reason.LAST_WRITE_WINS,
-    "last-write-wins": Reason.LAST_WRITE_WINS,
-    "unconditional put": Reason.UNCONDITIONAL_PUTS,
-    "with R + W ≤ N": Reason.PARTIAL_QUORUMS,
-    "with a sloppy quorum": Reason.SLOPPY_QUORUM,
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -197,30 +175,6 @@ def _guarantees(side: SideFindings) -> Guarantees:
     # Those checks also require durability, which a last-write-wins store has for compare-and-sets.
     durability = of_checks("durability", "conflicts", "elements", "counter")
     return Guarantees(durability, updates, of_checks("freshness", "counter"))
-
-
-def recover_guarantees(side: SideFindings, setup: Mapping[str, str]) -> None:
-    """Add the conditions and reasons that a suite of 0.11.0 stored in the ``setup`` of a case."""
-
-    def recover(guarantee: Guarantee, condition: str, reason: str) -> Guarantee:
-        if Condition.UNRECORDED in guarantee.conditions and condition in _CONDITIONS:
-            return Guarantee(_CONDITIONS[condition])
-        if Reason.UNRECORDED in guarantee.reasons and reason in _REASONS:
-            return Guarantee(reasons=(_REASONS[reason],))
-        return guarantee
-
-    if "durable-if" in setup:
-        own = side.guarantees
-        uses_paxos = (setup["method"], setup.get("conflicts")) == _ORDERED_BY_PAXOS
-        if uses_paxos and Reason.UNRECORDED in own.updates.reasons:
-            # No check enforced it, but the suite stated that Paxos orders and keeps these writes.
-            unrecorded = Guarantee((Condition.UNRECORDED,))
-            own = replace(own, durability=unrecorded, updates=unrecorded)
-        side.guarantees = Guarantees(
-            recover(own.durability, setup["durable-if"], setup["not-durable"]),
-            recover(own.updates, setup["method"], setup["method"]),
-            recover(own.freshness, setup["fresh-if"], setup["not-fresh"]),
-        )
 
 
 def _schedule(side: SideFindings, run: RunFindings) -> list[ScheduledFault]:

@@ -189,29 +189,26 @@ def _report_side_by_side(
 def _report_suite(folder: Path, output: str, fresh: bool, svg: Path | None, full: bool) -> NoReturn:
     """Print a suite's results again and exit. A suite that was killed gets its report first."""
     from replication.batch.report_folder import locked
+    from replication.cli.earlier_reports import print_earlier_report
     from replication.cli.setup_report import print_stored_report
-    from replication.cli.stored_runs import analyse_suite, explain_unknown_counts
+    from replication.cli.stored_runs import analyse_runs
     from replication.cli.suites import print_results
-    from replication.report.storage.run_directory import PAGE, PAGE_FILE
+    from replication.report.storage.run_directory import PAGE, RUNS
     from replication.suite.folder import write_reports
-    from replication.suite.results import RUNS, read_results
+    from replication.suite.results import read_results
+    from replication.suite.stored_report import StoredReport
 
     if svg is not None:
         raise click.UsageError(f"--svg needs a single run, such as one in {folder / RUNS}")
-    if (folder / PAGE_FILE).is_file():
+    stored = StoredReport.read(folder)
+    if stored.is_earlier:
+        print_earlier_report(stored, output, fresh=fresh)
+    if fresh:
+        analyse_runs(stored)
+    if stored.page:
         print_stored_report(folder, output, fresh=fresh, full=full)
     results = read_results(folder)
-    has_report = (folder / PAGE).is_file()
-    needs_report = bool(results.inputs) and not has_report
-    if fresh:
-        needs_report = analyse_suite(folder, results) or not has_report
-        results = read_results(folder)
-        if not needs_report:
-            note = "report.html and report.md are unchanged too, because they may have figures"
-            echo(f"{note} that only the release of those runs can show", err=True)
-    else:
-        explain_unknown_counts(folder, [run.side for run in results.runs().values()])
-    if needs_report:
+    if fresh or not (folder / PAGE).is_file():
         results.full_markdown |= full
         with locked(folder):
             write_reports(folder, results)

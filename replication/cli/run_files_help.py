@@ -114,8 +114,8 @@ REPORT_HELP: HelpSections = {
     ),
     "Analysing runs again": (
         "--fresh repeats the analysis of every run that has a history. It keeps the stored report "
-        "if a new one could be less complete: if a side of a run has lost its history, or if "
-        "another release stored a run of the suite without a history.",
+        "if a side of a run has lost its history, and the pages of a suite that an earlier release "
+        "made.",
         "A figure that an earlier release did not record is shown as unknown, and the guarantees "
         "of such a run may lack their conditions until --fresh derives them. If you show runs with "
         "different metric definitions side by side, the older ones are analysed again, which "
@@ -140,6 +140,7 @@ REPORT_HELP: HelpSections = {
         "without --full, the file has only its first page.",
         {
             "format": "the version of the file format",
+            "version": "the release that made the report",
             "command": "the command that repeats the suite",
             "finished": "the folder of each finished run",
             "missing": "the number of runs that failed or have not finished",

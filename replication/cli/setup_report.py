@@ -11,10 +11,9 @@ from typing import NoReturn
 
 from rich.console import Console
 
-from replication import api
 from replication.backends.registry import load_addon
 from replication.batch.estimate import format_estimate
-from replication.batch.report_folder import locked, replace_findings
+from replication.batch.report_folder import locked
 from replication.cli import suites
 from replication.cli.arguments import CommandOptions, refuse_databases, require_installed
 from replication.cli.browser import open_if_requested
@@ -22,7 +21,6 @@ from replication.cli.exit_codes import exit_code
 from replication.cli.options import CSV, JSON, MARKDOWN, TEXT
 from replication.cli.printing import echo
 from replication.cli.progress import StatusArea, cluster_lines
-from replication.cli.stored_runs import analyse_suite
 from replication.cli.suite_progress import SuiteDisplay
 from replication.errors import ConfigError
 from replication.history.files import has_history, read_history
@@ -30,7 +28,7 @@ from replication.report.documents.markdown import compose_markdown
 from replication.report.documents.model import Block, Command, Paragraph, Span
 from replication.report.documents.terminal import print_blocks
 from replication.report.pages.spreadsheet import rows_as_csv
-from replication.report.storage.run_directory import PAGE, RUNS, find_run
+from replication.report.storage.run_directory import PAGE, RUNS, find_run, read_findings
 from replication.setup_report import outputs, storage
 from replication.setup_report.execute import Status
 from replication.setup_report.setup import chosen_systems
@@ -40,7 +38,6 @@ from replication.suite.first_pages import PAGES, page_of
 from replication.suite.report.compose import compose
 from replication.suite.report.terminal import AnswerPrinter
 from replication.suite.setup_report import SetupReport
-from replication.wording.phrases import pluralize
 
 
 def run_setup_report(options: CommandOptions) -> NoReturn:
@@ -115,44 +112,36 @@ def _progress(quiet: bool) -> Iterator[Callable[[Status], None]]:
 
 
 def print_stored_report(folder: Path, output: str, *, fresh: bool, full: bool) -> NoReturn:
-    """Print a stored report again, and exit. One that was killed gets its pages first."""
+    """Print a stored report again, and exit. One that was killed gets its pages first.
+
+    With ``fresh``, the caller has analysed the runs again, and the pages are written from that.
+    """
     report = SetupReport.read(folder)
     if fresh:
-        if report.sections:
-            analyse_suite(folder, report.sections)
-            report = SetupReport.read(folder)
-        _analyse_again(report)
+        _count_again(report)
     if fresh or not (folder / PAGE).is_file():
         with locked(folder):
             report.write()
     _print(report, output, full=full)
 
 
-def _analyse_again(report: SetupReport) -> None:
+def _count_again(report: SetupReport) -> None:
     """Count the figures of each run that has kept its history again."""
-    page, unchanged = report.page, 0
-    with locked(report.folder):
-        for case in page.cases:
-            column = page.columns[case.column]
-            for position, run in enumerate(case.runs):
-                folder = report.folder / RUNS / run.folder
-                if not has_history(folder / column.family):
-                    unchanged += 1
-                    continue
-                findings = api.check_run(folder)
-                replace_findings(folder, findings)
-                history = read_history(folder / column.family)
-                case.runs[position] = PAGES[page.name].observe(
-                    case,
-                    column.limits,
-                    findings,
-                    history,
-                    Job(run.seed, run.steady_ns, run.is_reduced),
-                )
-                case.runs[position].folder = run.folder
-    if unchanged:
-        note = f"{pluralize(unchanged, 'run')} kept no history, so their figures are unchanged"
-        echo(f"{note}; to repeat them: {page.command}", err=True)
+    page = report.page
+    for case in page.cases:
+        column = page.columns[case.column]
+        for position, run in enumerate(case.runs):
+            folder = report.folder / RUNS / run.folder
+            if not has_history(folder / column.family):
+                continue
+            case.runs[position] = PAGES[page.name].observe(
+                case,
+                column.limits,
+                read_findings(folder),
+                read_history(folder / column.family),
+                Job(run.seed, run.steady_ns, run.is_reduced),
+            )
+            case.runs[position].folder = run.folder
 
 
 def _first_page(report: SetupReport) -> list[Block]:

@@ -1,6 +1,6 @@
 """Reads the stored runs that ``report`` shows, and analyses them again where that is needed."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -18,11 +18,10 @@ from replication.report.storage.run_directory import (
     find_run,
     read_findings,
 )
-from replication.version import VERSION
 from replication.wording.phrases import pluralize
 
 if TYPE_CHECKING:
-    from replication.suite.results import Results
+    from replication.suite.stored_report import StoredReport
 
 
 def read_comparable_runs(
@@ -75,28 +74,22 @@ def _analyse_again(folder: Path, run: RunFindings) -> RunFindings:
     return replace(api.check_run(folder), folder=str(folder))
 
 
-def analyse_suite(folder: Path, results: "Results") -> bool:
-    """Replace the findings of each run of a suite that has a history.
-
-    Returns whether the findings of all runs are now those of this release. Only then is a new
-    report sure to have every figure of the stored one.
-    """
+def analyse_runs(report: "StoredReport") -> None:
+    """Replace the findings of each run of a report that has a history."""
     from replication.batch.report_folder import locked, replace_findings
 
-    runs = {folder / RUNS / name: run.side.family for name, run in results.runs().items()}
-    unchanged = [run for run, family in runs.items() if not has_history(run / family)]
-    with locked(folder):
-        for run in runs:
-            if run not in unchanged:
-                replace_findings(run, api.check_run(run))
-    if unchanged:
-        note = f"{len(unchanged)} of {pluralize(len(runs), 'run')} kept no history"
+    runs = report.run_families()
+    with_history = [run for run, family in runs.items() if has_history(run / family)]
+    with locked(report.folder):
+        for run in with_history:
+            replace_findings(run, api.check_run(run))
+    if unchanged := len(runs) - len(with_history):
+        note = f"{unchanged} of {pluralize(len(runs), 'run')} kept no history"
         note += ", so their findings are unchanged"
-        echo(f"{note}; to repeat them: {results.command}", err=True)
-    return all(read_findings(run).versions.get("replication") == VERSION for run in unchanged)
+        echo(f"{note}; to repeat them: {report.index.command}", err=True)
 
 
-def explain_unknown_counts(folder: Path, sides: Sequence[SideFindings]) -> None:
+def explain_unknown_counts(folder: Path, sides: Iterable[SideFindings]) -> None:
     """Say why figures may be unknown, if the findings were stored before they counted requests."""
     if any(map(lacks_request_counts, sides)):
         note = f"an earlier release analysed {folder}, so some figures may be unknown"

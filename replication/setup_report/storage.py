@@ -8,21 +8,17 @@ import msgspec
 
 from replication.analysis.findings import indented_json
 from replication.batch.options import RunOptions
-from replication.errors import ConfigError, check_format
+from replication.errors import ConfigError
 from replication.protocol import Family
 from replication.report.storage import run_directory
 from replication.report.storage.run_directory import PAGE, PAGE_FILE, RUNS, SUITE_FILE
-from replication.setup_report.records import FORMAT, Report
+from replication.setup_report.records import Report
 
 _Options = TypeVar("_Options", bound=RunOptions)
 _RESUMABLE = (
     *("command", "scenarios", "sides", "leader", "leaderless", "overrides", "nodes"),
     *("seed", "sections", "keep_runs", "hosts", "serial"),
 )
-
-
-class _Format(msgspec.Struct):
-    format: int
 
 
 def resumable_options(options: RunOptions) -> dict[str, Any]:
@@ -42,12 +38,13 @@ def with_stored_options(options: _Options, report: Report) -> _Options:
 
 
 def read_report(folder: Path) -> Report:
-    """Return the report in a folder; raise ConfigError if it is unreadable."""
+    """Return the report that this release stored in a folder.
+
+    Raises ConfigError if it is unreadable. ``StoredReport`` reads that of any release.
+    """
     path = folder / PAGE_FILE
     try:
-        data = path.read_bytes()
-        check_format(str(path), msgspec.json.decode(data, type=_Format).format, FORMAT)
-        return msgspec.json.decode(data, type=Report)
+        return msgspec.json.decode(path.read_bytes(), type=Report)
     except (OSError, msgspec.DecodeError) as error:
         raise ConfigError([f"{path} cannot be read: {error}"]) from None
 
@@ -58,6 +55,7 @@ def write_report_file(folder: Path, report: Report, title: str) -> None:
     if not report.has_sections:
         index = {
             "format": run_directory.SUITE_FORMAT,
+            "version": report.version,
             "command": report.command,
             "finished": {name: name for name in run_names(report)},
             "missing": report.missing,

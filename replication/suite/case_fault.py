@@ -1,12 +1,9 @@
 """The fault of a case as data, by which a report groups and names its runs."""
 
-from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Literal
 
-from replication.history import FaultRecord
-from replication.history.outline import PlaceNoun
-from replication.plan.faults import PLACE_ROLES, TargetRole, parse_target
+from replication.plan.faults import PLACE_ROLES, parse_target
 from replication.plan.model import FaultKind, PartitionShape
 from replication.plan.plan import Plan
 from replication.protocol import Family
@@ -14,7 +11,6 @@ from replication.protocol import Family
 Scope = Literal["node", "zone", "region", "nodes"]
 SEVERAL = "several"  # instead of a kind, if a case has more than one fault
 ISOLATION = "isolation"  # likewise, for a partition that isolates its target with its clients
-_RECORDED_ROLES = (TargetRole.LEADER, TargetRole.FOLLOWER)
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,7 +21,7 @@ class CaseFault:
     scope: Scope = "nodes"
     role: str = ""  # the ``TargetRole`` that selects the nodes; "" if the target names them
     name: str = ""  # the node, zone or region that the target names
-    delay_ns: int = 0  # 0: the fault has no delay, or it is unknown
+    delay_ns: int = 0  # 0: the fault has no delay
 
 
 def planned_fault(plan: Plan, family: Family) -> CaseFault | None:
@@ -45,23 +41,3 @@ def planned_fault(plan: Plan, family: Family) -> CaseFault | None:
         scope = "zone" if name in placement.zones.values() else "region"
     kind = ISOLATION if fault.shape is PartitionShape.ISOLATE else fault.kind.value
     return CaseFault(kind, scope, target.role.value, name, fault.delay_ns)
-
-
-def recorded_fault(
-    records: Sequence[FaultRecord], role: str, place: str, noun: PlaceNoun, *, isolates: bool
-) -> CaseFault | None:
-    """Return the fault of a case from before format 7, as far as one of its runs recorded it.
-
-    ``role`` is the fact of that name in its setup, and ``place`` the region of its variant.
-    """
-    if len(records) != 1:
-        return CaseFault(SEVERAL) if records else None
-    [record] = records
-    kind = ISOLATION if isolates else record.kind
-    if place:
-        return CaseFault(kind, noun, name=place)
-    if role in _RECORDED_ROLES:
-        return CaseFault(kind, "node", role)
-    return (
-        CaseFault(kind, "node", name=record.nodes[0]) if len(record.nodes) == 1 else CaseFault(kind)
-    )

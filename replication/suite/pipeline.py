@@ -21,6 +21,7 @@ from replication.plan.resolution.stretch import stretch_notice
 from replication.plan.setup_tables import split_sources
 from replication.plan.validation.model_limits import NotModelled
 from replication.protocol import Family
+from replication.report.documents.series import Run, Series
 from replication.suite.definition.load import DEFAULT_SUITE, suite_of_scenarios
 from replication.suite.definition.schema import Suite
 from replication.suite.execute import Execution, SuiteProgress
@@ -170,8 +171,12 @@ def _duration_notice(results: Results, cases: Sequence[Case], progress: SuitePro
 def metric_rows(results: Results) -> Iterator[dict[str, Any]]:
     """Yield the identity and all metrics of each run."""
     for case_id, series in results.series.items():
-        experiment, _, variant = case_id.partition(".")
         for run in (*series.measured, *series.simulated, *series.controls):
-            identity = {"experiment": experiment, "variant": variant, "provenance": run.provenance}
-            withheld = {each.name: None for each in METRICS if series.withholds(run, each.name)}
-            yield {**identity, "control": run.side.control, **metrics_row(run.side), **withheld}
+            yield metric_row(case_id, series, run)
+
+
+def metric_row(case_id: str, series: Series, run: Run) -> dict[str, Any]:
+    experiment, _, variant = case_id.partition(".")
+    identity = {"experiment": experiment, "variant": variant, "provenance": run.provenance}
+    withheld = {each.name: None for each in METRICS if series.withholds(run, each.name)}
+    return {**identity, "control": run.side.control, **metrics_row(run.side), **withheld}

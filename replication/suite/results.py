@@ -2,7 +2,7 @@
 
 import json
 from collections import Counter
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Sequence
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any, Literal
@@ -10,11 +10,9 @@ from typing import Any, Literal
 from msgspec import to_builtins
 
 from replication.analysis.findings import RunFindings, SideFindings, Verdict, indented_json
-from replication.analysis.migration import recover_guarantees
 from replication.backends.registry import load_backend
-from replication.batch.digests import VERSION_INPUT
 from replication.checker.findings import worst_verdict
-from replication.errors import ConfigError, check_format
+from replication.errors import ConfigError
 from replication.history.outline import PlaceNoun
 from replication.plan.configuration import setup_phrases
 from replication.plan.resolution.stretch import stretch_notice
@@ -23,11 +21,10 @@ from replication.report.notes.hosts import is_driver_saturated
 from replication.report.storage import run_directory
 from replication.setup_report.records import Report
 from replication.setup_report.storage import list_cases, run_names, write_report_file
-from replication.suite.case_fault import CaseFault, planned_fault, recorded_fault
+from replication.suite.case_fault import CaseFault, planned_fault
 from replication.suite.definition.references import Reference
 from replication.suite.definition.schema import Suite
 from replication.suite.definition.setup_facts import describe_setup
-from replication.suite.earlier_formats import upgrade_to_format_8
 from replication.suite.first_pages import page_of
 from replication.suite.planner.cases import NEEDLESS, Case
 from replication.suite.planner.resume_inputs import digest_inputs
@@ -35,12 +32,13 @@ from replication.suite.user_setup.request import Request
 from replication.suite.user_setup.setup_file import SetupFile
 from replication.suite.user_setup.setup_overrides import added_settings, replaced_settings
 from replication.util.portability import shell_join
+from replication.version import VERSION
 from replication.wording.notes import Note
 from replication.wording.phrases import pluralize
 
 FORMAT = run_directory.SUITE_FORMAT
 # In suite.json, this begins the keys that only list the runs of a first page for scripts.
-_FIRST_PAGE = "main:"
+FIRST_PAGE = "main:"
 RUNS = "runs"  # the subfolder that holds the individual runs
 Role = Literal["measured", "simulated", "controls"]  # the list of a ``Series`` that a run is in
 
@@ -304,6 +302,7 @@ def write_results(folder: Path, results: Results) -> None:
     request = asdict(results.request)
     record: dict[str, Any] = {
         "format": FORMAT,
+        "version": VERSION,
         "command": request.pop("command"),
         "request": request,
         "missing": results.missing,
@@ -316,40 +315,39 @@ def write_results(folder: Path, results: Results) -> None:
         "suite": results.suite.model_dump(exclude_defaults=True),
     }
     if page := results.first_page:
-        record["cases"] |= {_FIRST_PAGE + name: case for name, case in list_cases(page).items()}
-        record["finished"] = results.finished | {_FIRST_PAGE + run: run for run in run_names(page)}
+        record["cases"] |= {FIRST_PAGE + name: case for name, case in list_cases(page).items()}
+        record["finished"] = results.finished | {FIRST_PAGE + run: run for run in run_names(page)}
     run_directory.write_atomically(folder / run_directory.SUITE_FILE, indented_json(record))
     if page:
         write_report_file(folder, page, page_of(page).TITLE)
 
 
 def read_results(folder: Path) -> Results:
-    """Return the results stored in a suite's folder; raise ConfigError if they are unreadable."""
+    """Return the results that this release stored in a suite's folder.
+
+    Raises ConfigError if they are unreadable. ``StoredReport`` reads those of any release.
+    """
     path = folder / run_directory.SUITE_FILE
     try:
         record = json.loads(path.read_text(encoding="utf-8"))
-        check_format(str(path), record.get("format"), FORMAT)
-        places = upgrade_to_format_8(record, folder / RUNS) if record["format"] < 8 else {}
-        for key in {"cases", "finished"} & record.keys():
-            record[key] = {k: v for k, v in record[key].items() if not k.startswith(_FIRST_PAGE)}
-        isolating = {key for key, case in record["cases"].items() if case.pop("isolates", False)}
+        if record["format"] != FORMAT:
+            raise ValueError(f"its format is {record['format']}, expected {FORMAT}")
+        for key in ("cases", "finished"):
+            record[key] = {k: v for k, v in record[key].items() if not k.startswith(FIRST_PAGE)}
         stored = {case_id: _read_case(case) for case_id, case in record["cases"].items()}
         names = {case_id: case.runs for case_id, case in stored.items()}
         for case in stored.values():
             case.runs = {}
         suite = Suite.model_validate(record["suite"])
-        # Format 1 has no request and cannot be resumed. Its runs kept all their files.
-        choices = record.get("request", {"real": False, "systems": {}, "keep_runs": True})
-        resumable = {key: record[key] for key in ("missing", "finished", "inputs") if key in record}
-        if record.get("digest"):  # format 2 has one hash of the version and the scenarios
-            resumable["inputs"] = {VERSION_INPUT: record["digest"]}
-        if choices.get("setup"):
+        choices = record["request"]
+        resumable = {key: record[key] for key in ("missing", "finished", "inputs")}
+        if choices["setup"]:
             choices["setup"] = SetupFile(**choices["setup"])
         request = Request(record["command"], **choices)
         notes = [Note("execution", text) for text in record["warnings"]]
         results = Results(suite, request, stored, notes, **resumable)
-        results.full_markdown = record.get("full_markdown", record["format"] == 1)
-        if remainder := record.get("remainder"):
+        results.full_markdown = record["full_markdown"]
+        if remainder := record["remainder"]:
             results.remainder = Remainder(**remainder)
     except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
         raise ConfigError([f"{path} cannot be read: {error}"]) from None
@@ -357,27 +355,11 @@ def read_results(folder: Path) -> Results:
         for role, folder_names in by_role.items():
             for position, name in enumerate(folder_names):
                 findings = run_directory.read_findings(folder / RUNS / name)
-                for side in findings.sides.values():
-                    recover_guarantees(side, stored[case_id].setup)
                 results.add_run(case_id, role, name, findings, position)
-    if record["format"] < 7:
-        _add_recorded_faults(results, isolating, places)
     results.find_pages(folder)
     return results
 
 
 def _read_case(record: dict[str, Any]) -> StoredCase:
-    fault = record.pop("fault", None)
-    # Before format 7, the phrases were stored only as one text.
-    record.setdefault("settings", record.get("setup", {}).get("settings", "").split(", "))
+    fault = record.pop("fault")
     return StoredCase(**record, fault=fault and CaseFault(**fault))
-
-
-def _add_recorded_faults(results: Results, isolating: Set[str], places: Mapping[str, str]) -> None:
-    """Give each case of an earlier format the fault that its first run recorded."""
-    for case_id, case in results.cases.items():
-        for run in results.series[case_id].runs[:1]:
-            role, place = case.setup.get("role", ""), places.get(case_id, "")
-            case.fault = recorded_fault(
-                run.side.faults, role, place, case.place_noun, isolates=case_id in isolating
-            )

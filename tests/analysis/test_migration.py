@@ -22,11 +22,9 @@ from replication.analysis.request_counts import (
 from replication.report.documents.figures import Absence
 from replication.report.labels.verdicts import describe_kept_guarantees
 from replication.report.storage.run_directory import read_findings
-from replication.suite.results import read_results
 from tests.support import reports
-from tests.support.earlier import EARLIER, FIRST, RELEASE_0_11, copy_suite, releases_with
+from tests.support.earlier import EARLIER, FIRST, RELEASE_0_11, releases_with
 from tests.support.harness.small_suite import invoke
-from tests.support.harness.suites import grid_texts
 
 BEFORE_REQUESTS = EARLIER / "f0377ba9"  # 0.10.0, the last release that counted only operations
 # simulate conflicts one-key.toml --section main --side leader --seed 1, with 90 % updates of a key
@@ -108,44 +106,16 @@ def test_the_requests_of_a_run_with_transactions_are_unknown() -> None:
     assert [counts_in_run(side, "writes").is_known for side in run.sides.values()] == [False, True]
 
 
-@pytest.mark.long
-def test_a_conflict_report_has_no_retried_write_as_given_up(tmp_path: Path) -> None:
-    folder = copy_suite(CONFLICTS, tmp_path)
-    printed = invoke("report", folder).stdout
-    rows = grid_texts(read_results(folder))["Raft, compare-and-set"].values()
-    counts = [[int(row[name]) for name in ("total", "failed")] for row in rows]
-    assert counts == [[202, 0], [202, 55]]
-    assert "given up" not in printed
+def test_a_retried_write_of_a_conflict_report_is_not_given_up() -> None:
+    sides = (read_findings(run).sides["leader"] for run in CONFLICTS.glob("2*"))
+    counts = [counts_in_run(side, "writes") for side in sides]
+    assert {(202, 0, 0), (202, 55, 0)} <= {(c.count, c.failed, c.given_up) for c in counts}
 
 
-@pytest.mark.long
-def test_a_guarantee_whose_condition_was_not_stored_is_not_unconditional(tmp_path: Path) -> None:
-    results = read_results(copy_suite(CONFLICTS, tmp_path))
-    side = next(series.runs[0].side for series in results.series.values() if series.runs)
+def test_a_guarantee_whose_condition_was_not_stored_is_not_unconditional() -> None:
+    side = read_findings(min(CONFLICTS.glob("2*"))).sides["leader"]
     for guarantee in (side.guarantees.durability, side.guarantees.freshness):
         assert guarantee == Guarantee((Condition.UNRECORDED,))
-
-
-@pytest.mark.long
-@pytest.mark.parametrize(
-    ("has_histories", "has_report", "is_written"),
-    [(False, True, False), (False, False, True), (True, True, True)],
-)
-def test_fresh_keeps_the_report_of_a_suite_that_it_cannot_analyse_again(
-    has_histories: bool, has_report: bool, is_written: bool, tmp_path: Path
-) -> None:
-    folder = copy_suite(CONFLICTS, tmp_path)
-    if not has_histories:
-        rmtree(min(folder.glob("runs/*/leader")))
-    pages = [folder / "report.html", folder / "report.md"]
-    invoke("report", folder)  # writes the missing report
-    for page in pages:
-        page.write_text(page.read_text(encoding="utf-8") + "<!-- stored -->", encoding="utf-8")
-        if not has_report:
-            page.unlink()
-    assert invoke("report", folder, "--fresh").exit_code == 0
-    is_new = ["<!-- stored -->" not in page.read_text(encoding="utf-8") for page in pages]
-    assert is_new == [is_written] * 2
 
 
 @pytest.mark.long

@@ -6,9 +6,8 @@ import json
 import re
 import sqlite3
 from contextlib import closing
-from functools import partial
 from pathlib import Path
-from shutil import copy, copytree
+from shutil import copytree
 
 import pytest
 from click.testing import CliRunner
@@ -38,8 +37,6 @@ from tests.support.earlier import (
 )
 from tests.support.harness.dynamo_cluster import SECOND, Cluster, compare_and_set
 
-SECOND_SUITE = EARLIER / "d679dd64"  # the release with format 2 of suite.json
-SUITE_FORMATS = {"3f521462": 1, "d679dd64": 2, "187d8bcd": 6}
 STORED_DEFINITIONS = {"4dae28d": 1, "daea6dd": 1, "187d8bcd": 10, "a8a04d62": 11}
 CLUSTERS = sorted(path.parent for path in EARLIER.glob("*/up/*/spec.json"))
 ADDRESS = r"127\.0\.0\.1:\d+"
@@ -240,51 +237,6 @@ def test_a_campaign_passes_its_seeds_on_to_the_next() -> None:
 def test_stored_plan_can_be_read(release: Path) -> None:
     plan = read_plan(release / "run/plan.json")
     assert (plan.title, plan.seed) == ("Small", read_findings(release / "run").seed)
-
-
-@each_release_with("suite")
-def test_report_opens_a_suite_of_an_earlier_format(release: Path, tmp_path: Path) -> None:
-    folder = copy_suite(release / "suite", tmp_path)
-    stored = json.loads((folder / "suite.json").read_text(encoding="utf-8"))
-    assert stored["format"] == SUITE_FORMATS[release.name]
-    assert stored["suite"]["section"][0]["claim"][0]["text"] in run_command("report", folder)
-    assert stored["suite"]["title"] in run_command("report", folder, "--format", "md")
-    [row] = csv.DictReader(run_command("report", folder, "--format", "csv").splitlines())
-    assert (row["experiment"], row["system"], row["verdict"]) == ("crash", "Raft", "valid")
-    assert run_command("simulate", "--resume", folder) == run_command("report", folder)
-
-
-@pytest.mark.long
-@each_release_with("suite")
-def test_fresh_keeps_the_form_of_the_markdown_that_a_release_wrote(
-    release: Path, tmp_path: Path
-) -> None:
-    folder = copy_suite(release / "suite", tmp_path)
-    # A new analysis of this history cannot rule out a lost write.
-    report = partial(run_command, "report", folder, exit_code=3 if release == SECOND_SUITE else 0)
-    for _ in range(2):  # the first also upgrades suite.json
-        report("--fresh")
-        short, complete = (report("--format", "md", *full) for full in ((), ("--full",)))
-        assert short != complete
-        stored = (folder / "report.md").read_text(encoding="utf-8")
-        assert stored == (complete if SUITE_FORMATS[release.name] == 1 else short)
-
-
-@pytest.mark.parametrize(
-    "sample", [SECOND_SUITE / "suite/interrupted.json", *sorted(EARLIER.glob("suite-*.json"))]
-)
-def test_interrupted_suite_of_another_version_gets_a_report_but_is_not_resumed(
-    sample: Path, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
-) -> None:
-    folder = tmp_path / "20261226T190703Z-tiny-1"
-    folder.mkdir()
-    copy(sample, folder / "suite.json")
-    monkeypatch.chdir(SECOND_SUITE / "suite")
-    refused = CliRunner().invoke(main, ["simulate", "--resume", str(folder)])
-    assert refused.exit_code == 2
-    assert "the version of replication has changed" in " ".join(refused.stderr.split())
-    assert CliRunner().invoke(main, ["report", str(folder)]).exit_code == 3
-    assert (folder / "report.html").is_file()
 
 
 def test_files_of_a_later_release_are_rejected_with_their_format(tmp_path: Path) -> None:

@@ -113,7 +113,7 @@ def format_rows() -> Iterator[str]:
     from replication.history import files
     from replication.lab.definition import catalogue, courses
     from replication.plan import plan
-    from replication.setup_report import storage as page_storage
+    from replication.setup_report import records as page_records
     from replication.suite import results
     from replication.util import ownership
 
@@ -123,7 +123,7 @@ def format_rows() -> Iterator[str]:
         "`run.json`": api.RUN_FORMAT,
         "`plan.json`": plan.FORMAT,
         "`suite.json`": results.FORMAT,
-        "`page.json`": page_storage.FORMAT,
+        "`page.json`": page_records.FORMAT,
         "`results.db` (`PRAGMA user_version`)": results_db.SCHEMA_VERSION,
         "`campaigns/*.jsonl`": campaign.FORMAT,
         "`spec.json` of a cluster that is up": cluster_state.SPEC_FORMAT,

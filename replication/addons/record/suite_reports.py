@@ -11,10 +11,8 @@ from urllib.parse import unquote
 
 from replication.errors import ConfigError, ReplicationError
 from replication.report.documents.html import enable_links
-from replication.report.storage.run_directory import PAGE, PAGE_FILE, SUITE_FILE
-from replication.suite.first_pages import page_of
-from replication.suite.results import Results, read_results
-from replication.suite.setup_report import SetupReport
+from replication.report.storage.run_directory import PAGE, SUITE_FILE
+from replication.suite.stored_report import StoredReport
 from replication.util.module_path import child_environment
 
 _PAGE_LINK = re.compile(r'href="([^":#?]+\.html)[#?"]')
@@ -64,45 +62,34 @@ def read_reports(folders: Sequence[Path]) -> list[SuiteReport]:
             problem = f"{given} has no {SUITE_FILE}, expected the folder of a finished suite"
             raise ConfigError([problem])
         folder = given.resolve()
-        title, commands = _read_title_and_commands(folder)
+        stored = StoredReport.read(folder)
+        title, commands = stored.title, [stored.index.command]
+        commands += (run.again for run in stored.findings())
         match = _FOLDER_NAME.fullmatch(folder.name)
         names.append(re.sub(r"[^\w-]", "-", match[1] if match else folder.name))
         name, number = names[-1], names.count(names[-1])
         if number > 1:
             name, title = f"{name}.{number}", f"{title} ({number})"
         local = _local_directories(commands, folder)
-        pages = {path: _remove_directories(text, local) for path, text in _linked_pages(folder)}
+        pages = {path: _remove_directories(text, local) for path, text in _linked_pages(stored)}
+        if stored.is_earlier:
+            line = f"</h1>\n<p>{html.escape(stored.caveat)}</p>"
+            pages[Path(PAGE)] = pages[Path(PAGE)].replace("</h1>", line, 1)
         reports.append(SuiteReport(name, title, pages))
     return reports
 
 
-def _read_title_and_commands(folder: Path) -> tuple[str, list[str]]:
-    """Return the title of a report, and the commands that its pages may show."""
-    if not (folder / PAGE_FILE).is_file():
-        results = read_results(folder)
-        return results.suite.title, [*_commands(results)]
-    report = SetupReport.read(folder)
-    commands = [report.page.command]
-    commands += (run.command for case in report.page.cases for run in case.runs)
-    if report.sections:
-        commands += _commands(report.sections)
-    return page_of(report.page).TITLE, commands
-
-
-def _commands(results: Results) -> Iterator[str]:
-    yield results.command
-    for series in results.series.values():
-        yield from (run.command for run in (*series.measured, *series.simulated, *series.controls))
-
-
-def _linked_pages(folder: Path) -> Iterator[tuple[Path, str]]:
+def _linked_pages(stored: StoredReport) -> Iterator[tuple[Path, str]]:
     """Yield the suite's report and every page that can be reached from it by links."""
+    folder = stored.folder
     waiting = [folder / PAGE]
     seen = set(waiting)
     while waiting:
         page = waiting.pop()
         if not (page.is_relative_to(folder) and page.is_file()):
             advice = f"`replication report {folder} --fresh` writes the pages again"
+            if stored.is_earlier:
+                advice = f"an earlier release made it, so start it again: {stored.index.command}"
             raise ConfigError([f"{page} is missing from the suite's folder; {advice}"])
         text = enable_links(page.read_text(encoding="utf-8"))
         yield page.relative_to(folder), text

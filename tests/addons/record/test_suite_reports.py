@@ -8,8 +8,6 @@ import pytest
 
 from replication.addons.record.suite_reports import read_reports
 from replication.errors import ConfigError
-from replication.suite.conditions import Truth, evaluate
-from replication.suite.results import read_results
 from tests.support.harness.small_suite import invoke
 from tests.support.paths import ROOT
 
@@ -29,10 +27,18 @@ def folder(tmp_path: Path) -> Path:
     return folder
 
 
-def test_suite_of_format_1_can_be_read(folder: Path) -> None:
-    results = read_results(folder)
-    assert results.system("leader") == "Raft"
-    assert evaluate(results.suite.section[0].claim[0].holds, results).truth is Truth.TRUE
+def test_a_page_of_an_earlier_release_names_that_release(folder: Path) -> None:
+    stored = "<h1>Mine</h1><p>Held.</p>"
+    (folder / "report.html").write_text(stored)
+    [report] = read_reports([folder])
+    assert "</h1>\n<p>Release 0.1.0 made this report" in report.pages[Path("report.html")]
+    assert (folder / "report.html").read_text() == stored
+
+
+def test_a_lost_page_of_an_earlier_release_cannot_be_written_again(folder: Path) -> None:
+    (folder / "report.html").unlink()
+    with pytest.raises(ConfigError, match="start it again: replication simulate"):
+        read_reports([folder])
 
 
 def test_only_linked_pages_are_published(folder: Path, tmp_path: Path) -> None:

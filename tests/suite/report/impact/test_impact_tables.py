@@ -11,7 +11,6 @@ from replication.suite.case_fault import ISOLATION, CaseFault
 from replication.suite.report.charts import draw_charts
 from replication.suite.report.first_page.setup import describe_source
 from replication.suite.results import read_results, write_results
-from tests.support.earlier import RELEASE_0_11, copy_suite
 from tests.support.harness.impact_tables import (
     READS,
     WHOLE_RUN,
@@ -124,13 +123,3 @@ def test_a_case_stores_the_kind_and_the_target_of_its_fault(tmp_path):
         CaseFault("kill", "node", "nearest-follower"),
         CaseFault(ISOLATION, "region", "leader-region"),
     }
-
-
-def test_a_suite_of_the_latest_release_gets_the_faults_that_its_runs_recorded(tmp_path):
-    results = read_results(copy_suite(RELEASE_0_11 / "suite", tmp_path))
-    runs = [(case, run) for key, case in results.cases.items() for run in results.series[key].runs]
-    assert runs
-    for case, run in runs:
-        assert [record.kind for record in run.side.faults] == (
-            [case.fault.kind] if case.fault else []
-        )

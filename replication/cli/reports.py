@@ -192,7 +192,7 @@ def _report_suite(folder: Path, output: str, fresh: bool, svg: Path | None, full
     from replication.cli.earlier_reports import print_earlier_report
     from replication.cli.setup_report import print_stored_report
     from replication.cli.stored_runs import analyse_runs
-    from replication.cli.suites import print_results
+    from replication.cli.suites import print_stored_results
     from replication.report.storage.run_directory import PAGE, RUNS
     from replication.suite.folder import write_reports
     from replication.suite.results import read_results
@@ -212,4 +212,4 @@ def _report_suite(folder: Path, output: str, fresh: bool, svg: Path | None, full
         results.full_markdown |= full
         with locked(folder):
             write_reports(folder, results)
-    print_results(results, folder, output, full=full)
+    print_stored_results(results, folder, output, full=full)

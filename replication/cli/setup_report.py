@@ -2,7 +2,7 @@
 
 import json
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
@@ -13,6 +13,7 @@ from rich.console import Console
 
 from replication.backends.registry import load_addon
 from replication.batch.estimate import format_estimate
+from replication.batch.options import RunOptions
 from replication.batch.report_folder import locked
 from replication.cli import suites
 from replication.cli.arguments import CommandOptions, refuse_databases, require_installed
@@ -21,6 +22,7 @@ from replication.cli.exit_codes import exit_code
 from replication.cli.options import CSV, JSON, MARKDOWN, TEXT
 from replication.cli.printing import echo
 from replication.cli.progress import StatusArea, cluster_lines
+from replication.cli.resuming import is_resumable, naming_directory
 from replication.cli.suite_progress import SuiteDisplay
 from replication.errors import ConfigError
 from replication.history.files import has_history, read_history
@@ -47,20 +49,15 @@ def run_setup_report(options: CommandOptions) -> NoReturn:
         raise ConfigError(
             ["--control is for scenarios; this report has its own runs without a fault"]
         )
-    report = None
     if options.resume:
         report = SetupReport.read(find_run(options.runs, options.resume))
         options = _resumed_options(options, report)
-    systems = chosen_systems(options)
-    if options.hosts:
-        load_addon("hosts.discovery:require_built_in")(systems.values())
-    chosen = replace(options, leader=systems.get("leader"), leaderless=systems.get("leaderless"))
-    (require_installed if options.real else refuse_databases)(chosen, options.sides)
-    check = partial(suites.check_cases, options)
-    if report:
-        report.resume(options, check)
+        with naming_directory(report.folder, storage.start_directory(report.page)):
+            _require_systems(options)
+            report.resume(options, partial(suites.check_cases, options))
     else:
-        report = SetupReport.start(options, check)
+        _require_systems(options)
+        report = SetupReport.start(options, partial(suites.check_cases, options))
     open_if_requested(report.folder / PAGE)
     notify = partial(echo, err=True)
     report.execute_first_page(options, _progress(options.quiet), notify)
@@ -75,6 +72,15 @@ def run_setup_report(options: CommandOptions) -> NoReturn:
     _print(report, options.output, full=options.full, is_page_printed=is_page_printed)
 
 
+def _require_systems(options: CommandOptions) -> None:
+    """Raise ConfigError if the command cannot run one of the chosen systems."""
+    systems = chosen_systems(options)
+    if options.hosts:
+        load_addon("hosts.discovery:require_built_in")(systems.values())
+    chosen = replace(options, leader=systems.get("leader"), leaderless=systems.get("leaderless"))
+    (require_installed if options.real else refuse_databases)(chosen, options.sides)
+
+
 def _resumed_options(options: CommandOptions, report: SetupReport) -> CommandOptions:
     """Return the options with which a report began, or print it if it is complete."""
     page, sections = report.page, report.sections
@@ -86,7 +92,7 @@ def _resumed_options(options: CommandOptions, report: SetupReport) -> CommandOpt
     is_whole = sections is not None and not stored.sections
     if not (page.missing or (sections and sections.missing) or (options.full and not is_whole)):
         open_if_requested(report.folder / PAGE)
-        _print(report, options.output, full=options.full)
+        _print_stored(report, options.output, full=options.full)
     return replace(stored, sections=()) if options.full else stored
 
 
@@ -122,7 +128,24 @@ def print_stored_report(folder: Path, output: str, *, fresh: bool, full: bool) -
     if fresh or not (folder / PAGE).is_file():
         with locked(folder):
             report.write()
-    _print(report, output, full=full)
+    _print_stored(report, output, full=full)
+
+
+def _print_stored(report: SetupReport, output: str, *, full: bool) -> NoReturn:
+    """Print a report that was read from its folder, without a command that would be refused."""
+    page, sections = report.page, report.sections
+    is_incomplete = bool(page.missing or (sections and sections.missing))
+    has_offer = is_incomplete or (page.has_one_setup and not sections)
+    offers_resume = True
+    if output in (TEXT, MARKDOWN) and has_offer:
+        options = storage.with_stored_options(RunOptions(command=""), page)
+        plan_again = partial(replace(report).resume, options, lambda *_: None)
+        directory = storage.start_directory(page)
+        offers_resume = is_resumable(directory, plan_again, is_incomplete=is_incomplete)
+    if sections:
+        sections.is_resumable = offers_resume
+    omitted = [] if offers_resume else [*outputs.resume_commands(report.folder, page)]
+    _print(report, output, full=full, omitted=omitted)
 
 
 def _count_again(report: SetupReport) -> None:
@@ -150,7 +173,12 @@ def _first_page(report: SetupReport) -> list[Block]:
 
 
 def _print(
-    report: SetupReport, output: str, *, full: bool, is_page_printed: bool = False
+    report: SetupReport,
+    output: str,
+    *,
+    full: bool,
+    is_page_printed: bool = False,
+    omitted: Sequence[Block] = (),
 ) -> NoReturn:
     folder, page = report.folder, report.page
     sections = report.sections if page.has_sections else None
@@ -172,7 +200,8 @@ def _print(
             echo(f"warning: {warning}", err=True)
     elif output == MARKDOWN:
         document = outputs.compose(folder, page_of(page), compose(sections) if sections else None)
-        sys.stdout.write(compose_markdown(document, full=full))
+        blocks = [block for block in document.blocks if block not in omitted]
+        sys.stdout.write(compose_markdown(replace(document, blocks=blocks), full=full))
     else:
         blocks = [] if is_page_printed else _first_page(report)
         blocks += page_of(page).details({})[:-1] if full else ()
@@ -181,7 +210,7 @@ def _print(
             AnswerPrinter(sections, Console()).print_answer(folder / PAGE, full=full)
         else:
             ending = Command(str(folder / PAGE), "Report"), *outputs.commands(folder, page)
-            print_blocks([*blocks, *ending])
+            print_blocks([*blocks, *(block for block in ending if block not in omitted)])
     for error in report.errors:
         echo(f"the run failed: {error}", err=True)
     raise SystemExit(int(exit_code(report.verdict, report.errors, report.interrupted)))

@@ -27,6 +27,7 @@ from replication.cli.options import CSV, JSON, MARKDOWN, TEXT
 from replication.cli.overrides import warn_of_unused_systems
 from replication.cli.printing import echo
 from replication.cli.refusals import alternative_lines
+from replication.cli.resuming import is_resumable, naming_directory
 from replication.cli.suite_progress import SuiteDisplay
 from replication.errors import ConfigError
 from replication.plan.load import find_suite, is_shipped
@@ -169,23 +170,32 @@ def _resume(request: Request, options: CommandOptions) -> tuple[Path, Results, l
     if not (stored.missing or completes):
         _warn_of_changes(folder, stored)
         open_if_requested(folder / run_directory.PAGE)
-        print_results(stored, folder, options.output, full=options.full)
+        print_stored_results(stored, folder, options.output, full=options.full)
     keep_runs = stored.request.keep_runs or request.keep_runs
     request = _with_workers(replace(stored.request, keep_runs=keep_runs))
     if len(request.workers) != len(stored.request.workers):
         counts = f"began on {len(stored.request.workers)} machines, but {request.hosts} now has"
         advice = "start the same Dask workers again"
         raise ConfigError([f"{folder} {counts} {len(request.workers)}; {advice}"])
-    scope = _plan_again(stored, request)
-    if changes := _describe_changes(stored, digest_inputs(request, scope.cases)):
-        again = f"{stored.command} --full" if completes else stored.command
-        raise ConfigError([f"{folder}: {changes}.", f"Start it again: {again}"])
+    with naming_directory(folder, stored.directory):
+        scope = _plan_unchanged(folder, stored, request, completes=completes)
     if completes:
         scope = _plan_again(stored, request, full=True)
     _check_dask_clusters(request, scope.cases, options)
     results = scope.start_results()
     results.finished, results.full_markdown = stored.finished, stored.full_markdown
     return folder, results, scope.cases
+
+
+def _plan_unchanged(
+    folder: Path, stored: Results, request: Request, *, completes: bool = False
+) -> Scope:
+    """Plan what a stored suite ran; raise ConfigError if its inputs have changed."""
+    scope = _plan_again(stored, request)
+    if changes := _describe_changes(stored, digest_inputs(request, scope.cases)):
+        again = f"{stored.command} --full" if completes else stored.command
+        raise ConfigError([f"{folder}: {changes}.", f"Start it again: {again}"])
+    return scope
 
 
 def _plan_again(stored: Results, request: Request, *, full: bool = False) -> Scope:
@@ -211,6 +221,8 @@ def _warn_of_changes(folder: Path, stored: Results) -> None:
         changes = _describe_changes(stored, inputs)
     except ConfigError as error:
         changes = f"it could not run again: {error.problems[0]}"
+    if changes and Path(stored.directory) != Path.cwd():
+        changes = f"its inputs are not the same here as in {stored.directory}"
     if changes:
         echo(f"warning: {folder} had finished, and {changes}", err=True)
 
@@ -233,6 +245,16 @@ def refuse_invalid_seeds(options: CommandOptions) -> None:
         raise click.UsageError("--seed and --seeds are mutually exclusive")
     if seeds is not None and (isinstance(seeds, tuple) or len(seeds) > SEEDS_MAX):
         raise click.UsageError(f"a suite takes a range of at most {SEEDS_MAX} seeds, such as 1-5")
+
+
+def print_stored_results(results: Results, folder: Path, output: str, *, full: bool) -> NoReturn:
+    """Print a suite that was read from ``folder``, without a command that would be refused."""
+    if output in (TEXT, MARKDOWN) and (results.missing or results.remainder):
+        plan_again = partial(_plan_unchanged, folder, results, results.request)
+        results.is_resumable = is_resumable(
+            results.directory, plan_again, is_incomplete=results.missing > 0
+        )
+    print_results(results, folder, output, full=full)
 
 
 def print_results(

@@ -28,6 +28,10 @@ def compose(folder: Path, page: Page, sections: Document | None = None) -> Docum
 def commands(folder: Path, report: Report) -> Iterator[Block]:
     """Yield the commands that repeat, finish and extend a report without sections."""
     yield Command(report.command, "Reproduce")
+    yield from resume_commands(folder, report)
+
+
+def resume_commands(folder: Path, report: Report) -> Iterator[Block]:
     resume = ["replication", str(report.options["command"]), "--resume", str(folder)]
     if report.missing:
         yield Command(shell_join(resume), "Finish")

@@ -22,14 +22,21 @@ _RESUMABLE = (
 
 
 def resumable_options(options: RunOptions) -> dict[str, Any]:
-    """Return the options that decide the runs, as JSON."""
+    """Return the options that decide the runs, and the directory of their paths, as JSON."""
     stored = {name: getattr(options, name) for name in _RESUMABLE}
-    return dict(msgspec.to_builtins(stored | {"seeds": [*(options.seeds or ())]}))
+    stored |= {"seeds": [*(options.seeds or ())], "directory": str(Path.cwd())}
+    return dict(msgspec.to_builtins(stored))
+
+
+def start_directory(report: Report) -> str:
+    """Return the working directory of the command that made ``report``."""
+    return str(report.options["directory"])
 
 
 def with_stored_options(options: _Options, report: Report) -> _Options:
     """Return ``options`` with the choices with which ``report`` began."""
     stored = dict(report.options)
+    del stored["directory"]
     seeds, sides = stored["seeds"], stored["sides"]
     stored["seeds"] = range(seeds[0], seeds[-1] + 1) if seeds else None
     stored["sides"] = tuple(map(Family, sides))

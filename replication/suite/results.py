@@ -92,6 +92,8 @@ class Results:
     missing: int = 0  # runs that failed, have not finished, or found the machine too busy
     finished: dict[str, str] = field(default_factory=dict)  # identity of a run -> its folder's name
     inputs: dict[str, str] = field(default_factory=dict)  # see ``digest_inputs``
+    directory: str = field(default_factory=lambda: str(Path.cwd()))  # where the command ran
+    is_resumable: bool = field(default=True, init=False)  # if false, no command is offered for it
     is_running: bool = field(default=False, init=False)  # the missing runs are still to come
     series: dict[str, Series] = field(init=False)
     findings: dict[str, list[RunFindings]] = field(default_factory=dict, init=False)  # by case
@@ -308,6 +310,7 @@ def write_results(folder: Path, results: Results) -> None:
         "missing": results.missing,
         "finished": results.finished,
         "inputs": results.inputs,
+        "directory": results.directory,
         "full_markdown": results.full_markdown,
         "remainder": to_builtins(results.remainder),
         "warnings": [note.text for note in results.notes],
@@ -340,7 +343,7 @@ def read_results(folder: Path) -> Results:
             case.runs = {}
         suite = Suite.model_validate(record["suite"])
         choices = record["request"]
-        resumable = {key: record[key] for key in ("missing", "finished", "inputs")}
+        resumable = {key: record[key] for key in ("missing", "finished", "inputs", "directory")}
         if choices["setup"]:
             choices["setup"] = SetupFile(**choices["setup"])
         request = Request(record["command"], **choices)

@@ -19,9 +19,11 @@ from replication.cli import main
 from replication.failover_report import cases
 from replication.failover_report.page import FailoverPage as Page
 from replication.report.storage.run_contents import Kind, identify, read_contents
+from replication.report.storage.run_directory import SUITE_FORMAT
 from replication.setup_report import storage
 from replication.setup_report.execute import Execution
-from replication.setup_report.records import Effect
+from replication.setup_report.records import FORMAT, Effect
+from replication.version import VERSION
 from tests.support.harness.failover_page import limit, lines, plan
 from tests.support.paths import ROOT
 
@@ -213,8 +215,10 @@ def test_a_stored_report_of_format_1_opens_with_its_figures(tmp_path):
 def test_a_damaged_or_later_file_is_refused_by_name():
     folder = Path("runs/20270108T120000Z-failover-1")
     folder.mkdir(parents=True)
-    (folder / "suite.json").write_text("{}", encoding="utf-8")
-    for text in '{"format": 99}', '{"format": 1, "cases": 3}', "{":
+    index = {"format": SUITE_FORMAT, "version": VERSION, "command": "", "suite": {}, "cases": {}}
+    (folder / "suite.json").write_text(json.dumps(index), encoding="utf-8")
+    damaged = json.dumps({"format": FORMAT, "version": VERSION, "cases": 3})
+    for text in '{"format": 99}', damaged, "{":
         (folder / "page.json").write_text(text, encoding="utf-8")
         printed = invoke("report", str(folder))
         assert (printed.exit_code, "page.json" in printed.stderr) == (2, True)

@@ -109,6 +109,26 @@ def test_a_suite_file_that_is_gone_is_named(monkeypatch):
     assert ": the suite mine.toml has changed" in refusal("simulate")
 
 
+@pytest.mark.parametrize("output", ["text", "md"])
+def test_a_stored_suite_offers_to_finish_only_while_its_inputs_are_unchanged(output, monkeypatch):
+    interrupt(monkeypatch, *COMMAND)
+    assert "--resume" in invoke("report", "--format", output).stdout
+    edit("mine.toml", "clients=2", "clients=3")
+    printed = invoke("report", "--format", output)
+    assert "--resume" not in printed.output
+    assert "the suite mine.toml has changed" in printed.stderr
+
+
+def test_in_another_directory_the_error_names_that_of_the_suite(monkeypatch):
+    interrupt(monkeypatch, *COMMAND)
+    directory, folder = Path.cwd(), Path("runs/latest").resolve()
+    monkeypatch.chdir("resumed_parts")
+    refused = invoke("simulate", "--resume", folder)
+    assert (refused.exit_code, f"was started in {directory}," in refused.stderr) == (2, True)
+    printed = invoke("report", folder)
+    assert ("--resume" in printed.stdout, f"in {directory}," in printed.stderr) == (False, True)
+
+
 def test_a_variant_that_was_added_to_one_of_several_scenarios_is_noticed(monkeypatch):
     variant = '[[variant]]\nname = "{}"\nset = ["run.seed=2"]\n'
     write_files({"two.toml": SCENARIO + variant.format("a")})

@@ -79,6 +79,19 @@ def test_the_daemon_trims_its_own_log_and_those_of_the_nodes(tmp_path: Path) -> 
 
 @pytest.mark.long
 @pytest.mark.processes
+def test_a_cluster_keeps_no_file_descriptor_that_its_caller_had_inherited(tmp_path: Path) -> None:
+    reader, writer = os.pipe2(os.O_NONBLOCK)  # unlike those of os.pipe, they are inheritable
+    state = start_protocol_cluster("mine", spec(tmp_path / "mine", ("n1",)))
+    try:
+        os.close(writer)
+        assert os.read(reader, 1) == b"", "the pipe has no other writer"
+    finally:
+        os.close(reader)
+        stop_cluster(state)
+
+
+@pytest.mark.long
+@pytest.mark.processes
 def test_a_detached_cluster_serves_until_it_is_taken_down_and_keeps_its_data(
     tmp_path: Path,
 ) -> None:

@@ -10,9 +10,11 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.metrics.lookup import metric_value
+from replication.batch.sweeps import expand_variants
 from replication.history import Outcome, Phase
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
+from replication.plan.scenario_topics import TOPICS
 from replication.protocol import Family
 from replication.report.pages.summary import main_table
 from replication.simulation.execute import simulate
@@ -43,10 +45,24 @@ def test_half_seen_counts_the_reads_whose_keys_differ_in_their_transactions():
     assert metric_value(analyse(history), "half-orders") == incomplete > 0
 
 
-def test_the_lost_updates_of_leader_crash_need_no_crash_and_the_summary_says_so():
-    run, control = shipped_runs.simulate("leader-crash", ["run.side=leader"], control=True)
+def test_lost_updates_of_racing_clients_need_no_crash_and_the_summary_says_so():
+    racing = ["run.side=leader", "workload.read_before_write=true", "workload.keys.pick=zipfian"]
+    run, control = shipped_runs.simulate("leader-crash", racing, control=True)
     assert all(metric_value(each.sides["leader"], "lost-updates") for each in (run, control))
     assert "races between clients" in main_table([run]).note
+
+
+def test_no_two_clients_of_leader_crash_write_one_key():
+    history = history_of("leader-crash", LEADER, "run.duration=6s")
+    writes = Counter(op.key for op in load(history) if op.kind.is_write)
+    assert {*writes.values()} == {1}
+    assert not metric_value(analyse(history), "lost-updates")
+
+
+@pytest.mark.parametrize("name", [*TOPICS["Crashes and failover"], "wan-leader-crash"])
+def test_no_scenario_on_a_crash_has_updates_that_could_race(name):
+    for variant in expand_variants(name, (), {}, tuple(Family)):
+        assert not getattr(variant.scenario.plan.workload, "reads_before_each_write", False)
 
 
 def test_reads_wait_at_the_paused_leader_until_it_resumes():

@@ -53,6 +53,7 @@ STOPPING_FAULTS = [
 ]
 CLIENT_DELAY = ExponentialDelay(6 * MILLISECOND_NS, 2 * MILLISECOND_NS)
 NODE_DELAY = ExponentialDelay(12 * MILLISECOND_NS, 4 * MILLISECOND_NS)
+UNSHARED_KEYS = (KeyDistribution.OWN, KeyDistribution.UNIQUE)
 START_NS = 350 * MILLISECOND_NS  # of a restarted node
 
 
@@ -249,10 +250,13 @@ def adapt_for_viewing(plan: Plan) -> Plan:
         PlannedClient(f"c{number}", node, Route.FOLLOW) for number, node in enumerate(homes, 1)
     )
     # Every write is a read-modify-write, so there are no conflicts until something fails. The first
-    # client and the last share a key.
+    # client and the last share a key, unless the scenario's clients share none.
+    shares_keys = is_cart or plan.workload.keys.pick not in UNSHARED_KEYS
     workload = GeneratedWorkload(
         mix=((OperationKind.PUT, 1.0),),
-        keys=KeySpace(max(1, len(clients) - 1), KeyDistribution.OWN),
+        keys=KeySpace(
+            max(1, len(clients) - 1) if shares_keys else len(clients), KeyDistribution.OWN
+        ),
         arrival=OpenArrival(CART_ITEMS_PER_S if is_cart else OPERATIONS_PER_S, Spacing.CONSTANT),
         clients=len(clients),
         value_bytes=0,

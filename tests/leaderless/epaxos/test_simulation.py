@@ -58,8 +58,7 @@ def test_a_crash_delays_only_the_commands_that_depend_on_unfinished_ones():
         "leader-crash",
         "run.duration=3s",
         'fault=[{kind="kill", at="1.5s", for="1s", target="n1", after="sent:pre-accept"}]',
-        "workload.keys.count=10",
-        "workload.read_before_write=false",
+        'workload.keys={count=10, pick="zipfian"}',
         "workload.clients=100",
     )
     load = [operation for operation in history.operations if operation.phase is Phase.LOAD]

@@ -14,6 +14,7 @@ from replication.suite.planner.suite_plan import plan_cases
 from replication.suite.user_setup.request import Request
 from tests.support.harness.suites import part_of_suite
 
+READ_FIRST = "workload.read_before_write=true"
 COMPARE = "workload.update.leader=compare-and-set"
 CAS, GET, PUT = OperationKind.COMPARE_AND_SET, OperationKind.GET, OperationKind.PUT
 EDITS = """
@@ -46,7 +47,7 @@ def kinds_sent(plan, family):
     ],
 )
 def test_read_before_write_puts_unless_a_side_names_its_method(overrides, leader, leaderless):
-    plan = load_scenario("leader-crash", overrides).plan
+    plan = load_scenario("leader-crash", [READ_FIRST, *overrides]).plan
     for family, write in zip(Family, (leader, leaderless), strict=True):
         assert kinds_sent(plan, family) - {OperationKind.DELETE} == {GET, write}
 
@@ -54,10 +55,10 @@ def test_read_before_write_puts_unless_a_side_names_its_method(overrides, leader
 @pytest.mark.parametrize(
     ("source", "override", "problem"),
     [
-        ("leader-crash:blind-writes", COMPARE, "or with read_before_write"),
-        ("leader-crash", "workload.update.leader=type", "applies only to kind"),
-        ("leader-crash", "workload.update=cas", "or a table such as { leader = "),
-        ("leader-crash", "workload.update=[1]", "or a table such as { leader = "),
+        ("leader-crash", COMPARE, "or with read_before_write"),
+        ("split-writers", "workload.update.leader=type", "applies only to kind"),
+        ("split-writers", "workload.update=cas", "or a table such as { leader = "),
+        ("split-writers", "workload.update=[1]", "or a table such as { leader = "),
         ("shopping-cart:lww", "workload.update=type", 'update.leaderless: "type" needs'),
     ],
 )
@@ -97,5 +98,5 @@ def test_a_suite_gives_the_method_to_its_experiments_with_updates(override):
 
 def test_the_read_of_an_update_counts_for_the_quorums():
     overrides = ["workload.mix={put=1}", "workload.consistency.leaderless.get=one"]
-    plan = load_scenario("leader-crash", overrides).plan
+    plan = load_scenario("leader-crash", [READ_FIRST, *overrides]).plan
     assert effective_quorums(plan, Family.LEADERLESS, Promises("", n=3, r=2, w=2)) == (1, 2)

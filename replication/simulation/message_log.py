@@ -153,6 +153,7 @@ class _MerkleLog(MessageLog):
             "peer_hash": f"{theirs.digest:016x}",
             "hashes_sent": len(part.digests),
             "keys": keys,
+            "nonempty": [place for place, digest in enumerate(part.digests) if digest],
         }
         self.events.append(NodeEvent(self.now_ns(), node, "hashes_differed", fields))
         return theirs.level

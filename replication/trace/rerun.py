@@ -8,6 +8,7 @@ from replication.checker.findings import Verdict, Witness
 from replication.errors import ReplicationError
 from replication.history import History, Operation
 from replication.history.files import read_history
+from replication.plan.guarantees import effective_quorums
 from replication.plan.load import PLAN_FILE, read_plan
 from replication.protocol import Family
 from replication.report.storage import run_directory
@@ -73,7 +74,8 @@ def _write_traced_report(
     focus_points = [focus_on_witness(history, witness) for witness in witnesses]
     if history.problems:
         focus_points = candidate_focuses(run.sides[family], history, "", "", [])
-    replayed = replay_and_trace(replay_run, focus_points, history.promises.w)
+    _, write_quorum = effective_quorums(plan, family, history.promises)
+    replayed = replay_and_trace(replay_run, focus_points, write_quorum)
     if replayed is None:
         return None
     _, trace = replayed

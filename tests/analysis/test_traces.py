@@ -125,6 +125,51 @@ def test_observing_the_messages_does_not_change_the_run(case):
     assert len(plain.events) < len(history.events)
 
 
+@pytest.mark.long
+@pytest.mark.core_cases("1")
+@pytest.mark.parametrize("seed", range(1, 11))
+def test_the_descent_of_a_merkle_tree_skips_subtrees_and_repeats_no_hash(seed):
+    _, history, findings = run(SHOWN["merkle"][0], seed=seed)
+    events = findings.sides[history.family].trace.events
+    levels = [event.fields for event in events if event.kind == "hashes-differed"]
+    assert all(fields["skipped_keys"] > 0 for fields in levels[1:])
+    assert len({fields[name] for fields in levels for name in ("hash", "peer_hash")}) == 8
+
+
+ISOLATED_NODE = """
+trace = "quorums"
+run = { duration = "3s", settle = "1s" }
+fault = [{ kind = "partition", target = "n1", at = "1s", for = "1.5s" }]
+
+[workload]
+arrival = { kind = "open", rate = "30/s" }
+keys = { count = 5 }
+"""
+LEVEL_ONE = 'workload.consistency.leaderless={get="one",put="one"}'
+LEVEL_QUORUM = 'workload.consistency.leaderless={get="quorum",put="quorum"}'
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("overrides", "r", "w"),
+    [
+        ([LEVEL_ONE], 1, 1),
+        (["workload.replicas={get=1,put=2}"], 1, 2),
+        (["r=1", "w=1", "workload.replicas={get=2,put=2}"], 2, 2),
+        (["cluster.leaderless=like:cassandra", LEVEL_QUORUM], 2, 2),
+    ],
+)
+def test_a_trace_has_the_quorums_of_its_requests_and_not_of_the_nodes(tmp_path, overrides, r, w):
+    path = tmp_path / "levels.toml"
+    path.write_text(ISOLATED_NODE)
+    _, history, findings = run(path, overrides)
+    trace = findings.sides[history.family].trace
+    assert (history.promises.r, history.promises.w) != (r, w)
+    assert (trace.facts["r"], trace.facts["w"]) == (r, w)
+    assert trace.facts["must_overlap"] == (r + w > 3)
+    assert [event.fields["quorum"] for event in trace.events if "quorum" in event.fields] == [w, r]
+
+
 def test_every_textbook_command_asks_for_a_trace():
     names = {command.split()[0] for command in TEXTBOOK_TOPICS.values()}
     assert {name.partition(":")[0] for name, _, _ in SHOWN.values()} == {

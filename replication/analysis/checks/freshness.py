@@ -100,8 +100,8 @@ def covers_workload(view: View) -> bool:
 def smallest_quorums(view: View) -> tuple[int, int]:
     """Return (R, W): the smallest read and write quorums that the workload asked for."""
     promises, (reads, writes) = view.history.promises, _reads_and_writes(view)
-    r = min((_requested_quorum_size(view, read) for read in reads), default=promises.r)
-    return r, min((_requested_quorum_size(view, write) for write in writes), default=promises.w)
+    r = min((requested_quorum_size(view, read) for read in reads), default=promises.r)
+    return r, min((requested_quorum_size(view, write) for write in writes), default=promises.w)
 
 
 def _reads_and_writes(view: View) -> tuple[list[Operation], list[Operation]]:
@@ -128,7 +128,8 @@ def _regional_quorum_size(view: View, operation: Operation) -> int:
     return view.history.promises.replicas_per_region_at(level)
 
 
-def _requested_quorum_size(view: View, operation: Operation) -> int:
+def requested_quorum_size(view: View, operation: Operation) -> int:
+    """Return the operation's R or W: its own if it names one, and otherwise the cluster's."""
     promises = view.history.promises
     default = promises.w if operation.kind.is_write else promises.r
     return operation.replicas_asked or promises.replicas_at(operation.consistency) or default
@@ -136,7 +137,7 @@ def _requested_quorum_size(view: View, operation: Operation) -> int:
 
 def _claimed_quorum_size(view: View, operation: Operation) -> int:
     """Return how many of the key's replicas the operation had to reach, without fallback nodes."""
-    return max(0, _requested_quorum_size(view, operation) - len(operation.fallbacks))
+    return max(0, requested_quorum_size(view, operation) - len(operation.fallbacks))
 
 
 def _reads_missing_latest_write(

@@ -8,7 +8,7 @@ which it replays the run.
 from collections.abc import Callable
 
 from replication.analysis.records.traces import MechanismTrace, TraceOutcome
-from replication.analysis.traces import conflicts, gossip, leaders, quorums, repair
+from replication.analysis.traces import conflicts, gossip, leaders, merkle, quorums, repair
 from replication.analysis.traces.events import Example, value_names
 from replication.checker.view import View
 from replication.history.steps import Mechanism
@@ -18,7 +18,7 @@ _SELECTORS: dict[Mechanism, Callable[[View], Example | None]] = {
     Mechanism.SPLIT_BRAIN: leaders.select_split_brain,
     Mechanism.QUORUMS: quorums.select_quorums,
     Mechanism.HINTED_HANDOFF: repair.select_handoff,
-    Mechanism.MERKLE_TREES: repair.select_tree_comparison,
+    Mechanism.MERKLE_TREES: merkle.select_tree_comparison,
     Mechanism.GOSSIP: gossip.select_update,
     Mechanism.MULTI_LEADER: conflicts.select_writes,
 }

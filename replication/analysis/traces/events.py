@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from string import ascii_uppercase
 from typing import Any
 
+from replication.analysis.checks.freshness import requested_quorum_size
 from replication.analysis.records.traces import TraceEvent, TraceOutcome
 from replication.checker.view import FaultWindow, View, end_ns
 from replication.history import FaultRecord, NodeEvent, Operation, OperationKind, Outcome, Phase
@@ -118,15 +119,14 @@ def request_event(view: View, operation: Operation) -> TraceEvent:
         fields["replicas"] = replicas_of(view, operation.key) if operation.replicas else []
     else:
         fields["is_final"] = operation.phase is Phase.FINAL
-        promises = view.history.promises
-        fields["is_of_all"] = len({*operation.replicas}) == promises.n > promises.r
+        fields["is_of_all"] = _exact_quorum_size(view, operation) == view.history.promises.n > 1
     kind = "write-sent" if operation.kind.is_write else "read-sent"
     return TraceEvent(operation.invoke_ns, kind, operation.client, [operation.node or ""], fields)
 
 
 def acknowledgement_event(view: View, write: Operation) -> TraceEvent:
     """Return the event in which a client learns that its write has succeeded."""
-    fields = {"write": write.write_id, **_quorum_fields(view, write, view.history.promises.w)}
+    fields = {"write": write.write_id, **_quorum_fields(view, write)}
     quorum = in_node_order(write.replicas)
     return TraceEvent(end_ns(write), "acknowledged", write.node or "", quorum, fields)
 
@@ -139,21 +139,25 @@ def response_event(view: View, read: Operation, writes: Sequence[Operation]) -> 
         "returned": returned,
         "missing": [write.write_id for write in writes if write.write_id not in seen],
         "others": len(seen) - len(returned),
-        **_quorum_fields(view, read, view.history.promises.r),
+        **_quorum_fields(view, read),
     }
     quorum = in_node_order(read.replicas)
     return TraceEvent(end_ns(read), "read-answered", read.node or "", quorum, fields)
 
 
-def _quorum_fields(view: View, operation: Operation, configured: int) -> dict[str, Any]:
-    is_default = operation.consistency is None and not operation.replicas_asked
+def _quorum_fields(view: View, operation: Operation) -> dict[str, Any]:
     return {
         "client": operation.client,
         "key": operation.key,
         "fallbacks": in_node_order(operation.fallbacks),
-        # R or W, if the request waited for exactly that many nodes.
-        "quorum": configured if is_default and len({*operation.replicas}) == configured else 0,
+        "quorum": _exact_quorum_size(view, operation),
     }
+
+
+def _exact_quorum_size(view: View, operation: Operation) -> int:
+    """Return the request's R or W if it waited for exactly that many nodes, and otherwise 0."""
+    size = requested_quorum_size(view, operation)
+    return size if len({*operation.replicas}) == size else 0
 
 
 def value_names(view: View, events: Sequence[TraceEvent]) -> dict[str, str]:

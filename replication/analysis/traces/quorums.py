@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from replication.analysis.checks.freshness import requested_quorum_size
 from replication.analysis.checks.lost_writes import lost_writes
 from replication.analysis.metrics.data.staleness import missed_writes, stale_reads
 from replication.analysis.records.traces import TraceEvent, TraceOutcome
@@ -147,7 +148,7 @@ def _example(view: View, pair: _Pair, outcome: TraceOutcome) -> Example:
         "wiped": _wiped_nodes(view, pair),
         "must_overlap": promises.fresh or promises.overlap,
         "n": promises.n,
-        "w": promises.w,
-        "r": promises.r,
+        "w": requested_quorum_size(view, write),
+        "r": requested_quorum_size(view, read),
     }
     return Example(outcome, events, facts)

@@ -1,4 +1,4 @@
-"""Selects how a replica got the writes that it had missed: as a hint, or by anti-entropy."""
+"""Selects how a replica got a write that it had missed as a hint, or that it never got it."""
 
 from collections.abc import Iterator
 
@@ -13,18 +13,17 @@ from replication.analysis.traces.events import (
     replicas_of,
     write_events,
 )
-from replication.checker.view import FaultWindow, View, end_ns
+from replication.checker.view import View, end_ns
 from replication.history import NodeEvent, Operation
 
 _EXAMPLES_MAX = 200  # hints that are examined; each takes a pass over the events
-_KEYS_MAX = 4
 
 
 def select_handoff(view: View) -> Example | None:
     """Return a hint that was delivered, or else a write that a replica never got."""
     examples = (_handoff(view, hint) for hint in view.events_named("hint_stored")[:_EXAMPLES_MAX])
     clearest = min(filter(None, examples), key=_rank_handoff, default=None)
-    return clearest or _write_left_behind(view)
+    return clearest or select_write_left_behind(view)
 
 
 def _rank_handoff(example: Example) -> tuple[bool, int]:
@@ -111,7 +110,7 @@ def _final_state(view: View, write: Operation) -> Iterator[TraceEvent]:
         yield TraceEvent(samples[-1].time_ns, "final-state", node, holders, fields)
 
 
-def _write_left_behind(view: View) -> Example | None:
+def select_write_left_behind(view: View) -> Example | None:
     """Return a write that a replica missed during a fault, and still lacks at the end."""
     samples = view.history.samples
     for key in samples[-1].differing if samples else ():
@@ -129,71 +128,3 @@ def _write_left_behind(view: View) -> Example | None:
                 ]
                 return Example(TraceOutcome.LEFT_BEHIND, events, {"target": final.node})
     return None
-
-
-def select_tree_comparison(view: View) -> Example | None:
-    """Return one descent from the root of a Merkle tree to a key that anti-entropy then sent."""
-    syncs = view.events_named("replica_synced")
-    if not syncs:
-        return _write_left_behind(view)
-    # The repair of a node that had a fault comes before that of a write that was merely late.
-    for sync in sorted(syncs, key=lambda event: not _outages(view, event))[:_EXAMPLES_MAX]:
-        if descent := _descent(view, sync):
-            return _repair_example(view, sync, descent)
-    return _repair_example(view, syncs[0], [])
-
-
-def _outages(view: View, sync: NodeEvent) -> list[FaultWindow]:
-    return faults_between(view, 0, sync.time_ns, [sync.node])[-1:]
-
-
-def _descent(view: View, sync: NodeEvent) -> list[NodeEvent]:
-    """Return the differences from the root down to a leaf with a key of ``sync``, or []."""
-    pair, keys = {sync.node, sync.fields["peer"]}, {*sync.fields["keys"]}
-    path: list[NodeEvent] = []
-    for event in reversed(view.events_named("hashes_differed")):
-        fields = event.fields
-        if event.time_ns > sync.time_ns or {event.node, fields["peer"]} != pair:
-            continue
-        if not path:
-            path += [event] if keys.intersection(fields["keys"]) else []
-            continue
-        child = path[-1].fields
-        place = event.node, fields["partition"], fields["tree_node"]
-        if place == (child["peer"], child["partition"], child["parent"]):
-            path.append(event)
-            if fields["parent"] is None:
-                return path[::-1]
-    return []
-
-
-def _repair_example(view: View, sync: NodeEvent, descent: list[NodeEvent]) -> Example:
-    node, peer, keys = sync.node, sync.fields["peer"], sync.fields["keys"]
-    events = [*fault_events(view, _outages(view, sync), sync.time_ns)]
-    key = next(key for key in keys if not descent or key in descent[-1].fields["keys"])
-    refusals = [
-        event
-        for event in view.events_named("hint_refused")
-        if (event.fields["key"], event.fields["target"]) == (key, node)
-        and event.time_ns < (descent or [sync])[0].time_ns
-    ]
-    if refusals:
-        fields = {"key": key, "reason": refusals[-1].fields["reason"]}
-        events.append(
-            TraceEvent(refusals[-1].time_ns, "hint-refused", refusals[-1].node, [node], fields)
-        )
-    for event in descent:
-        names = ("partition", "tree_node", "level", "hash", "peer_hash", "hashes_sent")
-        fields = {name: event.fields[name] for name in names} | {"is_leaf": event is descent[-1]}
-        events.append(
-            TraceEvent(event.time_ns, "hashes-differed", event.node, [event.fields["peer"]], fields)
-        )
-    others = [other for other in keys if other != key]
-    fields = {"keys": [key, *others][:_KEYS_MAX], "count": len(keys), "is_traced": bool(descent)}
-    events.append(TraceEvent(sync.time_ns, "keys-received", node, [peer], fields))
-    repairs = [*events_of(view, "replica_synced", node)]
-    repaired = len({key for event in repairs for key in event.fields["keys"]})
-    if repaired > len(keys):
-        events.append(TraceEvent(repairs[-1].time_ns, "repaired", node, [], {"count": repaired}))
-    outcome = TraceOutcome.TREES_COMPARED if descent else TraceOutcome.KEYS_SENT
-    return Example(outcome, events, {"target": node, "repaired": repaired})

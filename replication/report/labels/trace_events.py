@@ -263,13 +263,22 @@ def _hash_comparison(event: TraceEvent) -> EventText:
     if fields["is_leaf"]:
         reply, label = "the hash of each key in it", "key hashes"
     subject = f"Level {level}: the hash of a {'leaf' if fields['is_leaf'] else 'child'} differs"
+    note = f"{own} \N{NOT EQUAL TO} {theirs}"
+    if skipped := fields.get("skipped_subtrees"):
+        noun, plural = ("leaf", "leaves") if fields["is_leaf"] else ("subtree", "subtrees")
+        keys = pluralize(fields["skipped_keys"], "key")
+        subject = (
+            f"Level {level}: {node} skips {pluralize(skipped, noun, plural)} with {keys}, for "
+            f"which both replicas have the same hash. The hash of another {noun} differs"
+        )
+        note = f"skips {keys}"
     if level == 0:
         subject = (
             f"{node} and {peer} compare their Merkle trees of key range {fields['partition']}. "
             "The hash of the root differs"
         )
     text = f"{subject} ({hashes}), so {node} sends {reply}."
-    return EventText(text, f"{own} \N{NOT EQUAL TO} {theirs}", [(node, peer, label)])
+    return EventText(text, note, [(node, peer, label)])
 
 
 def _gossip(event: TraceEvent, values: Values) -> EventText | None:

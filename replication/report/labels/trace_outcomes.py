@@ -137,8 +137,9 @@ def explain_mechanism(side: SideFindings, trace: MechanismTrace) -> Iterator[str
                 "coordinator counts the replies that arrive first."
             )
         case TraceOutcome.TREES_COMPARED:
-            yield "Every child whose hashes are equal is skipped, with all keys below it."
             levels = [event.fields for event in trace.events if event.kind == "hashes-differed"]
+            if not any(fields.get("skipped_keys") for fields in levels):
+                yield "Every child whose hashes are equal is skipped, with all keys below it."
             hashes = [fields[name] for fields in levels for name in ("hash", "peer_hash")]
             if len({*hashes}) < len(hashes):
                 yield "A hash repeats on the next level if only one child has any keys."

@@ -6,8 +6,10 @@ does not read the nodes' events either, from which the trace is selected.
 
 import re
 from collections import defaultdict, deque
+from copy import deepcopy
 from itertools import pairwise
 
+from leaderless.dynamo.merkle import child_nodes
 from replication.errors import NotLeader
 from replication.protocol import Family
 from replication.simulation.execute import simulate
@@ -100,7 +102,7 @@ class Recording:
         self.needs_status = "leader" in text or "suspects that n" in text
         self.statuses = defaultdict(list)  # by node: (time, status)
         self.versions = defaultdict(list)  # by node and key: (time, versions by write id)
-        self.trees = defaultdict(list)  # by node: (step, the hashes of the named Merkle tree)
+        self.trees = defaultdict(list)  # by node: (step, the named Merkle tree)
         self.owners = {}
         self.recorder = _RequestRecorder(until_ns)
         self.steps = self.recorder.steps = _ObservedSteps(self)
@@ -132,8 +134,14 @@ class Recording:
             self.versions[step.node, key].append((step.at_ns, stored))
         for partition in self.partitions:
             if any(message.body.HasField("anti_entropy") for message in step.sent):
-                hashes = [*core._anti_entropy._forest.tree(partition)._nodes]
-                self.trees[step.node].append((step, hashes))
+                tree = deepcopy(core._anti_entropy._forest.tree(partition))
+                self.trees[step.node].append((step, tree))
+
+
+def _equal_subtree_sizes(tree, parent, peer_hashes):
+    """Return the number of keys below each child of ``parent`` that has the peer's hash."""
+    children = zip(child_nodes(parent), tree.child_digests(parent), peer_hashes, strict=True)
+    return [len([*tree.keys_below(child)]) for child, own, other in children if own == other != 0]
 
 
 def check_events(recording, events):
@@ -223,7 +231,7 @@ class _Checker:
         key = self.known["key"]
         assert set(fallbacks) == set(nodes_in(text)) - self.run.owners[key]
         if size := re.search(r"\(([RW]) = (\d+)\)", text):
-            assert int(size[2]) == len(served.replicas) == self.history.settings[size[1].lower()]
+            assert int(size[2]) == len(served.replicas)
 
     def check_result(self, answer, text):
         returned = {name_of(version.write_id) for version in answer.body.versions}
@@ -593,10 +601,14 @@ class _Checker:
 
     @sentence(
         r"(?:NODES compare their Merkle trees of key range \d+\. The hash of the root|Level (\d): "
-        r"the hash of a (?:child|leaf)) differs \((\w+) on NODE, (\w+) on NODE\), so NODE sends "
+        r"(?:the hash of a (?:child|leaf)|NODE skips (\d+) \w+ with (\d+) keys?, for which both "
+        r"replicas have the same hash\. The hash of another (?:subtree|leaf))) "
+        r"differs \((\w+) on NODE, (\w+) on NODE\), so NODE sends "
         r"the hash(?:es of the (\d+) children| of each key in it)\."
     )
-    def hashes(self, pair, level, one_hash, one, other_hash, other, node, count):
+    def hashes(self, pair, level, skipper, subtrees, keys, *comparison):
+        one_hash, one, other_hash, other, node, count = comparison
+        assert skipper in (None, node)
         printed = {one: one_hash, other: other_hash}
         assert node in printed
         assert one_hash != other_hash
@@ -605,14 +617,15 @@ class _Checker:
         [peer] = printed.keys() - {node}
         parent = self.known.get("tree_node")
         assert int(level or 0) == self.known.get("level", -1) + 1
-        for step, own in self.run.trees[node]:
+        for step, tree in self.run.trees[node]:
+            own = tree._nodes
             sent = [m for m in step.sent if self.is_now(self.run.recorder.departures_ns.get(m))]
             bodies = [message.body.anti_entropy for message in sent if message.receiver == peer]
             parts = [
                 (r, r.node) for b in bodies for r in b.ranges if len(r.digests) == int(count or 0)
             ]
             parts += [(k, k.leaf) for b in bodies for k in b.keys if count is None]
-            earlier = [hashes for each, hashes in self.run.trees[peer] if each.at_ns < step.at_ns]
+            earlier = [t._nodes for each, t in self.run.trees[peer] if each.at_ns < step.at_ns]
             for part, place in parts:
                 is_next = place == 0 if parent is None else (place - 1) // 8 == parent
                 if (
@@ -621,6 +634,9 @@ class _Checker:
                     and f"{own[place]:016x}".startswith(printed[node])
                     and any(f"{h[place]:016x}".startswith(printed[peer]) for h in earlier[-3:])
                 ):
+                    if parent is not None:
+                        sizes = _equal_subtree_sizes(tree, parent, self.known["part"].digests)
+                        assert (len(sizes), sum(sizes)) == (int(subtrees or 0), int(keys or 0))
                     self.known |= {"tree_node": place, "level": int(level or 0), "part": part}
                     return
         raise AssertionError("no such comparison")

@@ -340,9 +340,15 @@ class QuorumTimeout(OperationError):
 
     grpc_status = "DEADLINE_EXCEEDED"
 
-    def __init__(self, got: int, needed: int) -> None:
+    def __init__(self, got: int, needed: int, *, timeout: str = "", message: str = "") -> None:
+        """``timeout`` names the node's own timeout, if that ended before the request's deadline.
+
+        An error that is decoded from a response has the ``message`` that the node sent.
+        """
         metadata = {"got": got, "needed": needed}
-        super().__init__(f"{got} of {needed} {_replicas(needed)} answered in time", metadata)
+        when = f"within {timeout}" if timeout else "in time"
+        message = message or f"{got} of {needed} {_replicas(needed)} answered {when}"
+        super().__init__(message, metadata)
 
 
 class ForwardingTimeout(QuorumTimeout):

@@ -2,7 +2,9 @@
 
 A write has one coordinator at a time, because a second one would give it a second dot. It moves to
 another replica only after a refusal, which is final: a duplicate of the message gets the same
-reply. A read has no effect, so it also goes to another replica if the first is late.
+reply. Instead, a write waits for a slow coordinator until the client's deadline, unless that
+coordinator is suspected or disconnected after ``write_timeout``. A read has no effect, so it also
+goes to another replica if the first is late.
 
 A replica whose connection is closed is chosen only if no other can coordinate. Unless
 ``notices_closed`` is set, it is not suspected for that: quorums, fallback nodes and hints follow
@@ -21,6 +23,7 @@ from leaderless.dynamo.quorum import (
     KeyRequestBody,
     PendingForward,
     allows_fallback_nodes,
+    describe_expired_timeout,
     operation_timeout_ns,
     required_quorum,
 )
@@ -69,8 +72,10 @@ class RequestForwarder:
         except OperationError as refusal:
             node.reply_with_error(request_id, refusal)
             return
-        deadline_ns = min(deadline_ns, now_ns + operation_timeout_ns(body, node.settings))
-        halfway_ns = (now_ns + deadline_ns) // 2
+        timeout_at_ns = min(deadline_ns, now_ns + operation_timeout_ns(body, node.settings))
+        halfway_ns = (now_ns + timeout_at_ns) // 2
+        if isinstance(body, storage_pb2.GetRequest):
+            deadline_ns = timeout_at_ns
         self._route(now, PendingForward(request_id, body, needed, halfway_ns, deadline_ns))
 
     def on_connection_changed(self, peer: NodeId, is_open: bool) -> None:
@@ -203,7 +208,8 @@ class RequestForwarder:
                 now, operation.request_id, operation.body, operation.deadline_ns
             )
         else:
-            number = node.pending.add(operation, operation.deadline_ns, self._on_timeout)
+            timeout_at_ns = self._timeout_at_ns(now_ns, operation)
+            number = operation.number = node.pending.add(operation, timeout_at_ns, self._on_timeout)
             node.start_retransmit_timer(now_ns, number)
             node.counters["forwarded"] += not operation.tried
             self._send(now_ns, number, operation, untried)
@@ -269,8 +275,23 @@ class RequestForwarder:
         else:
             node.reply_with_error(request_id, QuorumUnreachable(operation.quorum_size, 0))
 
+    def _timeout_at_ns(self, now_ns: int, operation: PendingForward) -> int:
+        timeout_ns = operation_timeout_ns(operation.body, self._node.settings)
+        return min(operation.deadline_ns, now_ns + timeout_ns)
+
     def _on_timeout(self, now: Instant, operation: PendingForward) -> None:
-        """Fail an operation whose coordinator has not answered; it may have taken effect."""
-        coordinators = " or ".join(operation.sent)
-        error = ForwardingTimeout(f"no answer from {coordinators}", operation.quorum_size)
+        """Wait longer for a live coordinator, or fail an operation that may have taken effect."""
+        node, now_ns = self._node, now.monotonic_ns
+        first_sent_ns = min((sent_ns for sent_ns, _ in operation.sent.values()), default=now_ns)
+        is_awaited = any(map(node.is_alive, self._connected([*operation.sent])))
+        if is_awaited and now_ns < operation.deadline_ns:
+            timeout_at_ns = self._timeout_at_ns(now_ns, operation)
+            node.pending.extend(operation.number, operation, timeout_at_ns, self._on_timeout)
+            return
+        message = f"no answer from {' or '.join(operation.sent)}"
+        is_read = isinstance(operation.body, storage_pb2.GetRequest)
+        timeout = describe_expired_timeout(now_ns - first_sent_ns, node.settings, is_read=is_read)
+        if timeout and (is_read or not is_awaited):
+            message += f" within {timeout}"
+        error = ForwardingTimeout(message, operation.quorum_size)
         self._node.reply_with_error(operation.request_id, error)

@@ -424,7 +424,7 @@ class Node:
         # With last-write-wins, the tombstone also outranked older versions that it had not seen.
         purged_ns = self.purged_timestamps_ns.get(key, 0)
         for dot, version in after.versions.items():
-            was_deleted = vector.covers(*dot) or 0 < version.timestamp_ns < purged_ns
+            was_deleted = vector.covers(*dot) or 0 < version.timestamp_ns <= purged_ns
             if was_deleted and not version.tombstone:
                 self.emit_event(event_pb2.DeleteUndone(key=key, version=without_value(version)))
                 self.forget_purge(key)

@@ -35,10 +35,12 @@ class TombstoneCollector:
         self._due_heap: list[tuple[int, str]] = []  # a heap of (end of the grace period, key)
         self._scheduled_keys: set[str] = set()  # the keys in it
         self._votes_in_flight = 0
+        self._started_wall_ns = 0
         # The keys that are due, but whose first primary is another node.
         self._keys_of_other_primaries: dict[str, None] = {}
 
     def load(self, now: Instant) -> None:
+        self._started_wall_ns = now.wall_ns
         if self._node.settings.purge is Purge.NEVER:
             return
         for key in list(self._node.replica.keys()):
@@ -87,11 +89,14 @@ class TombstoneCollector:
     def _remaining_grace_ns(self, now: Instant, siblings: Siblings) -> int:
         """Return the remaining grace period of a deleted key.
 
-        It counts from the time of the delete itself. A copy from another replica is no younger, so
-        replicas do not keep a tombstone alive for each other.
+        It counts from when the coordinator stored the delete, like Cassandra's local deletion time,
+        and not from its timestamp, which a client can choose. A copy from another replica is no
+        younger, so replicas do not keep a tombstone alive for each other. If an earlier release has
+        stored the tombstone without that time, the period counts from this node's start.
         """
-        grace_ns = self._node.settings.tombstone_grace_ns
-        return max(0, siblings.newest_timestamp_ns() + grace_ns - now.wall_ns)
+        versions = siblings.versions.values()
+        deleted_ns = max(version.deleted_ns or self._started_wall_ns for version in versions)
+        return max(0, deleted_ns + self._node.settings.tombstone_grace_ns - now.wall_ns)
 
     def _schedule_check(self, at_ns: int, key: str) -> None:
         self._scheduled_keys.add(key)

@@ -9,9 +9,10 @@ from leaderless.dynamo.quorum import (
     PendingWrite,
     QuorumRequirement,
     WriteBody,
+    describe_expired_timeout,
 )
 from leaderless.dynamo.ring import TargetReplicas
-from leaderless.dynamo.settings import CompareAndSet, Purge, Resolve
+from leaderless.dynamo.settings import CompareAndSet, Resolve
 from leaderless.v1 import dynamo_pb2
 from replication.errors import InvalidRequest, QuorumTimeout, TooManySiblings, TryAgain
 from replication.protocol import VALUE_BYTES_MAX, Instant, NodeId
@@ -148,7 +149,9 @@ class WriteCoordinator:
                 self._handoff.store_hint(now, primary, pending.write.key)
         if not pending.replied:
             got, needed = pending.quorum.shortfall(pending.acknowledged, pending.targets)
-            self._node.reply_with_error(pending.origin, QuorumTimeout(got, needed))
+            waited_ns = now.monotonic_ns - pending.began_ns
+            timeout = describe_expired_timeout(waited_ns, self._node.settings, is_read=False)
+            self._node.reply_with_error(pending.origin, QuorumTimeout(got, needed, timeout=timeout))
 
     def _accept_write(self, now: Instant, body: WriteBody, *, stand_in: bool) -> AcceptedWrite:
         """Assign a dot to a client's put or delete, and return the write without storing it.
@@ -205,6 +208,7 @@ class WriteCoordinator:
             version.value = counters_and_sets.updated_value(stored, body, node.actor)
             version.tombstone = body.update == counters_and_sets.REMOVE
             version.update = body.update
+            version.deleted_ns = now.wall_ns if version.tombstone else 0
         dot = dot_of(version)
         write = counters_and_sets.build_update_write(stored, version, body.value, context)
         if body.update == counters_and_sets.REMOVE:
@@ -229,7 +233,7 @@ class WriteCoordinator:
         if isinstance(body, storage_pb2.PutRequest):
             version.value = body.value
         else:
-            version.tombstone = True
+            version.tombstone, version.deleted_ns = True, now.wall_ns
         return version
 
     def _timestamp_ns(self, now: Instant, body: WriteBody, stored: Siblings) -> int:
@@ -241,13 +245,8 @@ class WriteCoordinator:
             read_ns = max(stored.newest_timestamp_ns(), context_timestamp_ns(body.context))
         if timestamp_ns := self._node.versioning.timestamp_ns(now.wall_ns, read_ns):
             return timestamp_ns
-        # Sibling versioning needs no timestamp, but ``resolve = "lww"`` and tombstone purging do.
-        is_delete = (
-            type(body) is storage_pb2.DeleteRequest or body.update == storage_pb2.UPDATE_REMOVE
-        )
-        if settings.resolve is Resolve.LWW or (is_delete and settings.purge is not Purge.NEVER):
-            return now.wall_ns
-        return 0
+        # Sibling versioning needs no timestamp, but ``resolve = "lww"`` does.
+        return now.wall_ns if settings.resolve is Resolve.LWW else 0
 
     def _reply(self, pending: PendingWrite) -> None:
         write = pending.write

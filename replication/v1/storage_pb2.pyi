@@ -338,12 +338,17 @@ class Version(_message.Message):
     DOT_FIELD_NUMBER: _builtins.int
     TIMESTAMP_NS_FIELD_NUMBER: _builtins.int
     UPDATE_FIELD_NUMBER: _builtins.int
+    DELETED_NS_FIELD_NUMBER: _builtins.int
     value: _builtins.bytes
     tombstone: _builtins.bool
     timestamp_ns: _builtins.int
     """leaderless, last-write-wins: Unix time, see PutRequest"""
     update: Global___Update.ValueType
     """set for a counter or a set; a response then holds the whole value"""
+    deleted_ns: _builtins.int
+    """Dynamo's tombstones: the Unix time at which the coordinator stored the delete. The grace period
+    counts from then.
+    """
     @_builtins.property
     def write_id(self) -> Global___WriteId: ...
     @_builtins.property
@@ -359,10 +364,11 @@ class Version(_message.Message):
         dot: Global___Dot | None = ...,
         timestamp_ns: _builtins.int = ...,
         update: Global___Update.ValueType = ...,
+        deleted_ns: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["dot", b"dot", "write_id", b"write_id"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["dot", b"dot", "timestamp_ns", b"timestamp_ns", "tombstone", b"tombstone", "update", b"update", "value", b"value", "write_id", b"write_id"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["deleted_ns", b"deleted_ns", "dot", b"dot", "timestamp_ns", b"timestamp_ns", "tombstone", b"tombstone", "update", b"update", "value", b"value", "write_id", b"write_id"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -600,7 +606,9 @@ class PutRequest(_message.Message):
     ring_version: _builtins.int
     timestamp_ns: _builtins.int
     """Dynamo with `versions = "lww"`: the write's Unix time on the client's clock, like Cassandra's
-    USING TIMESTAMP. If it is not above 0, the coordinator's clock is used. Others ignore it.
+    USING TIMESTAMP, but in nanoseconds instead of microseconds. If it is not above 0, the
+    coordinator's clock is used. At equal timestamps a delete wins. Of two puts, the one with the
+    greater dot wins, whereas Cassandra keeps the greater value. Other protocols ignore the field.
     """
     @_builtins.property
     def write_id(self) -> Global___WriteId:

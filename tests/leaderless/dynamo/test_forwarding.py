@@ -13,7 +13,12 @@ from replication.errors import (
     QuorumTimeout,
     QuorumUnreachable,
     TryAgain,
+    decode_operation_error,
 )
+from replication.history import Outcome
+from replication.plan.scenario import read_scenario
+from replication.protocol import Family
+from replication.simulation.execute import simulate
 from tests.support.harness.dynamo_cluster import MS, Cluster, compare_and_set, get, put
 
 KEY = "acorn"
@@ -283,3 +288,36 @@ def test_a_timeout_names_the_quorum_of_primaries_if_only_that_is_missing():
     body = put(KEY, "a1")
     body.pw = 2
     assert cluster.result("n4", body) == QuorumTimeout(1, 2)
+
+
+def writes_with_a_slow_replica(delay: str):
+    tables = {
+        "cluster": {"nodes": 6, "regions": ["London", "Paris", "Frankfurt"]},
+        "leaderless": {"dynamo": {"versions": "lww"}},
+        "run": {"side": "leaderless", "duration": "4s", "operation_timeout": "10s"},
+        "workload": {"arrival": {"kind": "open", "rate": "30/s"}, "mix": {"put": 1.0}},
+        "fault": [{"kind": "delay", "delay": delay, "target": "n1", "at": "2s"}],
+    }
+    plan = read_scenario(tables, "slow-replica", "slow-replica").plan
+    return simulate(plan, Family.LEADERLESS, load_only=True).history.operations
+
+
+@pytest.mark.long
+def test_a_forwarded_write_waits_for_a_slow_coordinator_beyond_the_write_timeout():
+    writes = writes_with_a_slow_replica("130ms")
+    assert {write.outcome for write in writes} == {Outcome.OK}
+    assert max(write.complete_ns - write.invoke_ns for write in writes) > 500 * MS
+
+
+@pytest.mark.long
+def test_a_coordinator_that_is_too_slow_names_the_timeout_that_decided():
+    failed = [write for write in writes_with_a_slow_replica("300ms") if write.error]
+    assert failed
+    assert all("write_timeout of 500 ms" in write.message for write in failed)
+
+
+def test_the_name_of_the_timeout_reaches_a_remote_client():
+    error = QuorumTimeout(1, 2, timeout="the write_timeout of 500 ms")
+    assert (
+        decode_operation_error(error.reason, error.message, error.metadata).message == error.message
+    )

@@ -157,6 +157,19 @@ def test_a_coordinator_that_compares_alone_refuses_the_second_write_but_not_a_re
     assert [cluster.stored_writes(node, "acorn") for node in THREE_NODES] == [["b2"]] * 3
 
 
+@pytest.mark.parametrize(("expected", "winner"), [("second", "b1"), ("other", "a2")])
+def test_a_coordinator_that_has_missed_an_update_accepts_only_the_next_one(expected, winner):
+    cluster = cluster_of(compare_and_set=CompareAndSet.COORDINATOR, versions=Versions.LWW)
+    cluster.result("n1", compare_and_set("a", 1, None, "first"))
+    cluster.deliver()
+    cluster.isolate("n1")
+    cluster.result("n2", compare_and_set("a", 2, "first", "second"))
+    cluster.heal()
+    reply = cluster.result("n1", compare_and_set("b", 1, expected, "third"))
+    assert isinstance(reply, Conflict) == (winner == "a2")
+    assert [cluster.stored_writes(node, "acorn") for node in THREE_NODES] == [[winner]] * 3
+
+
 @pytest.mark.parametrize(("reads_versions_first", "winner"), [(False, "a1"), (True, "b1")])
 def test_the_timestamps_of_clients_decide_unless_a_write_reads_the_version_first(
     reads_versions_first, winner

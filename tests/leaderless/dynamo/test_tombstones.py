@@ -5,13 +5,24 @@
 
 from dataclasses import replace
 
+import pytest
+
 from leaderless.dynamo import DynamoSettings
 from leaderless.dynamo.settings import Hints, Purge, Quorum, ReadRepair
+from leaderless.dynamo.writes import WriteCoordinator
 from replication.client.command import remove_member_request
 from replication.protocol import Instant
 from replication.v1 import storage_pb2
 from replication.values.versions import Versions
-from tests.support.harness.dynamo_cluster import MS, SECOND, Cluster, delete, put, write_name
+from tests.support.harness.dynamo_cluster import (
+    MS,
+    SECOND,
+    WALL_NS,
+    Cluster,
+    delete,
+    put,
+    write_name,
+)
 
 KEY = "acorn"
 READ_REPAIR_ONLY = DynamoSettings(hints=Hints.OFF, anti_entropy_ns=0, tombstone_grace_ns=2 * SECOND)
@@ -200,3 +211,51 @@ def test_tombstone_is_purged_after_its_first_primary_has_left() -> None:
     cluster.run(3 * SECOND)
     owners = cluster.cores["n4"]._node.ring.preference_list(KEY)
     assert [cluster.stored_writes(node, KEY) for node in owners] == [[], [], []]
+
+
+DAY = 86_400 * SECOND
+LWW_TIME = replace(TIME, versions=Versions.LWW)
+
+
+def stamped(request, timestamp_ns: int):
+    request.timestamp_ns = timestamp_ns
+    return request
+
+
+@pytest.mark.parametrize("timestamp_ns", [WALL_NS - 11 * DAY, WALL_NS + DAY])
+def test_the_grace_period_does_not_depend_on_the_timestamp_of_the_delete(timestamp_ns) -> None:
+    cluster = Cluster(LWW_TIME)
+    cluster.result("n1", stamped(delete(KEY, "a1"), timestamp_ns))
+    cluster.run(SECOND)
+    cluster.write("n1", stamped(put(KEY, "b1"), timestamp_ns - 1))
+    assert write_names(cluster.read("n1", KEY, r=3)) == ["a1"]
+    cluster.run(2 * SECOND)
+    assert cluster.stored_writes("n1", KEY) == []
+
+
+def test_a_tombstone_of_an_earlier_release_gets_a_whole_grace_period_after_the_start(monkeypatch):
+    new_version = WriteCoordinator._new_version
+
+    def without_deletion_time(*arguments):
+        version = new_version(*arguments)
+        version.ClearField("deleted_ns")
+        return version
+
+    monkeypatch.setattr(WriteCoordinator, "_new_version", without_deletion_time)
+    cluster = Cluster(LWW_TIME)
+    cluster.result("n1", stamped(delete(KEY, "a1"), WALL_NS - 11 * DAY))
+    cluster.run(SECOND)
+    cluster.stop("n1")
+    cluster.start("n1")
+    cluster.run(1_500 * MS)
+    assert cluster.stored_writes("n1", KEY) == ["a1"]
+    cluster.run(SECOND)
+    assert cluster.stored_writes("n1", KEY) == []
+
+
+@pytest.mark.parametrize(("put_at", "delete_at"), [("n1", "n2"), ("n2", "n1")])
+def test_a_delete_wins_a_tie_at_any_coordinator(put_at: str, delete_at: str) -> None:
+    cluster = Cluster(LWW_TIME)
+    cluster.write(put_at, stamped(put(KEY, "a1", w=3), WALL_NS))
+    cluster.result(delete_at, stamped(delete(KEY, "b1"), WALL_NS))
+    assert write_names(cluster.read("n1", KEY, r=3)) == ["b1"]

@@ -4,10 +4,11 @@ A report names its files and modules as the user typed them, so they are relativ
 in which it began.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
+from replication.batch.digests import HASH_SEED, digest_with_software
 from replication.cli.printing import echo
 from replication.errors import ConfigError, ReplicationError
 
@@ -22,6 +23,16 @@ def naming_directory(folder: Path, directory: str) -> Iterator[None]:
             raise
         problem = f"{folder} was started in {directory}, and its inputs are not the same here"
         raise ConfigError([f"{problem}; resume it in that directory"]) from None
+
+
+def with_current_hash_seed(inputs: Mapping[str, str]) -> dict[str, str]:
+    """Return stored ``inputs`` in which the hash seed is that of this process.
+
+    ``simulate`` sets the seed itself, so it is no change if ``report`` runs with another one.
+    """
+    current = digest_with_software({}, ())
+    others = {name: digest for name, digest in inputs.items() if name != HASH_SEED}
+    return others | ({HASH_SEED: current[HASH_SEED]} if HASH_SEED in current else {})
 
 
 def is_resumable(directory: str, plan_again: Callable[[], object], *, is_incomplete: bool) -> bool:

@@ -22,7 +22,7 @@ from replication.cli.exit_codes import exit_code
 from replication.cli.options import CSV, JSON, MARKDOWN, TEXT
 from replication.cli.printing import echo
 from replication.cli.progress import StatusArea, cluster_lines
-from replication.cli.resuming import is_resumable, naming_directory
+from replication.cli.resuming import is_resumable, naming_directory, with_current_hash_seed
 from replication.cli.suite_progress import SuiteDisplay
 from replication.errors import ConfigError
 from replication.history.files import has_history, read_history
@@ -139,6 +139,9 @@ def _print_stored(report: SetupReport, output: str, *, full: bool) -> NoReturn:
     offers_resume = True
     if output in (TEXT, MARKDOWN) and has_offer:
         options = storage.with_stored_options(RunOptions(command=""), page)
+        page.inputs = with_current_hash_seed(page.inputs)
+        if sections:
+            sections.inputs = with_current_hash_seed(sections.inputs)
         plan_again = partial(replace(report).resume, options, lambda *_: None)
         directory = storage.start_directory(page)
         offers_resume = is_resumable(directory, plan_again, is_incomplete=is_incomplete)

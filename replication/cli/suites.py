@@ -27,7 +27,7 @@ from replication.cli.options import CSV, JSON, MARKDOWN, TEXT
 from replication.cli.overrides import warn_of_unused_systems
 from replication.cli.printing import echo
 from replication.cli.refusals import alternative_lines
-from replication.cli.resuming import is_resumable, naming_directory
+from replication.cli.resuming import is_resumable, naming_directory, with_current_hash_seed
 from replication.cli.suite_progress import SuiteDisplay
 from replication.errors import ConfigError
 from replication.plan.load import find_suite, is_shipped
@@ -250,6 +250,7 @@ def refuse_invalid_seeds(options: CommandOptions) -> None:
 def print_stored_results(results: Results, folder: Path, output: str, *, full: bool) -> NoReturn:
     """Print a suite that was read from ``folder``, without a command that would be refused."""
     if output in (TEXT, MARKDOWN) and (results.missing or results.remainder):
+        results.inputs = with_current_hash_seed(results.inputs)
         plan_again = partial(_plan_unchanged, folder, results, results.request)
         results.is_resumable = is_resumable(
             results.directory, plan_again, is_incomplete=results.missing > 0

@@ -21,14 +21,17 @@ def folder(request, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path / "project")
     monkeypatch.setattr(Execution, "_run_all", stop)
     Path("mine.toml").write_text(SETUP, encoding="utf-8")
+    monkeypatch.setenv("PYTHONHASHSEED", "6640")  # as the command sets it
     assert invoke("simulate", request.param, "mine.toml").exit_code == 130
     return Path("runs/latest").resolve()
 
 
 @pytest.mark.long
-def test_resume_is_offered_only_while_the_inputs_are_unchanged(folder):
+def test_resume_is_offered_only_while_the_inputs_are_unchanged(folder, monkeypatch):
     def offers():
-        outputs = (invoke("report", folder, "--format", name) for name in ("text", "md"))
+        with monkeypatch.context() as patch:
+            patch.delenv("PYTHONHASHSEED")  # which `report` does not set
+            outputs = [invoke("report", folder, "--format", name) for name in ("text", "md")]
         return [printed.stdout.count("--resume") for printed in outputs]
 
     assert offers() == [2, 2]

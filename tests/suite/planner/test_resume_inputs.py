@@ -111,7 +111,9 @@ def test_a_suite_file_that_is_gone_is_named(monkeypatch):
 
 @pytest.mark.parametrize("output", ["text", "md"])
 def test_a_stored_suite_offers_to_finish_only_while_its_inputs_are_unchanged(output, monkeypatch):
+    monkeypatch.setenv("PYTHONHASHSEED", "6640")  # `simulate` sets it, and `report` does not
     interrupt(monkeypatch, *COMMAND)
+    monkeypatch.delenv("PYTHONHASHSEED")
     assert "--resume" in invoke("report", "--format", output).stdout
     edit("mine.toml", "clients=2", "clients=3")
     printed = invoke("report", "--format", output)

@@ -39,7 +39,7 @@ from replication.protocol import Family
 from replication.report.documents.cells import align_left, align_right
 from replication.util.ownership import write_new_file
 from replication.util.portability import shell_join
-from replication.wording.phrases import pluralize
+from replication.wording.phrases import join_names, pluralize
 
 if TYPE_CHECKING:
     from replication.fuzz.campaign import Campaign
@@ -92,7 +92,9 @@ def _format_summary(campaign: "Campaign") -> str:
         text = f"0 of {pluralize(seeds, 'seed')}{variations} failed."
         unchecked = _no_guarantee_notes(campaign)
         all_unchecked = len(unchecked) == len(campaign.families)
-        return " ".join([*([] if all_unchecked else [text]), *unchecked])
+        return " ".join(
+            [*([] if all_unchecked else [text]), *unchecked, *_unevaluated_notes(campaign)]
+        )
     first = campaign.failed[0]
     assert first.failure is not None, "a failed seed has a failure"
     text = f"seed {first.seed} ({first.failure.check})"
@@ -109,6 +111,15 @@ def _no_guarantee_notes(campaign: "Campaign") -> list[str]:
     ]
 
 
+def _unevaluated_notes(campaign: "Campaign") -> list[str]:
+    if not campaign.unevaluated:
+        return []
+    return [
+        f"The fuzzer did not evaluate {join_names(campaign.unevaluated, None)}, because it "
+        "replaces the file's workload and faults. Add --set 'expect=[]' to run without them."
+    ]
+
+
 def format_json_report(
     campaign: "Campaign", interrupted: bool, failures: Sequence[FailureReport]
 ) -> str:
@@ -120,6 +131,8 @@ def format_json_report(
         "sides": {family.value: totals for family, totals in _totals_by_side(campaign)},
         "failed": [_failure_json(failure) for failure in failures],
     }
+    if campaign.unevaluated:
+        record["not_evaluated"] = campaign.unevaluated
     return json.dumps(record, indent=2) + "\n"
 
 
@@ -233,8 +246,8 @@ def fuzz_command(vary: int, keep_going: bool, shrink: bool, **parameters: Any) -
     Each seed generates its own cluster, workload and faults, within the limits of [swarm] in
     SCENARIO (default: storm). Faults are injected at random times and at protocol events, such as a
     won election. Invariants are checked at every step. Then all faults are healed, and the cluster
-    must serve requests, converge and have met its guarantees. A failure can be reproduced from its
-    seed. If you name a SYSTEM, only its side runs.
+    must serve requests, converge and have met its guarantees and your file's limits on data. A
+    failure can be reproduced from its seed. If you name a SYSTEM, only its side runs.
 
     With --vary, scenarios that reached rare states are run again with different faults. A variation
     that reaches a new state is varied in turn. This finds rare bugs sooner than trying more seeds.
@@ -249,6 +262,7 @@ def fuzz_command(vary: int, keep_going: bool, shrink: bool, **parameters: Any) -
     $ replication fuzz storm --seeds 1-300 --vary 1000000 --workers tcp://host:8786
     """
     from replication.fuzz.campaign import Campaign
+    from replication.fuzz.expectations import unevaluated_places
 
     options = CommandOptions(command="fuzz", **parameters)
     options = resolve_arguments(options, named_only=True, one_per_side=True)
@@ -257,7 +271,8 @@ def fuzz_command(vary: int, keep_going: bool, shrink: bool, **parameters: Any) -
     scenario = _load_scenario(options)
     sides = scenario.plan.sides(options.sides)
     refuse_databases(options, sides)
-    campaign = Campaign(scenario.name, seeds, sides, keep_going, vary)
+    unevaluated = unevaluated_places(scenario.plan, sides)
+    campaign = Campaign(scenario.name, seeds, sides, keep_going, vary, unevaluated=unevaluated)
     interrupted = _run_campaign(campaign, scenario, options)
     failures = []
     for result in campaign.failed:
@@ -278,7 +293,8 @@ def fuzz_command(vary: int, keep_going: bool, shrink: bool, **parameters: Any) -
         exit_with_error(message, ExitCode.INTERRUPTED)
     if failures:
         raise SystemExit(int(ExitCode.VIOLATED))
-    raise SystemExit(int(ExitCode.UNKNOWN if _no_guarantee_notes(campaign) else ExitCode.MET))
+    is_unknown = _no_guarantee_notes(campaign) or campaign.unevaluated
+    raise SystemExit(int(ExitCode.UNKNOWN if is_unknown else ExitCode.MET))
 
 
 def _load_scenario(options: CommandOptions) -> "Scenario":
@@ -307,9 +323,11 @@ def _run_campaign(campaign: "Campaign", scenario: "Scenario", options: CommandOp
     from replication.batch.digests import backend_digests, code_digests
     from replication.batch.workers import open_workers
     from replication.fuzz.campaign import open_journal
+    from replication.fuzz.expectations import tables_for_every_seed
     from replication.fuzz.seeds import plan_for_seed, run_seeds
 
     raw, name = scenario.plan.scenario, campaign.name
+    expect = tables_for_every_seed(scenario.plan)
     # A configuration error affects all seeds: report it before any process is started.
     plan = plan_for_seed(raw, name, campaign.seeds[0], campaign.families[0])
     backends = [plan.backends[family].path for family in campaign.families]
@@ -329,7 +347,7 @@ def _run_campaign(campaign: "Campaign", scenario: "Scenario", options: CommandOp
             if not options.quiet:
                 seconds = FUZZED_RUN_S * (campaign.size - campaign.done) / max(workers.count(), 1)
                 announce_duration(seconds, "" if campaign.keep_going else ", unless a seed fails")
-            for result in run_seeds(raw, name, campaign.remaining_tasks(), workers):
+            for result in run_seeds(raw, name, campaign.remaining_tasks(), workers, expect):
                 written.add(campaign.add(result))
                 failed = sum(totals.failed for totals in campaign.totals.values())
                 done = f"{campaign.done:,} of {campaign.size:,} simulations"
@@ -367,6 +385,7 @@ def _shrink_distinct_failures(
 
     Stores the file's path in the failure's report. Returns True if the user interrupted.
     """
+    from replication.fuzz.expectations import tables_for_every_seed
     from replication.fuzz.shrinking import shrink_seed
 
     seen: set[tuple[Family, str]] = set()
@@ -383,6 +402,7 @@ def _shrink_distinct_failures(
                 scenario.name,
                 result.seed,
                 result.family,
+                expect=tables_for_every_seed(scenario.plan),
                 progress=lambda tried, faults, operations: live.update(
                     f"shrinking: {pluralize(faults, 'fault')} and "
                     f"{pluralize(operations, 'operation')} after {pluralize(tried, 'simulation')}"

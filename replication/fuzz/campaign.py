@@ -61,6 +61,8 @@ class Campaign:
     keep_going: bool = False  # after a failure
     variations: int = 0  # to be tried after the seeds
     priority_seeds: Sequence[Seed] = ()  # seeds and variations to be tried before the others
+    # The user's expectations that no random scenario can decide, such as "expect[2]".
+    unevaluated: Sequence[str] = field(default=(), kw_only=True)
     done: int = 0  # simulations
     failed_seeds: int = 0
     failed: list[SeedResult] = field(default_factory=list)  # the first FAILED_MAX failures

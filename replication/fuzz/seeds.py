@@ -5,22 +5,24 @@ Then it heals all faults. After that the cluster must serve requests again, ever
 readable, and the backend must have met its guarantees. ``shrinking`` minimises a failing seed.
 """
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
 import msgspec
 
-from replication.analysis.analyse import violated_guarantee
+from replication.analysis.analyse import analyse, judge, violated_guarantee
 from replication.analysis.checks.lost_writes import lost_writes
 from replication.batch.workers import Workers, open_workers, submit_in_order
+from replication.checker.findings import Verdict
 from replication.checker.view import View
 from replication.fuzz.coverage import CoverageItem, ExchangeCoverage, measure_coverage
 from replication.fuzz.drawing import Seed as Seed
 from replication.fuzz.drawing import draw_scenario as draw_scenario
 from replication.fuzz.sampling import Tables as Tables
-from replication.history import Outcome, Phase
+from replication.history import History, Outcome, Phase
+from replication.plan.model import Expectation
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
@@ -42,12 +44,14 @@ class Failure:
     in_flight: bool = False  # found in a step, which ended the simulation
 
 
-def find_failure(simulated: SimulationResult) -> Failure | None:
+def find_failure(
+    simulated: SimulationResult, expectations: Sequence[Expectation] = ()
+) -> Failure | None:
     """Return the most severe failure in a simulation, or None if there was no failure.
 
     From most to least severe, the failures are: an invariant violation or an exception in the
     protocol; a cluster that serves no requests after healing; a guarantee violated in the history;
-    and a final read that got no response.
+    a final read that got no response; and one of ``expectations`` that the run missed.
     """
     broken = simulated.broken
     if broken is not None:
@@ -71,6 +75,20 @@ def find_failure(simulated: SimulationResult) -> Failure | None:
         if operation.key not in answered:
             text = f"the final read of {operation.key} failed with {operation.error}"
             return Failure("progress", text, operation.complete_ns)
+    return _find_missed_expectation(history, expectations)
+
+
+def _find_missed_expectation(
+    history: History, expectations: Sequence[Expectation]
+) -> Failure | None:
+    own = [each for each in expectations if each.side == history.family]
+    if not own:
+        return None
+    names = [each.check or each.measure or "" for each in own]
+    results = judge(own, {history.family: analyse(history, wanted=names)})
+    for name, result in zip(names, results, strict=True):
+        if result.verdict is Verdict.VIOLATED:
+            return Failure(name, f'missed "{result.words}" (observed: {result.observed})')
     return None
 
 
@@ -100,10 +118,15 @@ def simulate_seed(
 
 
 def plan_for_seed(
-    raw: Mapping[str, Any], name: str, seed: Seed, family: Family | None = None
+    raw: Mapping[str, Any],
+    name: str,
+    seed: Seed,
+    family: Family | None = None,
+    expect: Sequence[Tables] = (),
 ) -> Plan:
-    """Generate the random scenario for ``seed``, and return its plan."""
-    return read_scenario(draw_scenario(raw, name, seed, family), name, f"seed {seed}").plan
+    """Generate the random scenario for ``seed``, and return its plan with the tables ``expect``."""
+    tables = draw_scenario(raw, name, seed, family) | ({"expect": [*expect]} if expect else {})
+    return read_scenario(tables, name, f"seed {seed}").plan
 
 
 def run_seeds(
@@ -111,31 +134,36 @@ def run_seeds(
     name: str,
     tasks: Iterable[Task],
     workers: Workers | None = None,
+    expect: Sequence[Tables] = (),
 ) -> Iterator[SeedResult]:
     """Simulate and check each (seed, family) task, and yield the results in task order.
 
     If ``workers`` is None, the simulations run in this process. The caller may stop iterating at
-    any time.
+    any time. Every run must meet the ``[[expect]]`` tables in ``expect``.
     """
     if workers is None:
         with open_workers(1, 1) as here:
-            yield from run_seeds(raw, name, tasks, here)
+            yield from run_seeds(raw, name, tasks, here, expect)
         return
-    for _, result in submit_in_order(workers, partial(_run_task, dict(raw), name), tasks):
+    for _, result in submit_in_order(workers, partial(_run_task, dict(raw), name, expect), tasks):
         yield result.result()
 
 
-def _run_task(raw: Mapping[str, Any], name: str, task: Task) -> SeedResult:
-    return run_seed(raw, name, *task)
+def _run_task(
+    raw: Mapping[str, Any], name: str, expect: Sequence[Tables], task: Task
+) -> SeedResult:
+    return run_seed(raw, name, *task, expect)
 
 
-def run_seed(raw: Mapping[str, Any], name: str, seed: Seed, family: Family) -> SeedResult:
+def run_seed(
+    raw: Mapping[str, Any], name: str, seed: Seed, family: Family, expect: Sequence[Tables] = ()
+) -> SeedResult:
     """Simulate the random scenario of ``seed`` on one cluster, and check it for failures.
 
     Raises KeyboardInterrupt if the simulation was interrupted, because a partial run proves
     nothing.
     """
-    plan = plan_for_seed(raw, name, seed, family)
+    plan = plan_for_seed(raw, name, seed, family, expect)
     exchanges = ExchangeCoverage()
     simulated = simulate(plan, family, traffic=exchanges)
     history = simulated.history
@@ -145,7 +173,7 @@ def run_seed(raw: Mapping[str, Any], name: str, seed: Seed, family: Family) -> S
     return SeedResult(
         seed=seed,
         family=family,
-        failure=find_failure(simulated),
+        failure=find_failure(simulated, plan.expectations),
         faults=len(history.faults),
         effective_faults=sum(fault.effective for fault in history.faults),
         operations=len(history.operations),

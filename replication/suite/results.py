@@ -2,19 +2,26 @@
 
 import json
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any, Literal
 
 from msgspec import to_builtins
 
-from replication.analysis.findings import RunFindings, SideFindings, Verdict, indented_json
+from replication.analysis.findings import (
+    ExpectationResult,
+    RunFindings,
+    SideFindings,
+    Verdict,
+    indented_json,
+)
 from replication.backends.registry import load_backend
 from replication.checker.findings import worst_verdict
 from replication.errors import ConfigError
 from replication.history.outline import PlaceNoun
 from replication.plan.configuration import setup_phrases
+from replication.plan.load import overrides_any
 from replication.plan.resolution.stretch import stretch_notice
 from replication.report.documents.series import Figure, Run, Series, needs_simulated_runs
 from replication.report.notes.hosts import is_driver_saturated
@@ -27,6 +34,7 @@ from replication.suite.definition.schema import Suite
 from replication.suite.definition.setup_facts import describe_setup
 from replication.suite.first_pages import page_of
 from replication.suite.planner.cases import NEEDLESS, Case
+from replication.suite.planner.expectations import has_own_expectations
 from replication.suite.planner.resume_inputs import digest_inputs
 from replication.suite.user_setup.request import Request
 from replication.suite.user_setup.setup_file import SetupFile
@@ -65,6 +73,7 @@ class StoredCase:
     settings: list[str] = field(default_factory=list)  # see ``setup_phrases``
     fault: CaseFault | None = None  # None: it has no fault, or was not planned
     is_needless: bool = False  # it has nothing to show for the setup, so no report misses it
+    has_expectations: bool = False  # see ``has_own_expectations``
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,8 +138,8 @@ class Results:
 
     @property
     def verdict(self) -> Verdict:
-        """The verdict on the systems' own guarantees; a claim that fails is a result."""
-        if self.violations():
+        """The verdict on the guarantees and the user's expectations; a false claim is a result."""
+        if self.violations() or self.expectations(Verdict.VIOLATED):
             return Verdict.VIOLATED
         own = Verdict.UNKNOWN if self.doubts() else Verdict.VALID
         return worst_verdict([own, page_of(self.first_page).verdict]) if self.first_page else own
@@ -218,13 +227,58 @@ class Results:
         return (series.control_figure if reference.control else series.figure)(reference.metric)
 
     def violations(self) -> list[tuple[Series, Run]]:
-        """Return the runs in which a system violated one of its own guarantees."""
+        """Return the runs in which a system unexpectedly violated one of its own guarantees."""
+        as_expected = {
+            id(side)
+            for _, findings in self._runs_with_expectations()
+            if findings.verdict is not Verdict.VIOLATED
+            for side in findings.sides.values()
+        }
         return [
             (series, run)
             for series in self.series.values()
             for run in (*series.measured, *series.simulated, *series.controls)
-            if run.side.verdict is Verdict.VIOLATED
+            if run.side.verdict is Verdict.VIOLATED and id(run.side) not in as_expected
         ]
+
+    def expectations(self, verdict: Verdict) -> list[tuple[str, RunFindings, ExpectationResult]]:
+        """Return the user's expectations that have this verdict, each with its case and its run."""
+        return [
+            (case_id, findings, result)
+            for case_id, findings in self._runs_with_expectations()
+            for result in findings.expectations
+            if result.verdict is verdict
+        ]
+
+    def _runs_with_expectations(self) -> Iterator[tuple[str, RunFindings]]:
+        for case_id, case in self.cases.items():
+            runs = self.findings.get(case_id, ()) if case.has_expectations else ()
+            # Runs finish in any order.
+            for findings in sorted(runs, key=lambda run: (run.seed, run.again)):
+                if findings.expectations:  # a control run has none
+                    yield case_id, findings
+
+    def _doubts_about_expectations(self) -> Iterator[str]:
+        """Yield a sentence for each of the user's expectations that is undecided or did not run."""
+        for case_id, findings, result in self.expectations(Verdict.UNKNOWN):
+            yield (
+                f'It is undecided whether {self.cases[case_id].system} meets "{result.words}" '
+                f"in {findings.name}: {result.observed}."
+            )
+        for case_id, case in self.cases.items():
+            if case.has_expectations and case.unavailable and not self.series[case_id].runs:
+                variant = self.suite.variant(case_id)
+                yield (
+                    f"The expectations of {variant.scenario or case_id} were not evaluated for "
+                    f"{case.system}: {case.unavailable}."
+                )
+        setup = self.request.setup
+        is_replaced = overrides_any(self.request.overrides, ["expect"])
+        if setup and setup.has_expectations and not (self.first_page or is_replaced):
+            yield (
+                f"This report does not evaluate the expectations of {setup.source}. Run that file "
+                "by itself to evaluate them, or add --set 'expect=[]' to run the report without."
+            )
 
     def doubts(self) -> list[str]:
         """Return a sentence for each reason why the suite's verdict is inconclusive."""
@@ -240,13 +294,16 @@ class Results:
             doubts.append(
                 f"The load generator limited the throughput in {pluralize(limited, 'run')}."
             )
+        expecting = {case.family for case in self.cases.values() if case.has_expectations}
         # A variant may guarantee nothing on purpose, but each side needs one that can be checked.
         for family in dict.fromkeys(series.family for series in ran):
             sides = [run.side for series in ran if series.family == family for run in series.runs]
             own = [side for side in sides if side.title == self.system(family)] or sides
-            if all(side.verdict is Verdict.UNKNOWN for side in own):
+            is_checked = family in expecting and any(side.has_data_expectations for side in own)
+            if not is_checked and all(side.verdict is Verdict.UNKNOWN for side in own):
                 reason = own[0].inconclusive_reason or "no check reached a verdict"
                 doubts.append(f"{own[0].title} could not be checked: {reason}.")
+        doubts += self._doubts_about_expectations()
         if self.missing and not self.is_running:
             runs = pluralize(self.missing, "run")
             doubts.insert(0, f"The suite lacks {runs}, so this report is incomplete.")
@@ -273,6 +330,7 @@ def start_results(suite: Suite, request: Request, cases: Sequence[Case]) -> Resu
             fixed_system=case.fixed_system,
             refusal=case.refusal,
             is_needless=case.unavailable in NEEDLESS,
+            has_expectations=has_own_expectations(case, suite, request),
             setup=describe_setup(case.scenario.plan, case.family) if case.scenario else {},
         )
         for case in cases

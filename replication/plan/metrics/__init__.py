@@ -104,8 +104,13 @@ def metric_path(name: str) -> str:
     return metric.path if metric is not None and metric.name == name else name
 
 
+_AVAILABILITY_NAMES = ("availability", "uptime", "success-rate")
+
+
 def suggest_metric(name: str) -> str:
     """Return a hint to append to the error message about an unknown metric."""
+    if name.casefold() in _AVAILABILITY_NAMES:
+        return "; did you mean 'writes-acknowledged' or 'reads-acknowledged'?"
     meant = closest_name(name, _BY_NAME)
     return f"; did you mean {meant!r}?" if meant else "; `replication settings measures` lists them"
 

@@ -42,7 +42,10 @@ def read_expectations(
             continue
         when = table.when or WhenTable()
         applies = matches_when_condition(when, document, here.at("when"), backends, find)
-        bounds = dict(_parse_bounds(table, here))
+        has_metric = table.measure is not None and table.check is None
+        error = measure_problem(table.measure or "") if measure_problem and has_metric else None
+        # The unit of a bound is unknown unless the metric is valid.
+        bounds = {} if error else dict(_parse_bounds(table, here))
         given = [name for name in _BOUND_KEYS if getattr(table, name) is not None]
         if (table.check is None) == (table.measure is None):
             what = "neither is set" if table.check is None else "both are set"
@@ -61,7 +64,6 @@ def read_expectations(
                 here.add((), "the metric has no bound, expected below, above or equals")
             if "equals" in given and len(given) > 1:
                 here.add("equals", "`equals` cannot be combined with `below` or `above`")
-            error = measure_problem(table.measure) if measure_problem else None
             if error is not None:
                 here.add("measure", error)
         if applies and here.is_valid():

@@ -1,9 +1,9 @@
 """Collects the notes on a suite into the list that its report and its summary filter."""
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
-from replication.analysis.findings import SideFindings
+from replication.analysis.findings import SideFindings, Verdict
 from replication.plan.plan import NOT_APPLICABLE
 from replication.plan.validation.notes import plan_notes
 from replication.report.notes.caveats import queueing_warning, self_reported_power_loss_warning
@@ -36,7 +36,8 @@ def suite_notes(results: Results) -> list[Note]:
 
 def general_notes(results: Results) -> list[Note]:
     """Return the notes on the execution of a suite, and on its main figure."""
-    notes = [*results.notes, *(Note(INCONCLUSIVE, text) for text in results.doubts())]
+    notes = [*results.notes, *_missed_expectations(results)]
+    notes += [Note(INCONCLUSIVE, text) for text in results.doubts()]
     if warning := self_reported_power_loss_warning(results.measured_sides()):
         notes.append(Note("self-reported-power-loss", warning))
     if figure := results.suite.figure:
@@ -44,6 +45,19 @@ def general_notes(results: Results) -> list[Note]:
         if warning := queueing_warning((s.name, run.side) for s in shown for run in s.runs):
             notes.append(Note("busy-clients", warning))
     return notes
+
+
+def _missed_expectations(results: Results) -> Iterator[Note]:
+    """Yield each of the user's expectations that a case missed, with the first run that did."""
+    seen = set()
+    for case_id, run, result in results.expectations(Verdict.VIOLATED):
+        if (case_id, result.place) not in seen:
+            seen.add((case_id, result.place))
+            yield Note(
+                "missed-expectation",
+                f'{results.cases[case_id].system} missed the expectation "{result.words}" in '
+                f"{run.name}, seed {run.seed} (observed: {result.observed}).",
+            )
 
 
 def notes_by_case(results: Results) -> dict[str, list[Note]]:
@@ -82,5 +96,5 @@ def _capacity_runs_by_label(results: Results) -> dict[str, list[SideFindings]]:
 
 
 def _applicable(notes: Iterable[Note], side: str) -> list[Note]:
-    """Return the notes that apply to a case, which runs one side and evaluates no expectation."""
+    """Return the notes that apply to a case, which runs only one side."""
     return [note for note in notes if note.kind != NOT_APPLICABLE and note.side in ("", side)]

@@ -30,6 +30,7 @@ class SetupFile:
     systems: Mapping[str, str]  # by side
     side: str  # the only side that runs; "" for both
     unused: Sequence[str]  # the parts that the suite has its own of, such as "faults"
+    has_expectations: bool = False
 
 
 def read_setup_file(source: str, overrides: Sequence[str], sides: Sequence[str]) -> SetupFile:
@@ -37,7 +38,8 @@ def read_setup_file(source: str, overrides: Sequence[str], sides: Sequence[str])
 
     ``overrides`` and ``sides`` are those of the command line, which may make the setup valid.
     """
-    tables, unused = split_setup(_read_tables(source))
+    written = _read_tables(source)
+    tables, unused = split_setup(written)
     settings = dict(flatten_settings(tables, ""))
     if not settings:
         expected = "expected [cluster], [workload] or a system's settings"
@@ -48,7 +50,7 @@ def read_setup_file(source: str, overrides: Sequence[str], sides: Sequence[str])
         if name := settings.pop(f"cluster.{family}", None):
             systems[family.value] = name
     side = settings.pop("run.side", "")
-    return SetupFile(source, settings, systems, side, unused)
+    return SetupFile(source, settings, systems, side, unused, bool(written.get("expect")))
 
 
 def setup_settings(tables: Mapping[str, Any]) -> dict[str, Any]:

@@ -70,7 +70,7 @@ def test_several_files_name_the_missed_expectation_also_when_reported_or_resumed
     for line in ("simulate met.toml missed.toml --side leader", "report", "simulate --resume"):
         result = run(line)
         assert result.exit_code == ExitCode.VIOLATED, result.output
-        assert 'Raft missed the expectation "write p99 is below' in text_of(result)
+        assert 'Raft missed the expectation "write latency, 99th percentile' in text_of(result)
     assert "missed the expectation" in Path("runs/latest/report.html").read_text()
 
 
@@ -93,10 +93,11 @@ def test_the_exit_code_is_the_worst_verdict(arguments: str, code: ExitCode) -> N
 
 
 def test_a_file_that_cannot_run_among_several_does_not_pass() -> None:
-    fault = '[[fault]]\nkind = "clock"\nskew = "1s"\ntarget = "n1"\nat = "100ms"\n'
+    fault = '[[fault]]\nkind = "clock"\noffset = "1s"\ntarget = "n1"\nat = "100ms"\n'
     Path("refused.toml").write_text(Path("met.toml").read_text() + fault)
     result = run("simulate met.toml refused.toml --side leaderless --leaderless like:keyspaces")
-    assert result.exit_code != ExitCode.MET, result.output
+    assert result.exit_code == ExitCode.UNKNOWN, result.output
+    assert "refused.toml were not evaluated" in text_of(result)
 
 
 def test_the_fuzzer_fails_a_seed_that_breaks_a_limit_on_data() -> None:

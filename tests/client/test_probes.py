@@ -1,16 +1,26 @@
 """On whole clusters, a bad node costs the application nothing once its clients have left it."""
 
+import asyncio
 from pathlib import Path
+from random import Random
 
 import pytest
 
+from replication.addons.engines.engine import StoredValue
+from replication.addons.engines.kv_adapter import KvAdapter
 from replication.client.probes import PROBE_PREFIX
-from replication.history import History, Operation, Outcome, Phase
+from replication.client.routing import Topology
+from replication.client.session import Session
+from replication.cluster.links import ClientLinks
+from replication.history import History, Operation, OperationKind, Outcome, Phase
 from replication.plan.load import load_scenario
+from replication.plan.model import PlannedClient, PlannedOperation, Route
 from replication.plan.plan import Plan
 from replication.plan.scenario import make_plan
 from replication.protocol import MILLISECOND_NS, SECOND_NS, Family
+from replication.runner.load import LoadDriver, LoadWindow
 from replication.simulation.execute import simulate
+from replication.simulation.loop import Timeline, VirtualClock, VirtualLoop
 from replication.simulation.sides import execute_sides
 
 pytestmark = pytest.mark.long
@@ -86,3 +96,40 @@ def test_probes_reach_real_nodes(tmp_path: Path) -> None:
     after = requests_between(history, fault.healed_ns, history.load_end_ns)
     assert "n3" in {op.node for op in after}
     assert PROBE_PREFIX not in repr(history)
+
+
+class StoreWithSlowDisk:
+    """A database whose node n1 delays its writes from second 1 to second 6."""
+
+    def __init__(self) -> None:
+        self.hosts = {node: node for node in ("n1", "n2")}
+        self.texts: dict[str, str] = {}
+
+    async def read(self, host, key, level):
+        return StoredValue(self.texts[key]) if key in self.texts else None
+
+    async def write(self, host, key, text, level) -> None:
+        is_slow = host == "n1" and 1 <= asyncio.get_running_loop().time() < 6
+        await asyncio.sleep(0.2 if is_slow else 0.002)
+        self.texts[key] = text
+
+
+def test_probes_pass_through_the_adapter_of_a_database() -> None:
+    timeline = Timeline()
+
+    async def nodes_by_second() -> list[str]:
+        store, clock = StoreWithSlowDisk(), VirtualClock(timeline, 0)
+        adapter = KvAdapter(store, "test/", lambda node: True, contexts=True)
+        driver = LoadDriver(ClientLinks(adapter, clock, Random(1)))
+        client = PlannedClient("c1", "n1", Route.FOLLOW)
+        session = Session(client, Topology(Family.LEADERLESS, ("n1", "n2")), SECOND_NS)
+        writes = (
+            PlannedOperation("c1", second + 1, second * SECOND_NS, OperationKind.PUT, "k", "v")
+            for second in range(10)
+        )
+        await driver.run([(session, writes)], LoadWindow(0, None, Phase.LOAD))
+        await adapter.close()
+        return [operation.node for operation in driver.operations]
+
+    nodes = VirtualLoop(timeline).run(nodes_by_second(), pytest.fail, lambda: None)
+    assert nodes == ["n1"] * 3 + ["n2"] * 4 + ["n1"] * 3

@@ -8,6 +8,7 @@ from xml.etree import ElementTree
 
 import pytest
 
+from replication.analysis.checks.loss_causes import LossCause
 from replication.analysis.findings import RunFindings, findings_to_json
 from replication.report.documents.markdown import blocks_to_markdown, to_markdown
 from replication.report.outputs import markdown, summary_blocks
@@ -107,3 +108,36 @@ def test_the_first_lines_of_every_format_give_the_loss(seed: int, tmp_path: Path
         start = " ".join(output.split())[:FIRST_CHARACTERS]
         assert re.search(rf"lost {lost} (of \d+ acknowledged )?write", start), name
         assert f"because {cause}" in start, name
+
+
+UNREPLICATED = '{ kind = "loss", target = "leader", at = "250ms", for = "200ms", loss = 1.0 }, '
+POWER_LOSS = '{{ kind = "disk", effect = "lose-unsynced", target = "{}", at = "450ms"{} }}'
+RESTART = ', for = "100ms"'
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("sync", "faults", "cause"),
+    [
+        ("always", UNREPLICATED + POWER_LOSS.format("leader", ""), LossCause.ROLLED_BACK),
+        ("off", UNREPLICATED + POWER_LOSS.format("leader", ""), LossCause.ROLLED_BACK),
+        (
+            "always",
+            UNREPLICATED + '{ kind = "wipe", target = "leader", at = "450ms", for = "1s" }',
+            LossCause.ROLLED_BACK,
+        ),
+        ("off", POWER_LOSS.format("all", RESTART), LossCause.LOST_DISK),
+    ],
+    ids=["synced", "unsynced", "wiped", "replicated but unsynced"],
+)
+def test_a_disk_is_blamed_only_for_writes_that_a_failover_would_have_kept(
+    sync: str, faults: str, cause: LossCause, tmp_path: Path
+) -> None:
+    settings = f'{LOSSES[1][1]}\ncluster.sync = "{sync}"'
+    text = SCENARIO.format(
+        measures="[]", answer="", side="leader", settings=settings, faults=faults, rate=60
+    )
+    [run] = simulate_text(tmp_path, text, [1])
+    assert [*run.sides["leader"].conflicts.losses_by_cause] == [cause]
+    assert ("a new leader lacked them" in run.answer) == (cause is LossCause.ROLLED_BACK)
+    assert ("synced to disk" in run.answer) == (cause is LossCause.LOST_DISK)

@@ -18,8 +18,10 @@ from replication.analysis.checks.proven_losses import (
     LostWrite,
     writes_newer_than_final_state,
 )
+from replication.analysis.checks.roles import role_history
 from replication.checker.view import View, end_ns
 from replication.history import Operation, OperationKind
+from replication.plan.fault_kinds import fault_spec
 
 
 class LossCause(StrEnum):
@@ -170,9 +172,30 @@ def was_lost_before_any_conflict(view: View, write: Operation) -> bool:
 
 
 def _followed_by_data_loss(view: View, write: Operation) -> bool:
-    """Return whether a node that had acknowledged ``write`` lost data afterwards."""
+    """Return whether a node that had acknowledged ``write`` lost data, which explains its loss."""
     holders = {write.node, *write.replicas}
     return any(
         window.end_ns >= write.invoke_ns and not holders.isdisjoint(window.fault.nodes)
         for window in view.cached(data_losing_faults)
-    )
+    ) and not _never_reached_successor(view, write)
+
+
+def _never_reached_successor(view: View, write: Operation) -> bool:
+    """Return whether a lost write was never replicated to the leader that followed its own.
+
+    A successor that has lost no data would still have it otherwise. The write is then lost whatever
+    became of the old leader's disk.
+    """
+    promises = view.history.promises
+    if not promises.has_leader or promises.durable or promises.loses_unsynced:
+        return False
+    roles = view.cached(role_history)
+    own = roles.at(write.node or "", end_ns(write))
+    successor = own and roles.elected_after(own.at_ns, above_term=own.term)
+    if not successor or successor.node == write.node:
+        return False
+    for window in view.cached(data_losing_faults):
+        erases = fault_spec(window.fault.kind).loses_data or not promises.synced
+        if erases and window.end_ns >= write.invoke_ns and successor.node in window.fault.nodes:
+            return False
+    return True

@@ -109,20 +109,31 @@ def describe_causes(run: SideFindings, separator: str) -> str:
             causes.append(reason)
         elif cause in _CAUSES:
             causes.append(_CAUSES[LossCause(cause)])
-    # The losses of a store that applies updates itself cannot be traced to single writes.
-    if not causes and (reason := _explain_rollback(run) or _describe_lost_disks(run)):
+    if not causes and (reason := _only_possible_cause(run)):
         causes.append(reason)
-    elif not causes and Reason.UNSYNCED_WRITES in run.guarantees.durability.reasons:
-        causes.append(_UNSYNCED)
     return f"{separator}because {', and because '.join(dict.fromkeys(causes))}" if causes else ""
+
+
+def _only_possible_cause(run: SideFindings) -> str:
+    """Return the cause of losses that cannot be traced to single writes; "" if several may apply.
+
+    Such are the losses of a store that applies updates itself.
+    """
+    if Reason.UNSYNCED_WRITES not in run.guarantees.durability.reasons:
+        return _explain_rollback(run) or _describe_lost_disks(run)
+    return "" if _has_new_leader(run) else _describe_lost_disks(run) or _UNSYNCED
 
 
 def _explain_rollback(run: SideFindings) -> str:
     """Return the fault after which the system was allowed to roll writes back, or ""."""
-    has_new_leader = run.split_brains or metric_value(run, "leader-changes")
-    if has_new_leader and Reason.FAILOVER in run.guarantees.durability.reasons:
+    reasons = {*run.guarantees.durability.reasons}
+    if _has_new_leader(run) and reasons & {Reason.FAILOVER, Reason.UNSYNCED_WRITES}:
         return "a new leader lacked them"
     return _describe_lost_disks(run) if run.beyond_tolerance else ""
+
+
+def _has_new_leader(run: SideFindings) -> bool:
+    return bool(run.split_brains or metric_value(run, "leader-changes"))
 
 
 def _describe_lost_disks(run: SideFindings) -> str:

@@ -69,7 +69,7 @@ class RequestOutcomes:
 
 @dataclass(slots=True)
 class PhaseOutage:
-    """The longest outage of the reads or of the writes in one phase."""
+    """The longest outage of the reads or of the writes, as far as it lies in one phase."""
 
     longest_ns: int | None  # 0: there was none; None: the run cannot tell
     is_open: bool = False  # an outage had not ended when the workload did

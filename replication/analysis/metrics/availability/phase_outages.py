@@ -1,16 +1,15 @@
 """Assigns the outages of a run to its phases.
 
-An outage belongs to the first fault that it overlaps, with all of its length, even if it outlasts
-that fault. A later fault that it overlaps gets the rest of it. A phase without a fault has only the
-outages that overlap no fault.
+Each phase gets the part of an outage that lies in it, so no phase has an outage that is longer than
+itself. The metrics of the run and of each fault have the whole length.
 
 An outage begins with the last served request, which may be a while before the fault that causes it.
-So an earlier fault, under which requests were served until then, owns the outage only if the part
-in its own phase would prove one.
+So the phase before a fault gets its part only if that part would prove an outage by itself. A gap
+without a proof counts only for the faults that it overlaps, if there are any.
 """
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 
 from replication.analysis.metrics.availability.outages import (
@@ -22,6 +21,15 @@ from replication.analysis.metrics.availability.outages import (
 )
 from replication.analysis.records.phases import PhaseOutage, RunPhase
 from replication.checker.view import View
+
+
+@dataclass(frozen=True, slots=True)
+class _Part:
+    """The part of an outage that lies in one interval of a phase."""
+
+    position: int  # of the phase
+    outage: Outage
+    begins_phase: bool
 
 
 def record_outages(view: View, phases: Sequence[RunPhase]) -> None:
@@ -44,26 +52,46 @@ def _divide(
     outages: Sequence[Outage],
     phases: Sequence[RunPhase],
     resolution_ns: int,
-    has_evidence: Callable[[Outage], bool] = lambda part: True,
+    is_proven: Callable[[Outage], bool] | None = None,
 ) -> list[list[Outage]]:
-    """Return the outages of each phase. ``has_evidence`` tests the first part of an outage."""
+    """Return the parts in each phase. ``is_proven`` tests a first part; it is None for gaps."""
     by_phase: list[list[Outage]] = [[] for _ in phases]
     for outage in outages:
-        overlapped = []
-        for position, phase in enumerate(phases):
-            for start_ns, end_ns in phase.intervals_ns:
-                if _overlaps(outage, start_ns, end_ns):
-                    overlapped.append((start_ns, end_ns, position))
-        in_faults = sorted(each for each in overlapped if phases[each[2]].has_fault)
-        if len(in_faults) > 1:
-            start_ns, end_ns, _ = in_faults[0]
-            part = Outage(outage.start_ns, end_ns)
-            began_with_fault = outage.start_ns < start_ns + RESOLUTION_NS_MIN
-            if not (began_with_fault or (part.duration_ns >= resolution_ns and has_evidence(part))):
-                del in_faults[0]
-        for order, (start_ns, _, position) in enumerate(in_faults or sorted(overlapped)):
-            by_phase[position].append(replace(outage, start_ns=start_ns) if order else outage)
+        parts = _split(outage, phases)
+        if is_proven is None:
+            parts = [each for each in parts if phases[each.position].has_fault] or parts
+        if any(phases[each.position].has_fault for each in parts[1:]):
+            first = parts[0]
+            began_with_fault = phases[first.position].has_fault and first.begins_phase
+            is_long = first.outage.duration_ns >= resolution_ns
+            if not (began_with_fault or (is_long and (not is_proven or is_proven(first.outage)))):
+                del parts[0]
+        for part in parts:
+            by_phase[part.position].append(part.outage)
     return by_phase
+
+
+def _split(outage: Outage, phases: Sequence[RunPhase]) -> list[_Part]:
+    """Return the parts of an outage in the order of time, without negligible ones."""
+    intervals = sorted(
+        (start_ns, end_ns, position)
+        for position, phase in enumerate(phases)
+        for start_ns, end_ns in phase.intervals_ns
+        if _overlaps(outage, start_ns, end_ns)
+    )
+    parts: list[_Part] = []
+    for start_ns, end_ns, position in intervals:
+        # A fault that is repeated without a break has adjacent intervals.
+        if parts and (parts[-1].position, parts[-1].outage.end_ns) == (position, start_ns):
+            start_ns = parts.pop().outage.start_ns
+        own = replace(
+            outage,
+            start_ns=max(outage.start_ns, start_ns),
+            end_ns=min(outage.end_ns, end_ns),
+            is_open=outage.is_open and outage.end_ns <= end_ns,
+        )
+        parts.append(_Part(position, own, outage.start_ns < start_ns + RESOLUTION_NS_MIN))
+    return parts
 
 
 def _is_proven(view: View, kind: str, part: Outage) -> bool:

@@ -12,6 +12,7 @@ from replication.analysis.checks.deposed_leaders import (
     writes_lost_with_deposed_leaders,
 )
 from replication.analysis.checks.lost_writes import lost_writes
+from replication.analysis.metrics.availability.leadership import affected_nodes, disables_nodes
 from replication.checker.verdicts import versions_identify_writes
 from replication.checker.view import Mask, View
 from replication.history import Operation
@@ -20,7 +21,7 @@ from replication.plan.fault_kinds import FaultKind
 
 def rolled_back_mask(view: View) -> Mask:
     """Return the lost writes that such a leader acknowledged. Call this through ``View.cached``."""
-    leaders = [*filter(_could_not_replicate, view.cached(find_deposed_leaders))]
+    leaders = [each for each in view.cached(find_deposed_leaders) if _led_to_failover(view, each)]
     writes = []
     for write in _lost_writes(view) if leaders else ():
         if any(leader.has_answered(write) for leader in leaders):
@@ -28,14 +29,22 @@ def rolled_back_mask(view: View) -> Mask:
     return _mask(view, writes)
 
 
-def _could_not_replicate(leader: DeposedLeader) -> bool:
-    """Return whether the fault dropped messages or led to the failover.
+def _led_to_failover(view: View, leader: DeposedLeader) -> bool:
+    """Return whether the leader was replaced because of this fault, and not of a later one.
 
-    A primary whose standbys only lag serves its writes, even if a later crash loses them.
+    A primary whose standbys lag or are unreachable serves its writes, even if a later crash loses
+    them.
     """
-    fault = leader.window.fault
-    drops_messages = fault.kind in (FaultKind.PARTITION, FaultKind.LOSS)
-    return drops_messages or leader.successor.at_ns < leader.window.end_ns
+    if leader.isolated_nodes:
+        return True
+    window, elected_ns = leader.window, leader.successor.at_ns
+    for later in view.faults:
+        is_between = window.start_ns < later.start_ns < elected_ns
+        is_silencing = disables_nodes(later.fault) or later.fault.kind == FaultKind.LOSS
+        if is_between and is_silencing and leader.old.node in affected_nodes(view, later):
+            return False
+    drops_messages = window.fault.kind in (FaultKind.PARTITION, FaultKind.LOSS)
+    return drops_messages or elected_ns < window.end_ns
 
 
 def isolated_refusal_mask(view: View) -> Mask:

@@ -2,7 +2,8 @@
 
 A model is a protocol with the settings of a product, so the command names that protocol and states
 those settings. It does not matter which check has refused the run: a command is offered if its runs
-are valid, whereas those with the model are not.
+are valid, whereas those with the model are not, and if they have exactly the product's guarantees.
+A reader would otherwise take "no write was lost" for an answer about the product.
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
@@ -28,19 +29,27 @@ from replication.plan.load import (
 from replication.plan.problems import Problems
 from replication.plan.resolution.backend_settings import (
     SelectedBackend,
+    changes_to_model,
     read_backend,
+    read_settings,
     setting_names,
     stated_settings,
 )
 from replication.plan.resolution.model_settings import registered_spelling, system_name
+from replication.plan.resolution.plan_parts import workload_update
 from replication.plan.resolution.region_names import with_resolved_regions
 from replication.plan.resolution.stretch import stretch_factor
 from replication.plan.scenario import Scenario
 from replication.plan.schema.parsing import read_document
 from replication.plan.schema.simulation import ScenarioDocument
 from replication.plan.setup_tables import split_sources
-from replication.plan.units import duration_text, parse_duration_ns, toml_value
-from replication.plan.validation.model_limits import require_modelled
+from replication.plan.units import toml_value
+from replication.plan.update_methods import update_method
+from replication.plan.validation.model_limits import (
+    protocol_keeps_guarantees,
+    require_modelled,
+    unmodelled_changes,
+)
 from replication.protocol import Backend, Family
 from replication.wording.phrases import join_names
 
@@ -49,9 +58,11 @@ Options = TypeVar("Options", bound=RunOptions)
 Locate: TypeAlias = Callable[[RunOptions, Family], tuple[str, list[str]]]
 Values: TypeAlias = dict[str, Any]  # settings in the format of a scenario
 
-# If a model's own protocol lacks an operation, one of these may have it. Primary-backup has no
-# membership changes, and only sharded Raft has ranges to split.
-_SUBSTITUTES = {"primary_backup": ("raft", "sharded"), "raft": ("sharded",)}
+# The fields of ``Promises`` that say what a client can rely on.
+_GUARANTEES = (
+    *("one_order", "keeps_siblings", "last_write_wins", "durable", "write_copies", "fresh"),
+    *("overlap", "strict_quorum", "ordered_cas", "converges", "transactions", "isolation"),
+)
 # A scenario derives these settings from others.
 _DERIVED_SETTINGS = ("region_members", "mode")
 _COMMANDS_MAX = 10
@@ -65,18 +76,14 @@ class Alternative(Generic[Options]):
     options: Options
     protocols: Sequence[str]
     models: Sequence[str]
-    omitted: Sequence[str]  # the settings of the models with which the runs would be invalid
-    is_substitute: bool  # a model is not built on the protocol that replaces it
 
     @property
     def label(self) -> str:
         """The text that introduces the command, without a colon."""
         subject = "the report" if self.options.is_suite and self.options.scenarios else "it"
         noun = "protocol" if len(self.protocols) == 1 else "protocols"
-        what = "timeouts" if self.is_substitute else "settings"
-        text = f"To run {subject} on our {noun} {join_names(self.protocols)}"
-        text += f" with the {what} of {join_names(self.models)}"
-        return text + (f", except {join_names(self.omitted, None)}" if self.omitted else "")
+        protocols, models = join_names(self.protocols), join_names(self.models)
+        return f"To run {subject} on our {noun} {protocols} with the settings of {models}"
 
 
 def locate_scenario(run: RunOptions, family: Family) -> tuple[str, list[str]]:
@@ -225,34 +232,63 @@ def _replace_models(
         if any(other != first for other in others):
             return None
         further += first
-    candidates = product(*(_protocols(models[side][0].backend) for side in sides))
-    for number, protocols in enumerate(candidates):
-        changed = options
-        for side, protocol in zip(sides, protocols, strict=True):
-            changed = _with_protocol(changed, models[side][0].backend, protocol, locate)
-        changed = _with_overrides(changed, further)
-        settings: list[str] = []
-        for side, protocol in zip(sides, protocols, strict=True):
-            wanted = [_settings_for(protocol, model) for model in models[side]]
-            if (own := _fewest_settings(changed, protocol, wanted, locate)) is None:
-                break
-            settings += own
-        else:
-            if (kept := _valid_settings(changed, settings, locate)) is not None:
-                return Alternative(
-                    _finished(changed, kept, sides, runs[0], locate),
-                    [protocol.name for protocol in protocols],
-                    [models[side][0].backend.name for side in sides],
-                    [_name(setting) for setting in settings if setting not in kept],
-                    is_substitute=number > 0,
-                )
-    return None
+    changed, protocols = options, {side: _protocol(models[side][0].backend) for side in sides}
+    for side, protocol in protocols.items():
+        changed = _with_protocol(changed, models[side][0].backend, protocol, locate)
+    changed = _with_overrides(changed, further)
+    settings: list[str] = []
+    for side, protocol in protocols.items():
+        wanted = [stated_settings(model.choice.settings) for model in models[side]]
+        if (own := _fewest_settings(changed, protocol, wanted, locate)) is None:
+            return None
+        settings += own
+    complete = _with_overrides(changed, settings)
+    if not (_is_valid(complete, locate) and _keeps_guarantees(complete, models, locate)):
+        return None
+    return Alternative(
+        _finished(changed, settings, sides, runs[0], locate),
+        [protocol.name for protocol in protocols.values()],
+        [models[side][0].backend.name for side in sides],
+    )
 
 
-def _protocols(model: Backend) -> list[Backend]:
+def _protocol(model: Backend) -> Backend:
     assert model.model is not None, "only a model is replaced"
-    own = load_backend(model.model.backend)
-    return [own, *map(load_backend, _SUBSTITUTES.get(own.name, ()))]
+    return load_backend(model.model.backend)
+
+
+def _keeps_guarantees(
+    options: RunOptions, models: Mapping[Family, Sequence[SelectedBackend]], locate: Locate
+) -> bool:
+    """Return whether each run of ``options`` has the guarantees of the model that it replaces."""
+    for side, of_runs in models.items():
+        for run, model in zip(_single_runs(options), of_runs, strict=False):
+            # The model's own plan may be invalid, so it is derived from that of the protocol.
+            plan = load_scenario(*locate(run, side), [side]).plan
+            plan = replace(
+                plan,
+                backends={**plan.backends, side: model.choice},
+                model_changes={side: changes_to_model(model)},
+            )
+            if _changes_guarantees(model, len(plan.nodes)):
+                return False
+            if not protocol_keeps_guarantees(plan, side):
+                return False
+    return True
+
+
+def _changes_guarantees(system: SelectedBackend, members: int) -> bool:
+    """Return whether the changed settings that a model refuses give it other guarantees."""
+    backend, given = system.backend, system.choice.settings
+    assert backend.model is not None, "only a model is replaced"
+    presets = read_settings(backend, {}, (), None, Problems(""))
+    names = setting_names(backend.settings_type)
+    refused = (names[name] for name in unmodelled_changes(backend.model, changes_to_model(system)))
+    of_product = replace(given, **{field: getattr(presets, field) for field in refused})
+    if backend.refusals(of_product) != backend.refusals(given):
+        return True
+    before, after = backend.promises(of_product, members), backend.promises(given, members)
+    return any(getattr(before, name) != getattr(after, name) for name in _GUARANTEES)
 
 
 def _adjustments(
@@ -264,6 +300,10 @@ def _adjustments(
     factor = stretch_factor(document, system) if side is Family.LEADER else 1
     if factor > 1 and not options.is_suite:
         yield f"run.stretch={factor}"
+    workload = document.workload
+    is_default_update = workload_update(workload) and side not in workload.update.model_fields_set
+    if model and model.locks_optimistically and is_default_update:
+        yield f"workload.update.{side}={update_method(document, side, system)}"
     # The level has only selected the model, whose settings say what a write waits for.
     levels = getattr(document.workload.consistency, side)
     if model and model.write_level in levels.values():
@@ -293,30 +333,6 @@ def _with_protocol(options: Options, model: Backend, protocol: Backend, locate: 
             overrides.append(f"{side}.{protocol.name}.{name}={values}")
     system: dict[str, Any] = {side.value: protocol.name}
     return replace(options, overrides=overrides, **system)
-
-
-def _settings_for(protocol: Backend, model: SelectedBackend) -> Values:
-    """Return the settings of a model, or only its timeouts if it is built on another protocol."""
-    values = stated_settings(model.choice.settings)
-    if type(model.choice.settings) is protocol.settings_type:
-        return values
-    election = model.promises.election
-    assert election is not None, "only leader-based protocols have substitutes"
-    longest_ns = election.timeout_max_ns
-    if "detection_timeout" in values:
-        # Raft detects the failure as late as primary-backup does, and has a new leader as late.
-        values["election_timeout_min"] = values["detection_timeout"]
-        longest_ns = parse_duration_ns(values["detection_timeout"])
-        longest_ns += max(election.promotion_ns, election.heartbeat_ns)
-    timeouts = {
-        "heartbeat": values["heartbeat"],
-        "election_timeout_min": values["election_timeout_min"],
-        "election_timeout_max": duration_text(longest_ns),
-        "default_read": values["default_read"].replace("primary", "linearizable"),
-        "priority": values["priority"],
-        "sleep_after": "0s",  # the heartbeats of a model never stop
-    }
-    return {k: v for k, v in timeouts.items() if k in setting_names(protocol.settings_type)}
 
 
 def _fewest_settings(
@@ -367,31 +383,6 @@ def _text(value: object) -> str:
     """Return a value for --set, which takes most text without quotes."""
     is_word = isinstance(value, str) and value.replace("_", "").replace(".", "").isalnum()
     return str(value) if is_word and not str(value).isdigit() else toml_value(value)
-
-
-def _name(override: str) -> str:
-    return override.partition("=")[0].rpartition(".")[2]
-
-
-def _valid_settings(options: RunOptions, settings: list[str], locate: Locate) -> list[str] | None:
-    """Return as many of the ``settings`` as the runs allow; None if they are invalid anyway.
-
-    A mechanism of the product can rule out what the scenario asks for, as Riak's settings rule out
-    compare-and-set. The timers are never left out.
-    """
-    if _is_valid(_with_overrides(options, settings), locate):
-        return settings
-    kept = [setting for setting in settings if _is_duration(setting.partition("=")[2])]
-    if not _is_valid(_with_overrides(options, kept), locate):
-        return None
-    for setting in settings:
-        if setting not in kept and _is_valid(_with_overrides(options, [*kept, setting]), locate):
-            kept.append(setting)
-    return [setting for setting in settings if setting in kept]
-
-
-def _is_duration(text: str) -> bool:
-    return text[:1].isdigit() and text[-1:].isalpha()
 
 
 def _finished(

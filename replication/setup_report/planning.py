@@ -8,7 +8,7 @@ from replication.batch.digests import digest_with_software
 from replication.batch.options import FAILOVER, RunOptions
 from replication.batch.without_models import Locate, find_alternatives
 from replication.errors import ConfigError
-from replication.plan.validation.model_limits import model_refusal
+from replication.plan.validation.model_limits import model_refusal, replaceable_models
 from replication.setup_report import storage
 from replication.setup_report.records import Report
 from replication.setup_report.setup import Setup, describe_column, locate_setup
@@ -58,13 +58,12 @@ def _alternatives(
     options: RunOptions, experiments: Sequence[Experiment], locate: Locate
 ) -> dict[str, str]:
     """Return the commands that run the report without the models that refuse some of its cases."""
-    models = set()
-    for experiment in (each for each in experiments if each.case.refusal):
-        family = experiment.setup.family
+    runs = []
+    for experiment in experiments if any(each.case.refusal for each in experiments) else ():
         with suppress(ConfigError):  # then the case is invalid for another reason
             plan = experiment.scenario(experiment.steady_ns(real=False), real=False).plan
-            if model_refusal(plan, family):
-                models.add(plan.backends[family].name)
+            runs.append((plan, experiment.setup.family))
+    models = replaceable_models(runs)
     found = find_alternatives(options, locate, models) if models else []
     return {each.options.command_line: each.label for each in found}
 

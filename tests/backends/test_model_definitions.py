@@ -7,7 +7,7 @@ import msgspec
 import pytest
 
 from replication.analysis.metrics.lookup import measure_problem
-from replication.analysis.withheld import READS, STALENESS
+from replication.analysis.withheld import LEADER, READS, STALENESS
 from replication.backends.models import FILE, LIKE, Model, load_models, parse_model
 from replication.backends.registry import load_backend
 from replication.plan.model import FaultKind
@@ -44,7 +44,7 @@ def test_a_model_names_only_what_exists(name):
     for omission in model.omits:
         assert omission.when
         assert {*omission.when, *omission.given} - facts == set()
-        metrics = {*omission.figures} - {READS, STALENESS}
+        metrics = {*omission.figures} - {READS, STALENESS, LEADER}
         assert [*filter(measure_problem, metrics)] == []
 
 

@@ -1,25 +1,30 @@
 """A model refuses a run, or withholds a figure, only where its product differs."""
 
+import re
 from collections import Counter
 from dataclasses import replace
 
 import pytest
 
 from replication.addons.decide.products import load_products
+from replication.analysis.metrics.lookup import metric_value
 from replication.backends.models import load_models
 from replication.cluster.execute import check_prerequisites
 from replication.errors import ConfigError
 from replication.plan.failed_nodes import killed_replicas_max
 from replication.plan.faults import TARGET_EXPRESSIONS
+from replication.plan.load import load_scenario
 from replication.plan.validation import model_limits
 from replication.plan.validation.model_limits import (
     model_problems,
     model_refusal,
     withheld_figures,
 )
+from replication.protocol import Family
 from replication.simulation.sides import check_plan_supported
 from tests.benchmarks.model_pairs import FULL, REFUSED, model_pairs
 from tests.support.harness.model_pairs import model_plan
+from tests.support.own_scenarios import simulate_text, summary_text
 
 QUORUM = {"r": 2, "w": 2}
 REGIONS = ["us-east", "us-west", "eu-west"]
@@ -80,6 +85,8 @@ def test_most_pairs_of_a_model_and_a_standard_fault_have_all_figures():
         ),
         ("group-replication", {}, [kill("majority")], True),
         ("galera", {"nodes": 2}, [kill("follower")], False),
+        ("galera", {"zones": 3}, [kill("leader")], False),
+        ("galera", {"regions": REGIONS}, [], True),
         ("zookeeper", {"nodes": 1}, [], False),
         ("etcd", {}, [{"kind": "wipe", "target": "leader"}], True),
         ("redis-sentinel", {}, [{"kind": "wipe", "target": "leader"}], False),
@@ -107,6 +114,28 @@ def test_mongodb_withholds_staleness_if_local_reads_can_reach_a_primary_without_
 ):
     plan = model_plan("mongodb", *faults, cluster={"nodes": nodes}, workload=workload)
     assert ("staleness" in withheld_figures(plan, plan.families[0])) == is_withheld
+
+
+def test_galera_is_refused_if_the_simulated_links_make_its_nodes_distant():
+    overrides = ["cluster.leader=like:galera", "simulation.network.delay=17ms"]
+    assert model_refusal(load_scenario("steady", overrides).plan, Family.LEADER)
+
+
+@pytest.mark.long
+def test_galera_has_an_outage_but_no_leader_and_no_election(tmp_path):
+    text = """
+    run = { side = "leader", duration = "8s", warmup = "0s", settle = "1s" }
+    cluster = { nodes = 3, leader = "like:galera" }
+    workload = { arrival = { kind = "open", rate = "10/s" }, mix = { put = 1.0 } }
+    fault = [{ kind = "kill", target = "leader", at = "1s" }]
+    """
+    [run] = simulate_text(tmp_path, text, [1], keep=True)
+    [side] = run.sides.values()
+    assert 5e9 < metric_value(side, "write-outage") < 6e9
+    for metric in ("elected", "elections", "leader-changes", "failover-elections"):
+        assert metric_value(side, metric) is None
+    assert {period.role for period in side.roles} == {"replica", "down"}
+    assert not re.search("was elected|The leader of|reachable leader", summary_text(run))
 
 
 def load(rate, value_bytes, kind="put", **keys):

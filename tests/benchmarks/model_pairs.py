@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from replication.analysis.withheld import figure_label
+from replication.analysis.withheld import LEADER, figure_label
 from replication.backends.models import load_models
 from replication.backends.registry import load_backend
 from replication.plan.plan import Plan
@@ -36,7 +36,8 @@ class ModelPair:
 
     @property
     def outcome(self) -> str:
-        return REFUSED if self.refusal else WITHHELD if self.withheld else FULL
+        lacks_figures = self.withheld.keys() - {LEADER}  # the product has no leader either
+        return REFUSED if self.refusal else WITHHELD if lacks_figures else FULL
 
 
 def model_pairs() -> Iterator[ModelPair]:

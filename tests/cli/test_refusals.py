@@ -1,4 +1,4 @@
-"""A refusal of a model has a command that runs, and its settings name what can be changed."""
+"""A refusal of a model offers a command only if that keeps the product's guarantees."""
 
 import html
 import re
@@ -26,6 +26,7 @@ from replication.suite.first_pages import PAGES
 from tests.support.harness.model_pairs import model_plan
 
 LEADER, LEADERLESS = Family
+DIFFERENT_IN_REGIONS = ("rds", "rds-cluster", "aurora", "dynamodb", "galera")
 FULL_DISK = """
 run = { duration = "1s", warmup = "0s", settle = "0s" }
 workload = { arrival = { kind = "open", rate = "20/s" } }
@@ -82,6 +83,9 @@ def test_the_protocol_gets_all_settings_of_the_model_that_have_an_effect(name, p
     backend = load_backend(f"like:{name}")
     side = backend.family
     original = f"replication simulate disk.toml like:{name} --side {side} {places}"
+    if places and name in DIFFERENT_IN_REGIONS:
+        assert offered(original) == []
+        return
     [command] = offered(original)
     [of_model], [of_protocol] = plans_of(original), plans_of(command)
     assert of_protocol.backends[side].name == load_backend(backend.model.backend).name
@@ -117,16 +121,12 @@ def test_the_command_keeps_the_file_and_the_options_and_its_run_is_named_after_t
         ("disk.toml like:galera like:riak", [("raft", "dynamo")]),
         ("disk.toml --set cluster.leaderless=like:riak", [("raft", "dynamo")]),
         ("leader-crash like:etcd like:keyspaces", [("like:etcd", "dynamo")]),
-        ("leader-crash like:etcd like:riak --set pre_vote=false", [("raft", "like:riak")]),
+        ("leader-crash like:etcd like:riak --set check_quorum=false", [("raft", "like:riak")]),
         (
             "disk.toml --leader like:spanner,raft,like:rds",
             [("sharded", "dynamo"), ("primary_backup", "dynamo")],
         ),
         ("leader-crash like:rds --nodes 1 --side leader", [("primary_backup", "dynamo")]),
-        (
-            "steady like:mysql --set workload.consistency.leader.get=linearizable",
-            [("raft", "dynamo")],
-        ),
         (
             "disk.toml like:mongodb --set workload.consistency.leader.put=one",
             [("primary_backup", "dynamo")],
@@ -162,7 +162,7 @@ def test_a_variant_that_names_a_model_gets_its_own_command():
 
 @pytest.mark.long
 def test_a_built_in_scenario_stays_long_enough_for_the_failover():
-    [command] = offered("simulate leader-crash like:rds --side leader --set fencing=false")
+    [command] = offered("simulate leader-crash like:rds --side leader --set lease=20s")
     [plan], [of_model] = plans_of(command), plans_of("replication simulate leader-crash like:rds")
     assert (plan.timing, plan.expectations) == (of_model.timing, ())
     assert plan.stretch == of_model.stretch > 1
@@ -174,12 +174,85 @@ def test_a_stretch_is_a_switch_or_a_whole_factor(factor):
         load_scenario("leader-crash", [f"run.stretch={factor}"])
 
 
+def with_fault(model, fault):
+    side = load_backend(f"like:{model}").family
+    return f"steady like:{model} --side {side} --set 'fault=[{fault}]'"
+
+
+THREE_REGIONS = """--side leader --set 'cluster.regions=["us-east", "us-west", "eu-west"]'"""
+WIPE_AND_POWER_LOSS = (
+    '{ kind = "wipe", target = "n1", at = "1s", for = "1s" }, '
+    '{ kind = "disk", effect = "lose-unsynced", target = "all", at = "3s" }'
+)
+
+
 @pytest.mark.long
-def test_a_setting_of_the_model_that_rules_out_the_run_is_left_out_and_named():
-    result = invoke("simulate steady like:riak --set 'workload.mix={ compare-and-set = 1 }'")
-    [plan] = plans_of(*commands_in(result.output))
-    assert "except compare_and_set" in result.output
-    assert settings_of(plan, LEADERLESS).suspect_after_ns == 60 * SECOND_NS
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        # Only a protocol with synchronous replication, or with ranges, has the operation.
+        with_fault("redis-sentinel", '{ kind = "transfer", at = "1s" }'),
+        with_fault("postgresql", '{ kind = "leave", target = "n2", at = "1s" }'),
+        with_fault("zookeeper", '{ kind = "split", key = "k0003", at = "1s" }'),
+        # The product replicates asynchronously between regions, or does not sync its writes.
+        f"steady like:dynamodb {THREE_REGIONS}",
+        f"failover like:rds {THREE_REGIONS}",
+        with_fault("cassandra", WIPE_AND_POWER_LOSS),
+        # The product has no leader, which would order its transactions too.
+        f"failover like:galera {THREE_REGIONS}",
+        "steady like:galera --set 'workload.mix={ compare-and-set = 1 }'",
+        # The setting would change a guarantee.
+        "steady like:rds --set mode=async",
+        "steady like:cassandra --set versions=dvv",
+    ],
+)
+def test_a_refusal_says_what_is_not_modelled_instead_of_offering_other_guarantees(arguments):
+    result = invoke(f"simulate {arguments}")
+    assert (result.exit_code, commands_in(result.output)) == (2, [])
+    assert re.search("not model|cannot run", result.output)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        "steady like:riak --set 'workload.mix={ compare-and-set = 1 }'",
+        "steady like:mysql --set workload.consistency.leader.get=linearizable",
+        "conflicts like:riak --side leaderless --set update.leaderless=compare-and-set",
+    ],
+)
+def test_no_protocol_is_offered_for_a_guarantee_that_the_product_lacks(arguments):
+    assert offered(f"simulate {arguments}") == []
+
+
+@pytest.mark.long
+def test_the_offered_run_loses_the_writes_that_an_asynchronous_product_loses():
+    refused = "simulate async-loses-writes:async like:redis-sentinel --side leader --seed 1"
+    [command] = offered(f"{refused} --set lease=20s")
+    invoke(command)
+    [side] = read_findings(Path("runs/latest")).sides.values()
+    assert side.backend == "primary_backup"
+    assert side.conflicts.lost_count > 0
+
+
+@pytest.mark.long
+def test_the_offered_run_keeps_optimistic_locking():
+    [command] = offered("simulate disk.toml like:voldemort --set workload.read_before_write=true")
+    assert plans_of(command)[0].update_kinds[LEADERLESS] == "compare-and-set"
+
+
+@pytest.mark.parametrize("name", ["mongodb", "mongodb-w1", "galera"])
+@pytest.mark.parametrize("path", ["arbiter", "leader.like:{}.arbiter"])
+def test_an_arbiter_is_refused_as_not_modelled(name, path):
+    overrides = [f"cluster.leader=like:{name}", f"{path.format(name)}=true"]
+    with pytest.raises(ConfigError, match=r"arbiter: .* is not modelled"):
+        load_scenario("steady", overrides)
+
+
+def test_the_model_of_etcd_runs_without_pre_vote():
+    plan = load_scenario("steady", ["cluster.leader=like:etcd", "pre_vote=false"]).plan
+    assert not settings_of(plan, LEADER).pre_vote
+    assert model_refusal(plan, LEADER) == ""
 
 
 @pytest.mark.long
@@ -194,22 +267,18 @@ def test_an_error_that_the_protocol_would_have_too_gets_no_command(error):
 def test_a_run_that_only_the_simulator_imitates_keeps_its_model():
     [command] = offered("compare leader-crash like:cassandra --serial --seed 2")
     assert command == "replication simulate leader-crash --leaderless like:cassandra --seed 2"
+    invoke(f"{command} --side leaderless --set rate=20/s")
+    side = read_findings(Path("runs/latest")).sides[LEADERLESS]
+    assert (side.backend, side.problems) == ("like:cassandra", [])
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(
-    ("arguments", "title"),
-    [
-        ("failover setup.toml --side leader --leader like:rds", "Primary-backup"),
-        ("conflicts like:riak --side leaderless --set update.leaderless=compare-and-set", "Dynamo"),
-    ],
-)
-def test_a_report_that_its_model_refuses_has_a_command_with_all_rows(arguments, title):
+def test_a_report_that_its_model_refuses_has_a_command_with_all_rows():
     setup = 'cluster = { regions = ["us-east", "us-west", "eu-west"] }'
     Path("setup.toml").write_text(setup, encoding="utf-8")
-    [command] = offered(f"simulate {arguments}")
+    [command] = offered("simulate failover setup.toml --side leaderless like:voldemort")
     report = plan_report(command)
-    assert {column.system for column in report.columns} == {title}
+    assert {column.system for column in report.columns} == {"Dynamo"}
     assert not any(case.refusal for case in report.cases)
 
 
@@ -223,19 +292,20 @@ def test_a_report_prints_the_command_for_the_rows_that_its_model_refuses():
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(
-    ("arguments", "titles"),
-    [
-        ("conflicts like:galera like:cassandra", {"Raft", "Cassandra (model)"}),
-        ("failover like:riak --side leaderless --nodes 5", {"Dynamo"}),
-    ],
-)
-def test_the_command_for_refused_rows_keeps_the_other_columns_and_the_versions(arguments, titles):
-    [command] = plan_report(f"replication simulate {arguments}").alternatives
+def test_the_command_for_refused_rows_keeps_the_other_columns_and_the_versions():
+    original = "replication simulate failover like:etcd like:riak --nodes 5"
+    [command] = plan_report(original).alternatives
     report = plan_report(command)
-    assert {column.system for column in report.columns} == titles
+    assert {column.system for column in report.columns} == {"etcd (model)", "Dynamo"}
     assert not any(case.refusal for case in report.cases)
-    assert ("versions=dvv" in command) == ("riak" in arguments)
+    assert "versions=dvv" in command
+
+
+@pytest.mark.long
+def test_rows_that_are_refused_for_their_guarantees_get_no_command():
+    report = plan_report("replication simulate conflicts like:galera --side leader")
+    assert any(case.refusal for case in report.cases)
+    assert not report.alternatives
 
 
 @pytest.mark.long
@@ -302,24 +372,6 @@ def test_a_sharded_model_validates_the_crash_of_a_named_node(name):
         f"validate leader-crash --set cluster.leader=like:{name} --set 'fault[1].target=n2'"
     )
     assert result.exit_code == 0, result.output
-
-
-@pytest.mark.long
-@pytest.mark.parametrize(
-    ("name", "fault", "protocol", "timeout_s"),
-    [
-        ("zookeeper", '{ kind = "split", key = "k0003", at = "1s" }', "sharded", 10),
-        ("redis-sentinel", '{ kind = "split", key = "k0003", at = "1s" }', "sharded", 30),
-        ("postgresql", '{ kind = "leave", target = "n2", at = "1s" }', "raft", 20),
-    ],
-)
-def test_a_protocol_that_has_the_operation_gets_the_timeouts(name, fault, protocol, timeout_s):
-    [command] = offered(f"simulate steady like:{name} --side leader --set 'fault=[{fault}]'")
-    choice = plans_of(command)[0].backends[LEADER]
-    assert (choice.name, choice.settings.election_timeout_min_ns) == (
-        protocol,
-        timeout_s * SECOND_NS,
-    )
 
 
 @pytest.mark.long

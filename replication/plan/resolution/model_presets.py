@@ -32,6 +32,14 @@ _HEARTBEAT_BOUNDS = ("lease", "election_timeout_min", "suspect_after")
 _HEARTBEATS_PER_BOUND = 3
 
 
+def describe_unmodelled_setting(system: str) -> str:
+    """Return the problem with a setting that a model lacks, although its product may have it."""
+    return (
+        f"a change of this setting is not modelled; `replication settings {system}` lists the "
+        "settings that you can change"
+    )
+
+
 def with_presets(model: Model, settings: Mapping[str, Any]) -> dict[str, Any]:
     """Return a scenario's ``settings`` for ``model``, completed by the presets that fit them."""
     presets = model.presets

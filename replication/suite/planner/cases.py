@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from replication.plan.scenario import Scenario
+from replication.plan.validation.model_limits import replaceable_models
 from replication.protocol import Family
 from replication.suite.definition.schema import Design
 
@@ -60,9 +61,6 @@ class Case:
 
 
 def refusing_models(cases: Sequence[Case]) -> set[str]:
-    """Return the models that refuse a case, apart from those that the suite itself has chosen."""
-    return {
-        case.scenario.plan.backends[case.family].name
-        for case in cases
-        if case.refusal and case.scenario and not case.fixed_system
-    }
+    """Return the replaceable models that refuse a case, unless the suite itself has chosen them."""
+    chosen = (case for case in cases if not case.fixed_system)
+    return replaceable_models((case.scenario.plan, case.family) for case in chosen if case.scenario)

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 from dataclasses import KW_ONLY, dataclass, replace
-from enum import Enum, StrEnum, auto
+from enum import StrEnum
 
 from replication.wording.amounts import format_exact_duration
 
@@ -51,13 +51,6 @@ class MetricGroup(StrEnum):
     SERVICE = "Failed or slow requests"
 
 
-class Cause(Enum):
-    """What makes an anomaly likelier."""
-
-    LAG = auto()
-    CONTENTION = auto()
-
-
 @dataclass(frozen=True, slots=True)
 class Denominator:
     """What a count or a percentage is a part of."""
@@ -73,7 +66,6 @@ class Absence:
 
     noun: str  # "stale reads"
     check: str = ""  # the check besides linearizability whose guarantee rules the anomaly out
-    cause: Cause | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,12 +5,14 @@ from collections.abc import Iterator, Sequence
 
 from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.metrics.lookup import is_lower_bound, metric_value
+from replication.analysis.records.guarantees import Reason
 from replication.analysis.request_counts import KINDS, request_impact
 from replication.backends.registry import LIKE
 from replication.checker.linearizability import keys as linearizability
-from replication.plan.metrics import Cause, Metric, find_metric
+from replication.plan.metrics import Metric, find_metric
 from replication.plan.model import FaultKind
 from replication.report.labels.variants import columns_of
+from replication.util.portability import shell_join
 from replication.wording.notes import Note, Priority, distinct_notes
 from replication.wording.phrases import join_names
 
@@ -21,14 +23,10 @@ _PRODUCT = re.compile(
     r"|YugabyteDB|ZooKeeper)\b",
     re.IGNORECASE,
 )
-_ADVICE = {
-    None: "",
-    Cause.CONTENTION: "Fewer keys or a higher rate make them likelier.",
-    Cause.LAG: "Replication lag, as from a `delay` fault on one node, makes them likelier.",
-}
-_LEASES = (
-    "Lease reads can be stale if clocks drift by more than `clock_drift_max`: add a `clock` fault."
-)
+_LEASES = "Lease reads can be stale if clocks drift by more than `clock_drift_max`."
+_LAGGING_REPLICAS = {Reason.REPLICA_LAG, Reason.PARTIAL_QUORUMS}
+# In this scenario, a primary acknowledges writes that no standby receives, and then crashes.
+_LOSING_SCENARIO = "async-loses-writes:async"
 
 
 def scope_warnings(runs: Sequence[RunFindings]) -> list[Note]:
@@ -58,7 +56,7 @@ def _anomaly_not_excluded(metric: Metric, runs: Sequence[RunFindings]) -> Iterat
     """Say where a count of zero is only what the runs happened to see."""
     if metric.absence is None:
         return
-    anomalies, check, cause = metric.absence.noun, metric.absence.check, metric.absence.cause
+    anomalies, check = metric.absence.noun, metric.absence.check
     by_name = {c.series.full_name: c.sides for c in columns_of(runs) if not c.is_control}
     possible, has_bound = [], False
     for name, sides in by_name.items():
@@ -75,13 +73,48 @@ def _anomaly_not_excluded(metric: Metric, runs: Sequence[RunFindings]) -> Iterat
             yield Note("lease-reads", _LEASES, Priority.EXPLANATION)
     if possible:
         who = join_names(possible, 2)
-        kinds = {fault.kind for sides in by_name.values() for fault in sides[0].faults}
-        advice = "" if cause is Cause.LAG and FaultKind.DELAY in kinds else _ADVICE[cause]
+        advice = _advice(metric, [by_name[name][0] for name in possible])
         result = f"{who} had no {anomalies}, but"
         if has_bound:
             result = f"{who} may have had {anomalies}: the reads cannot show every one, and"
         warning = f"{result} no guarantee rules them out. {advice}"
         yield Note("not-ruled-out", warning.strip())
+
+
+def _advice(metric: Metric, sides: Sequence[SideFindings]) -> str:
+    """Return what makes an anomaly likelier. For a loss, only ``loss_commands`` gives advice."""
+    if metric.name == "stale-reads":
+        have_lag = all(_LAGGING_REPLICAS & {*side.guarantees.freshness.reasons} for side in sides)
+        has_delay = any(fault.kind == FaultKind.DELAY for side in sides for fault in side.faults)
+        if have_lag and not has_delay:
+            return "Replication lag, as from a `delay` fault on one replica, makes them likelier."
+    if metric.name == "sibling-sets":
+        return "Fewer keys or a higher rate make them likelier."
+    return ""
+
+
+def loss_commands(runs: Sequence[RunFindings]) -> Iterator[str]:
+    """Yield a command that loses writes, for each asynchronous system that has lost none.
+
+    There is one only if lost writes are the scenario's first metric.
+    """
+    if not runs or runs[0].measures[:1] != ["lost-writes"]:
+        return
+    by_system: dict[str, list[SideFindings]] = {}
+    for run in runs:
+        for side in run.sides.values():
+            by_system.setdefault(side.backend, []).append(side)
+    for system, sides in by_system.items():
+        has_lost_none = all(metric_value(side, "lost-writes") == 0 for side in sides)
+        if has_lost_none and any(map(_fails_over_asynchronously, sides)):
+            words = ["simulate", _LOSING_SCENARIO, "--side", "leader", "--leader", system]
+            yield shell_join(["replication", *words])
+
+
+def _fails_over_asynchronously(side: SideFindings) -> bool:
+    is_ours = side.backend == "primary_backup" or side.backend.startswith(LIKE)
+    settings = side.settings.get("mode"), side.settings.get("failover")
+    return is_ours and settings == ("async", "automatic")
 
 
 def _is_excluded_by_requests(metric: Metric, side: SideFindings) -> bool:

@@ -45,6 +45,7 @@ from replication.report.labels.verdicts import (
     variant_name,
 )
 from replication.report.notes.collect import collect_notes, note_paragraphs
+from replication.report.notes.scope import loss_commands
 from replication.report.sections.differences import difference_blocks
 from replication.report.sections.mechanism_trace import trace_answer, trace_blocks
 from replication.report.sections.metric_rows import named_values, summary_metrics
@@ -169,7 +170,8 @@ def has_unreliable_timing(runs: Sequence[RunFindings]) -> bool:
 
 
 def advice_blocks(runs: Sequence[RunFindings]) -> Iterator[Block]:
-    """Yield the commands that give a better answer: after a busy machine, or a model's warning."""
+    """Yield the commands that give a better answer than a model, a busy machine or a lucky run."""
+    yield from (Command(command, "Provoke a loss") for command in loss_commands(runs))
     yield from (Command(command, "Check on the database") for command in database_commands(runs))
     if has_unreliable_timing(runs) and (command := simulate_command(runs)):
         yield Command(command, "Try")

@@ -69,7 +69,7 @@ def test_a_partial_failure_stands_next_to_the_other_sides_outage():
     assert shown["Fault 1 / writes failed"] == ["50 of 50", "25 of 50"]
     assert shown["After fault 1 / writes failed"] == ["0 of 50", "25 of 50"]
     assert shown["Fault 2 / writes failed"] == ["0 of 50", "25 of 50"]
-    assert shown["Fault 1 / longest write outage"] == ["501 ms", "none"]
+    assert shown["Fault 1 / longest write outage"] == ["500 ms", "none"]
     assert shown["Fault 2 / longest write outage"] == ["none", "none"]
     assert build_answer("", {"leader": total, "leaderless": partial}).startswith(
         "Failed writes: A 50 of 250, B 75 of 250. Slow writes: A 0 of 250, B 0 of 250. "
@@ -125,7 +125,7 @@ def test_the_failures_of_one_seed_are_not_hidden_by_the_median():
     assert shown["Fault 1 / writes failed (sum of seeds)"] == ["50 of 150"]
     assert shown["Fault 1 / writes failed (sum of seeds) / worst seed"] == ["50 of 50"]
     assert shown["Fault 1 / longest write outage (median of seeds)"] == ["none"]
-    assert shown["Fault 1 / longest write outage (median of seeds) / worst seed"] == ["501 ms"]
+    assert shown["Fault 1 / longest write outage (median of seeds) / worst seed"] == ["500 ms"]
     assert shown["Longest write outage (median of seeds) / highest seed"] == ["501 ms"]
 
 

@@ -52,6 +52,8 @@ METRICS = {
     "Stale reads": "stale-reads",
     "Age of the oldest stale read": "stale-age-max",
 }
+# These have a row only if the outage spans several phases.
+WHOLE_OUTAGES = {"Longest write outage": "write-outage", "Longest read outage": "read-outage"}
 
 
 def is_acknowledged(request):
@@ -192,7 +194,8 @@ class Recount:
             own.setdefault("deletes-undone", undone_deletes(run))
             own["miscounts"] = miscounts(run)
         for row in rows:
-            assert is_within(row, [own[METRICS[row.label]] for own in truths]), row
+            metric = WHOLE_OUTAGES.get(row.label) or METRICS[row.label]
+            assert is_within(row, [own[metric] for own in truths]), row
         for label, metric in METRICS.items():
             if any(0 < own[metric].low < inf for own in truths if metric in own):
                 assert label in {row.label for row in rows}
@@ -226,7 +229,7 @@ class Recount:
         assert not any(printed)
 
     def outages(self, key, is_write):
-        """Yield the true outage of each seed. One that spans two faults may belong to either."""
+        """Yield the true outage of each seed, as far as it lies in one phase."""
         for run, phases in zip(self.runs, self.intervals, strict=True):
 
             def overlapped(gap, least_ns, phases=phases):
@@ -237,14 +240,23 @@ class Recount:
                     if min(until_ns, gap.end_ns) - max(from_ns, gap.start_ns) > least_ns
                 }
 
-            def is_own(gap):
+            overhangs_ns = [0]  # by which an outage outlasts the phase
+
+            def is_own(gap, run=run, phases=phases, overhangs_ns=overhangs_ns):
                 others = {other for other in overlapped(gap, 0) if not other[0]} - {key}
-                return not key[0] and not others and key in overlapped(gap, 2 * NOTICEABLE_NS)
+                if key[0] or others or key not in overlapped(gap, 2 * NOTICEABLE_NS):
+                    return False
+                until_ns = min(ns for _, ns in phases[key] if ns > gap.start_ns)
+                overhangs_ns.append(min(gap.end_ns, run.end_ns) - until_ns)
+                return True
 
             certain = outage_truth_of_gaps(run, is_write, is_own)
             possible = outage_truth_of_gaps(run, is_write, lambda gap: key in overlapped(gap, 0))
-            may_be_absent = possible.may_be_absent or not certain.low
-            yield Truth(certain.low, possible.high, 5 * MS, may_be_absent, possible.bound_max)
+            low_ns = max(0, certain.low - max(overhangs_ns))
+            length_ns = sum(until_ns - from_ns for from_ns, until_ns in phases.get(key, ()))
+            high_ns = min(possible.high, length_ns)
+            may_be_absent = possible.may_be_absent or not low_ns
+            yield Truth(low_ns, high_ns, 5 * MS, may_be_absent, possible.bound_max)
 
     def find_errors(self, key, rows, seeds, heading):
         """Yield the rows that differ from the requests of one group, and those that are missing."""

@@ -7,6 +7,7 @@ from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.metrics.lookup import is_lower_bound, metric_value
 from replication.analysis.records.guarantees import Reason
 from replication.analysis.request_counts import KINDS, request_impact
+from replication.backends.models import find_model
 from replication.backends.registry import LIKE
 from replication.checker.linearizability import keys as linearizability
 from replication.plan.metrics import Metric, find_metric
@@ -112,9 +113,9 @@ def loss_commands(runs: Sequence[RunFindings]) -> Iterator[str]:
 
 
 def _fails_over_asynchronously(side: SideFindings) -> bool:
-    is_ours = side.backend == "primary_backup" or side.backend.startswith(LIKE)
-    settings = side.settings.get("mode"), side.settings.get("failover")
-    return is_ours and settings == ("async", "automatic")
+    model = find_model(side.backend)
+    is_automatic = model.outage is not None if model else side.backend == "primary_backup"
+    return is_automatic and Reason.FAILOVER in side.guarantees.durability.reasons
 
 
 def _is_excluded_by_requests(metric: Metric, side: SideFindings) -> bool:

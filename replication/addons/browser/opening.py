@@ -19,7 +19,7 @@ def read_work(path: Path, lab: Lab, folder: Path) -> tuple[dict[str, str], Task 
     ``folder`` is for temporary files. The work may be unfinished, so it need not be valid Python or
     TOML. Raises ConfigError if the file is unreadable, or has no work on this lab.
     """
-    if problem := unpack(path, folder, built_in_course(), lab.name):
+    if problem := unpack(path, folder, built_in_course(), lab.name).problem:
         expected = f"Open takes a zip from Download, or {' or '.join(lab.files)}"
         raise ConfigError([problem, expected])
     task = _find_task(folder)

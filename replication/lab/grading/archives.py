@@ -30,7 +30,7 @@ DEPTH_MAX = 3  # of archives within archives
 # Zips that are not a student's archive.
 _OTHER_ZIPS = (*DOCUMENTS, ".whl", ".jar", ".egg", ".npz")
 _CHUNK_BYTES = 4096  # zipfile decompresses this much LZMA at once, to at most about 30 MB
-_ZIP_SIGNATURE = b"PK\x03\x04"
+ZIP_SIGNATURE = b"PK\x03\x04"
 _ZIP_ENTRY_SIGNATURE = b"PK\x01\x02"  # of an entry in the central directory
 _ZIP_ENCRYPTED = 1  # bit of an entry's flags
 _DECOMPRESSORS: dict[bytes, Callable[[IO[bytes]], io.BufferedIOBase]] = {
@@ -56,9 +56,14 @@ class SubmittedFile:
     saved: SaveTime | None = None  # if the file is in a zip
 
     @property
+    def portable_path(self) -> str:
+        """The path with slashes. Some Windows tools write backslashes into zips."""
+        return self.path.replace("\\", "/")
+
+    @property
     def name(self) -> str:
-        """The last component of the path. Some Windows tools write backslashes into zips."""
-        return self.path.replace("\\", "/").rpartition("/")[2]
+        """The last component of the path."""
+        return self.portable_path.rpartition("/")[2]
 
 
 def list_files(submission: Path) -> Iterator[SubmittedFile]:
@@ -81,7 +86,7 @@ def _is_renamed_zip(path: Path) -> bool:
     if path.name.lower().endswith((*ARCHIVES, *_OTHER_ZIPS)):
         return False
     with path.open("rb") as file:
-        return file.read(len(_ZIP_SIGNATURE)) == _ZIP_SIGNATURE
+        return file.read(len(ZIP_SIGNATURE)) == ZIP_SIGNATURE
 
 
 def format_limit(size: int) -> str:

@@ -3,7 +3,8 @@
 All files that share a lock, a student id or a submitter form a group, whether or not they are
 readable. A group gets marks only if it has one submitter, and only for the labs of which
 ``versions`` finds one newest readable version. Nothing decides between several submitters, because
-a copy can have any name and any time.
+a copy can have any name and any time. Files that no platform attributes to a person may be one
+student's downloads of different labs, so those are separate groups.
 
 ``submitters`` has joined the files of each submitter. A group therefore has several submitters
 exactly if each of them shares something with another one, so it suffices to compare pairs.
@@ -11,9 +12,11 @@ exactly if each of them shares something with another one, so it suffices to com
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import combinations
 
+from replication.errors import ConfigError
 from replication.lab.definition.catalogue import ANSWERS, LOCK, Task
 from replication.lab.definition.courses import Course
 from replication.lab.grading.file_names import comparable, find_mentioned, possible_ids
@@ -21,40 +24,58 @@ from replication.lab.grading.platforms import normalize_name
 from replication.lab.grading.submitters import Submission, Submitter, index_students
 from replication.wording.phrases import join_names
 
+_SHARED_ADVICE = (
+    "if one student sent them all, put them into one folder and grade again, and otherwise ask "
+    "whose work it is"
+)
+
 
 @dataclass(slots=True)
 class _Traces:
     """What may connect the files of one submitter with those of another."""
 
-    rows: list[str]  # the names of the submitter's submissions
+    rows: list[Submission]
     claims: set[str] = field(default_factory=set)  # such as "the student id ada"
     name: str = ""  # comparable; only of possible work that no platform attributes to a person
     has_id: bool = False  # in a lock
+    # The lab of each row by its name, if all files are readable, are named after the id in their
+    # locks, and no platform names the person. They then put no other lab of that id in doubt.
+    labs: dict[str, str] = field(default_factory=dict)
 
 
 def find_unclear_owners(submissions: Sequence[Submission], course: Course) -> dict[str, str]:
     """Return by name the submissions whose group has several people, each with the reason."""
-    rows: dict[Submitter, list[str]] = defaultdict(list)
+    rows: dict[Submitter, list[Submission]] = defaultdict(list)
     for submission in submissions:
-        rows[submission.submitter].append(submission.name)
+        rows[submission.submitter].append(submission)
     students = index_students(listing for submitter in rows for listing in submitter.listings)
-    traces = [_trace(submitter, names, students, course) for submitter, names in rows.items()]
+    traces = [_trace(submitter, own, students, course) for submitter, own in rows.items()]
     others: dict[str, dict[str, list[str]]] = defaultdict(lambda: defaultdict(list))
     for first, second in combinations(traces, 2):
         if shared := _find_shared(first, second):
             for own, other in ((first, second), (second, first)):
-                for name in own.rows:
-                    others[name][shared].append(other.rows[0])
+                for name, rival in _find_rivals(own, other):
+                    others[name][shared].append(rival)
     reasons: dict[str, str] = {}
-    for submitter, names in rows.items():
+    for submitter, own_rows in rows.items():
         if reason := _describe_second_id(submitter, course):
-            reasons |= dict.fromkeys(names, reason)
+            reasons |= {row.name: reason for row in own_rows}
     for name, by_shared in others.items():
         shares = ", and ".join(
             f"{shared} with {join_names(names)}" for shared, names in by_shared.items()
         )
-        reasons[name] = f"it shares {shares}; keep only the owner's newest file, and grade again"
+        reasons[name] = f"it shares {shares}; {_SHARED_ADVICE}"
     return reasons
+
+
+def _find_rivals(own: _Traces, other: _Traces) -> Iterator[tuple[str, str]]:
+    """Yield the name of each of one submitter's rows that ``other`` puts in doubt, and its row."""
+    for row in own.rows:
+        rivals = [each.name for each in other.rows]
+        if own.labs and other.labs:
+            rivals = [name for name in rivals if other.labs[name] == own.labs[row.name]]
+        if rivals:
+            yield row.name, rivals[0]
 
 
 def _describe_second_id(submitter: Submitter, course: Course) -> str:
@@ -80,33 +101,68 @@ def _find_shared(first: _Traces, second: _Traces) -> str:
 
 
 def _trace(
-    submitter: Submitter, rows: list[str], students: Mapping[str, str], course: Course
+    submitter: Submitter, rows: list[Submission], students: Mapping[str, set[str]], course: Course
 ) -> _Traces:
     """Return the traces of ``submitter``. ``students`` is from ``index_students``."""
     listings, person = submitter.listings, submitter.person
-    own = {comparable(student) for listing in listings for student in listing.students}
+    ids = {student for listing in listings for student in listing.students}
+    own = {*index_students(listings)}
     traces = _Traces(rows, has_id=bool(own))
-    found = own | {comparable(task.student) for task in submitter.tasks_in_names(course)}
+    found = {comparable(task.student) for task in submitter.tasks_in_names(course)}
     if person is None:
         for listing in listings:
-            ids = possible_ids(listing.path.name, course)
+            named = possible_ids(listing.path.name, course)
             mentioned = find_mentioned(listing.path.name, students, course)
             # The rest of a name that has its own id is no other student's id.
-            found |= {comparable(ids[0])} if mentioned & own else mentioned
+            found |= {comparable(named[0])} if mentioned & own else mentioned
             if not listing.is_unrelated:
-                traces.name = comparable(ids[-1])
+                traces.name = comparable(named[-1])
     else:
         found |= {key for key in students if normalize_name(key) in submitter.identities}
         if any(listing.is_unreadable for listing in listings):
             for name in (person.name, *submitter.file_names()):
                 found |= find_mentioned(name, students, course)
-    traces.claims = {f"the student id {students[key]}" for key in found & students.keys()}
+    # A name that resembles the submitter's own id does not claim the similar id of another student.
+    claimed = ids.union(*(students[key] for key in (found - own) & students.keys()))
+    traces.claims = {f"the student id {student}" for student in claimed}
+    if person is None and len(claimed) == 1:
+        traces.labs = _separable_labs(submitter, rows, course)
     # Students without an id share nothing but the run of an experiment.
     for file in (file for listing in listings for file in listing.files):
         if file.task is not None and not file.task.student:
             labs = [lab for lab in course.labs if lab.name == file.task.lab]
             traces.claims |= {f"its {LOCK} for {lab.name}" for lab in labs if ANSWERS in lab.files}
     return traces
+
+
+def _separable_labs(submitter: Submitter, rows: list[Submission], course: Course) -> dict[str, str]:
+    """Return the value of ``_Traces.labs`` for files that show only one id."""
+    own = index_students(submitter.listings)
+    for listing in submitter.listings:
+        if listing.is_unreadable or not find_mentioned(listing.path.name, own, course):
+            return {}
+    labs = {}
+    for row in rows:
+        if row.hand_in.task is None:
+            return {}
+        labs[row.name] = row.hand_in.task.lab
+        with suppress(ConfigError):  # an edited lock may name a lab by its number
+            labs[row.name] = course.find(labs[row.name]).name
+    return labs
+
+
+def find_similar_ids(tasks: Mapping[str, Task]) -> Iterator[tuple[str, str]]:
+    """Yield the name of each submission whose id resembles another one in its lab, and a note.
+
+    ``tasks`` has each submission's task by its name.
+    """
+    by_form: dict[tuple[str, str], set[str]] = defaultdict(set)
+    for task in tasks.values():
+        by_form[task.lab, normalize_name(task.student)].add(task.student)
+    for name, task in tasks.items():
+        form = normalize_name(task.student)
+        if form and (others := by_form[task.lab, form] - {task.student}):
+            yield name, f"its student id {task.student} is similar to {join_names(sorted(others))}"
 
 
 def describe_equal_seeds(tasks: Mapping[str, Task], course: Course) -> Iterator[tuple[str, str]]:

@@ -3,14 +3,13 @@
 from pathlib import Path
 
 from replication.lab.definition.catalogue import Task
-from replication.lab.grading.unpacking import safe_file_name
+from replication.lab.grading.unpacking import MANIFEST, safe_file_name
 from replication.util.ownership import OutputFolder
 
 RESULTS = "results.json"
 GRADES = "grades.csv"
 UPLOAD = "upload.csv"  # the grade sheet of Moodle or Canvas, filled in
 GRADE = "grade.json"  # of one submission
-MANIFEST = ".replication-lab.json"  # a site may be published into the same folder
 REGRADE = "regrade"  # has a folder of submissions for each earlier release that is needed
 KEY = "seeds.key"  # the hidden seeds are derived from it
 

@@ -1,4 +1,4 @@
-"""Finds the student ids in a submission that cannot be read, so that its group is held back.
+"""Finds the students and labs in files that cannot be read, so that their marks are held back.
 
 A download begins with its lock, so even a truncated one usually shows whose work it is.
 """
@@ -13,7 +13,7 @@ from itertools import islice
 from pathlib import Path
 
 from replication.errors import ConfigError
-from replication.lab.definition.catalogue import LOCK
+from replication.lab.definition.catalogue import LOCK, LOCK_COPY_KEY, Task
 from replication.lab.grading.archives import regular_files
 
 _FILES_MAX = 300
@@ -21,17 +21,28 @@ _HEAD_BYTES = 1 << 20  # of each file
 _LOCK_BYTES = 4096
 # The local header of a zip's entry, up to the end of the entry's name (APPNOTE.TXT, 4.3.7).
 _LOCK_HEADER = re.compile(rb"PK\x03\x04.{26}[^\0]{0,255}?" + re.escape(LOCK.encode()), re.DOTALL)
-_STUDENT_LINE = re.compile(r"""^student *= *(".*"|'.*')""", re.MULTILINE)
+_LOCK_COPY = re.compile(rf"\b{LOCK_COPY_KEY} *= *\{{(.{{0,{_LOCK_BYTES}}})")
+_FIELD = re.compile(r"""\b(lab|student) *= *("(?:[^"\\\n]|\\.)*"|'[^'\n]*')""")
 
 
-def salvage_students(submission: Path) -> set[str]:
-    """Return the id in each lock that can still be found in a broken archive, file or folder."""
-    students = set()
-    for lock in _find_locks(submission):
-        if line := _STUDENT_LINE.search(lock.decode(errors="replace")):
-            with suppress(tomllib.TOMLDecodeError):
-                students.add(tomllib.loads(line[0])["student"])
-    return students - {""}
+def salvage_tasks(submission: Path) -> set[Task]:
+    """Return the lab and the id of each lock that is left in a broken archive, file or folder."""
+    locks = (lock.decode(errors="replace") for lock in _find_locks(submission))
+    return {task for lock in locks if (task := _salvage_task(lock))}
+
+
+def salvage_lock_copy(text: str) -> Task | None:
+    """Return the lab and the id in the copy of the lock in answers, which may be invalid TOML."""
+    copy = _LOCK_COPY.search(text)
+    return _salvage_task(copy[1]) if copy else None
+
+
+def _salvage_task(lock: str) -> Task | None:
+    fields: dict[str, str] = {}
+    for field in _FIELD.finditer(lock):
+        with suppress(tomllib.TOMLDecodeError):
+            fields |= tomllib.loads(field[0])
+    return Task(fields.get("lab", ""), fields.get("student", "")) if fields else None
 
 
 def _find_locks(submission: Path) -> Iterator[bytes]:

@@ -1,6 +1,7 @@
 """Finds out who submitted each file and folder of a class, and which rows the class gets."""
 
 import re
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
@@ -46,6 +47,12 @@ class Submitter:
     # The names and ids that the platform or the grade sheet has for the person, normalized.
     identities: set[str] = field(default_factory=set)
     listings: list[Listing] = field(default_factory=list)
+
+    @property
+    def student(self) -> str:
+        """The id in the locks of the files, or "" unless there is exactly one."""
+        students = {student for listing in self.listings for student in listing.students}
+        return min(students) if len(students) == 1 else ""
 
     def file_names(self) -> list[str]:
         """Return the names of the submitted files and folders and of their direct contents.
@@ -98,7 +105,7 @@ def find_submissions(
     taken = {name.casefold() for name in reserved}
     submissions = []
     for submitter in _find_submitters(entries, course, sheet):
-        hand_ins = read_hand_ins(submitter.listings, course)
+        hand_ins = read_hand_ins(submitter.listings, course, submitter.tasks_in_names(course))
         person, paths = submitter.person, [listing.path for listing in submitter.listings]
         is_assumed = person is None or (
             person.platform == "Canvas" and not (sheet and sheet.find_row(person))
@@ -117,12 +124,16 @@ def find_submissions(
     return submissions
 
 
-def index_students(listings: Iterable[Listing]) -> dict[str, str]:
-    """Return the ids in the locks of a class, by their ``comparable`` forms in file names."""
-    students = sorted({student for listing in listings for student in listing.students})
-    plain = {comparable(student): student for student in students}
-    in_downloads = {comparable(safe_file_name(each)): plain[comparable(each)] for each in students}
-    return in_downloads | plain
+def index_students(listings: Iterable[Listing]) -> dict[str, set[str]]:
+    """Return the ids in the locks of a class, by their ``comparable`` forms in file names.
+
+    Similar ids, such as "ab-12" and "AB12", have the same form.
+    """
+    index = defaultdict(set)
+    for student in {student for listing in listings for student in listing.students}:
+        for text in (student, safe_file_name(student)):
+            index[comparable(text)].add(student)
+    return {**index}
 
 
 def _stem(path: Path) -> str:
@@ -187,13 +198,23 @@ def _identify_class(listings: Mapping[str, Listing], sheet: GradeSheet | None) -
     return identify_people(tasks, sheet.platform if sheet else None) | listed
 
 
-def _student_in_name(listing: Listing, students: Mapping[str, str], course: Course) -> str:
+def _student_in_name(listing: Listing, students: Mapping[str, set[str]], course: Course) -> str:
     """Return the one of ``students`` after whom a file is named, as "ID" or "ID-LAB", or else "".
 
-    A document cannot change a mark, so it suffices that its name mentions one student.
+    Among similar ids, the exact spelling decides, or else the file's lock. A document cannot change
+    a mark, so it suffices that its name mentions one student.
     """
-    for text in map(comparable, possible_ids(listing.path.name, course)):
-        if text in students:
-            return students[text]
-    mentioned = find_mentioned(listing.path.name, students, course) if listing.is_unrelated else ()
-    return students[min(mentioned)] if len(mentioned) == 1 else ""
+    name = listing.path.name
+    if task_in_name(name, course) is None:  # the course may lack the lab of a download
+        for lab in sorted({task.lab for task in listing.tasks} - {""}):
+            name = name.replace(f"-{lab}", "")
+    for text in possible_ids(name, course):
+        if similar := students.get(comparable(text)):
+            chosen = similar & {text} or similar & listing.students or similar
+            if len(chosen) == 1:
+                return min(chosen)
+            break
+    mentioned = find_mentioned(name, students, course) if listing.is_unrelated else ()
+    if len(mentioned) != 1:
+        return ""
+    return min(students[min(mentioned)], key=lambda student: (student not in name, student))

@@ -2,6 +2,7 @@
 
 A student may submit several labs, several downloads of one lab, or a whole working folder with
 backups and a virtual environment. If nothing shows which version is the newest, none is graded.
+The other files that may be work are recorded, because a mark that ignores them is not final.
 """
 
 import re
@@ -9,14 +10,18 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
-from replication.errors import ConfigError
-from replication.lab.definition.catalogue import ANSWERS, LOCK, Lab, Task
+from replication.lab.definition.catalogue import ANSWERS, LOCK, SHEET, Lab, Task
 from replication.lab.definition.courses import Course
+from replication.lab.definition.earlier_solutions import solutions_needed
+from replication.lab.definition.handout import course_files
 from replication.lab.grading.file_names import ARCHIVES
 from replication.lab.grading.platforms import uploaded_name
+from replication.lab.grading.possible_work import PossibleWork, is_set_aside, significant_lines
 from replication.lab.grading.save_times import SaveTime
+from replication.plan.files import read_text
 from replication.wording.phrases import join_names
 
+ASK_ADVICE = "ask the student which one counts"
 CLASS_ADVICE = "if it is a whole class, unzip it and grade the folder of its submissions"
 # Chrome and Firefox number a repeated download "a (1).zip" or "a(1).zip", and Safari "a-2.zip".
 _DOWNLOAD_NUMBER = re.compile(r"(?: ?\(([0-9]{1,3})\)|-([0-9]{1,3}))(?=\.[A-Za-z]+(?:/|\Z))")
@@ -32,6 +37,7 @@ class LabFile:
     saved: SaveTime | None = None  # the time that its zip records
     task: Task | None = None  # that it states, if it is a lock or has a copy of one
     has_starter_classes: bool = False
+    is_packed_here: bool = False  # `lab submit` wrote its zip, from the files next to that zip
 
     @property
     def folder(self) -> str:
@@ -61,7 +67,15 @@ class HandIn:
     files: dict[str, LabFile] = field(default_factory=dict)  # by the name that the lab expects
     problem: str = ""  # why it cannot be graded
     notes: list[str] = field(default_factory=list)  # for the lecturer
-    is_unrelated: bool = False  # it is readable, but has nothing of a lab
+    unused: list[str] = field(default_factory=list)  # the paths of other files that may be work
+    task: Task | None = None  # the lab and the id that its files show, even if they are unreadable
+    is_empty: bool = False  # the submitter certainly handed in no work
+
+    def describe_unused(self) -> str:
+        """Return a clause about the files that may be work but are not graded; "" if none."""
+        if not self.unused:
+            return ""
+        return f"{join_names(self.unused)} may be work on this lab under an unexpected name"
 
 
 def split_download_number(path: str) -> tuple[str, int]:
@@ -70,24 +84,66 @@ def split_download_number(path: str) -> tuple[str, int]:
     return _DOWNLOAD_NUMBER.sub("", path), max(numbers, default=0)
 
 
-def select_hand_ins(files: Sequence[LabFile], course: Course) -> dict[str, HandIn]:
+def select_hand_ins(
+    files: Sequence[LabFile], others: Sequence[PossibleWork], course: Course
+) -> dict[str, HandIn]:
     """Return a hand-in for each lab in ``files``, by the lab's name or else by its file's name.
 
-    Raises ConfigError if they have the locks of several students for one lab.
+    A lab of which only ``others`` have work gets a hand-in without files.
     """
     by_lab: dict[str, list[LabFile]] = defaultdict(list)
     locks = [(file, _lab_of(file.task, course)) for file in files if file.task is not None]
+    passed_over = []
     for file in files:
-        for lab in _labs_of(file, files, locks, course):
+        labs = _labs_of(file, files, locks, course)
+        passed_over += [] if labs else [file]
+        for lab in labs:
             by_lab[lab].append(file)
-    hand_ins = {}
+    hand_ins, shared_problem = {}, ""
     for lab, own in sorted(by_lab.items()):
-        students = sorted({file.task.student for file in own if file.task is not None})
-        if len(students) > 1:
-            problem = f"it has the work of {len(students)} student ids ({join_names(students)})"
-            raise ConfigError([f"{problem}; {CLASS_ADVICE}"])
-        hand_ins[lab] = _select_versions(own)
+        tasks = {file.task.student: file.task for file in own if file.task is not None}
+        if len(tasks) > 1:
+            ids = f"{len(tasks)} student ids ({join_names(sorted(tasks))})"
+            shared_problem = f"it has the work of {ids}; {ASK_ADVICE}, or {CLASS_ADVICE}"
+            hand_ins[lab] = HandIn(task=Task(lab))
+        else:
+            hand_ins[lab], left_out = _select_versions(own)
+            hand_ins[lab].task = next(iter(tasks.values()), None)
+            passed_over += left_out
+    unused = [*others]
+    for file in passed_over:
+        if file.name != LOCK and not file.is_packed_here:
+            unused.append(PossibleWork(file.path, file.data, frozenset([file.name]), file.task))
+    _record_unused(unused, hand_ins, course)
+    for hand_in in hand_ins.values():
+        hand_in.problem = shared_problem or hand_in.problem
     return hand_ins
+
+
+def _record_unused(
+    unused: Sequence[PossibleWork], hand_ins: dict[str, HandIn], course: Course
+) -> None:
+    """Add each file to the hand-ins that it may belong to, unless it has nothing new.
+
+    That is true of a backup, and of a copy of a graded file or of a file that the course hands out.
+    """
+    unused = [file for file in unused if not (hand_ins and is_set_aside(file.path))]
+    if not unused:
+        return
+    graded = [file.data for each in hand_ins.values() for file in each.files.values()]
+    handed_out = course_files(course, course.labs).values()
+    known = {significant_lines(data or b"") for data in (b"", *graded, *handed_out)}
+    expected = {lab.name: {*lab.files} for lab in course.labs}
+    for file in unused:
+        if file.data is not None and significant_lines(file.data) in known:
+            continue
+        lab = file.task.lab if file.task else ""
+        keys = [key for key in hand_ins if file.names & expected.get(key, {key})]
+        if file.task is not None:
+            # A hand-in without a lock has the name of its file as its key.
+            keys = [key for key in keys if key == lab or key not in expected] or [lab]
+        for key in keys:
+            hand_ins.setdefault(key, HandIn(task=file.task)).unused.append(file.path)
 
 
 def _lab_of(task: Task, course: Course) -> Lab | None:
@@ -107,7 +163,7 @@ def _labs_of(
     for nearby in (beside, locks):
         labs = {lab.name for _, lab in nearby if lab is not None and file.name in lab.files}
         # The folder of an experiment has copies of the solutions to other labs.
-        if labs or any(lab is None or lab.is_experiment for _, lab in beside):
+        if labs or any(lab is None or _runs_solution(lab, file.name) for _, lab in beside):
             return labs
     depth_min = min(other.depth for other in files if other.container == file.container)
     if file.depth > depth_min and not file.has_starter_classes:
@@ -119,30 +175,36 @@ def _labs_of(
     return {file.name}
 
 
-def _select_versions(files: Sequence[LabFile]) -> HandIn:
-    hand_in = HandIn()
+def _runs_solution(lab: Lab, name: str) -> bool:
+    return name in solutions_needed(lab, read_text(lab.path(SHEET)))
+
+
+def _select_versions(files: Sequence[LabFile]) -> tuple[HandIn, list[LabFile]]:
+    """Return the hand-in of one lab, and the versions left out without being known to be older."""
+    hand_in, passed_over = HandIn(), []
     downloads = {file.folder for file in files if file.name == LOCK and not file.is_renamed}
     locked = {file.folder for file in files if file.task is not None}
     # The lock comes first, so that a problem names the student's own file if that differs too.
     for name in sorted({file.name for file in files}, key=lambda name: (name != LOCK, name)):
         versions = [file for file in files if file.name == name]
-        candidates = [*_without_backups(versions, downloads, locked)]
+        candidates = [*_best_placed(versions, downloads, locked)]
+        passed_over += [file for file in versions if file not in candidates]
         newest = _newest(candidates, downloads)
         hand_in.files[name] = newest[0]
         if len({file.data for file in newest}) > 1:
             paths = join_names([file.path for file in newest])
-            hand_in.problem = f"nothing shows which of {paths} is the newest; keep only that one"
+            hand_in.problem = f"nothing shows which of {paths} is the newest; {ASK_ADVICE}"
         elif name != LOCK and len({file.data for file in versions}) > 1:
             hand_in.notes.append(f"has several versions of {name}: used {newest[0].path}")
-    return hand_in
+    return hand_in, passed_over
 
 
-def _without_backups(
+def _best_placed(
     versions: Sequence[LabFile], downloads: set[str], locked: set[str]
 ) -> Iterator[LabFile]:
-    """Yield the versions other than backups, such as "old_quorum.py" and "old/quorum.py"."""
+    """Yield the versions except those like "my_quorum.py" and "a/quorum.py" next to "quorum.py"."""
 
-    def is_backup_of(file: LabFile, other: LabFile) -> bool:
+    def yields_to(file: LabFile, other: LabFile) -> bool:
         if file.folder == other.folder:
             return bool(file.folder) and file.is_renamed and not other.is_renamed
         if file.folder not in locked:
@@ -151,7 +213,7 @@ def _without_backups(
         return other.folder in downloads and file.folder.startswith(f"{other.folder}/")
 
     for file in versions:
-        if not any(is_backup_of(file, other) for other in versions):
+        if not any(yields_to(file, other) for other in versions):
             yield file
 
 

@@ -5,6 +5,7 @@ import sys
 import sysconfig
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from importlib import import_module
 from pathlib import Path
 from typing import Any
 
@@ -14,13 +15,14 @@ from replication.util.portability import die_with_launcher
 # Sandboxes run as that user if the kernel cannot confine them.
 USER_VARIABLE = "REPLICATION_SANDBOX_UID"
 _ROOT = Path(__file__).parents[3]
+_PACKAGES = ("replication", "leader", "leaderless")
 _PACKAGE_FOLDERS = ("site-packages", "dist-packages")
 # Other folders of ``sys.path``, such as a clone or the working directory, may contain submissions.
 _INSTALLED = (
     Path(sysconfig.get_path("stdlib")),
     Path(sysconfig.get_path("platstdlib", vars={"platbase": sys.base_exec_prefix})),
     *(Path(folder) for folder in sys.path if folder.endswith(_PACKAGE_FOLDERS)),
-    *(_ROOT / package for package in ("replication", "leader", "leaderless")),
+    *(_ROOT / package for package in _PACKAGES),
     *_ROOT.glob("replication-*.dist-info"),  # backends are found by their entry points
 )
 # The example of a new course has its solution, and two built-in starters solve an earlier lab.
@@ -54,7 +56,8 @@ def restrict_process(pipe: int, *, confine: bool) -> None:
             confinement.become_user(int(user_id))
         die_with_launcher()  # a change of the user would undo this
         if confine:
-            confinement.restrict_files(_readable_paths(), (*_INSTALLED, _ROOT))
+            _find_own_code()
+            confinement.restrict_files(_readable_paths(), _INSTALLED)
             confinement.restrict_system_calls()
         elif user_id:
             with suppress(OSError):  # a container without Landlock may still allow seccomp
@@ -67,6 +70,15 @@ def restrict_process(pipe: int, *, confine: bool) -> None:
     for module in (__file__, sysconfig.__file__):
         Path(module).read_bytes()
     sys.addaudithook(_explain_refusal)
+
+
+def _find_own_code() -> None:
+    """Do the lookups that list ``_ROOT``. A sandbox may not, as a clone may have submissions."""
+    from replication.backends.registry import installed_backends
+
+    installed_backends()  # cached
+    for package in _PACKAGES:
+        import_module(package)
 
 
 def _readable_paths() -> Iterator[Path]:

@@ -88,7 +88,8 @@ def test_the_whole_folder_with_its_copies_can_be_handed_in() -> None:
     solve(LOG, "log")
     solve(QUORUMS, "quorums")
     start("10")
-    assert not unpack(Path("choose"), Path("unpacked"), open_course(None))
+    hand_in = unpack(Path("choose"), Path("unpacked"), open_course(None))
+    assert (hand_in.problem, hand_in.unused) == ("", [])
     for name in ("lab.lock", "answers.toml"):
         assert Path("unpacked", name).read_bytes() == Path("choose", name).read_bytes()
 

@@ -22,7 +22,7 @@ METHODS = [zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED, zipfile.ZIP_BZIP2, zipfile.
 
 def problem(folder: Path, name: str, data: bytes) -> str:
     (folder / name).write_bytes(data)
-    return unpack(folder / name, folder / "out", built_in_course())
+    return unpack(folder / name, folder / "out", built_in_course()).problem
 
 
 @pytest.mark.parametrize(
@@ -110,8 +110,10 @@ def test_links_and_pipes_are_not_read(tmp_path: Path) -> None:
     (tmp_path / "bob/quorum.py").symlink_to(tmp_path / "quorum.py")
     for pipe in ("bob/lab.lock", "eve.zip"):
         os.mkfifo(tmp_path / pipe)
-    assert unpack(tmp_path / "bob", tmp_path / "out", built_in_course()).startswith("bob is empty")
+    assert unpack(tmp_path / "bob", tmp_path / "out", built_in_course()).problem.startswith(
+        "bob is empty"
+    )
     assert (
-        unpack(tmp_path / "eve.zip", tmp_path / "out", built_in_course())
+        unpack(tmp_path / "eve.zip", tmp_path / "out", built_in_course()).problem
         == "eve.zip is neither a file nor a folder"
     )

@@ -169,7 +169,7 @@ COMPLETE_FILES = {"lab.lock": ADA, "quorum.py": SOLUTION}
 )
 def test_common_submission_formats_are_read(name: str, data: bytes, tmp_path: Path) -> None:
     (tmp_path / name).write_bytes(data)
-    assert unpack(tmp_path / name, tmp_path / "ada", built_in_course()) == ""
+    assert unpack(tmp_path / name, tmp_path / "ada", built_in_course()).problem == ""
     task, has_lock = infer_task(tmp_path / "ada", built_in_course())
     assert (task.lab, task.student) == (QUORUMS.name, "ada")
     assert has_lock == (tmp_path / "ada/lab.lock").is_file()
@@ -197,9 +197,9 @@ def test_every_entry_in_the_folder_gets_a_row(tmp_path: Path) -> None:
     (tmp_path / "ada.lovelace").mkdir()
     rows = [*grade(tmp_path, tmp_path / "grades", workers=1)]
     assert [row.name for row in rows] == ["Ada", "ada.lovelace", "ada-py", "report"]
-    reason = unpack(tmp_path / "report.pdf", tmp_path / "out", built_in_course())
+    reason = unpack(tmp_path / "report.pdf", tmp_path / "out", built_in_course()).problem
     assert reason == "report.pdf: expected the zip of `replication lab submit`"
-    reason = unpack(tmp_path / "ada.lovelace", tmp_path / "out", built_in_course())
+    reason = unpack(tmp_path / "ada.lovelace", tmp_path / "out", built_in_course()).problem
     assert reason == "ada.lovelace is empty: expected the zip of `replication lab submit`"
 
 
@@ -319,6 +319,44 @@ def test_autograder_reads_a_renamed_file(tmp_path: Path) -> None:
     assert output.startswith("05-quorums of ada\n0 of 10 points\n")
     assert "import os is not allowed" in json.loads(results.read_text())["tests"][0]["output"]
     assert not (submission / "runs").exists()
+
+
+def test_autograder_names_a_file_that_may_be_work_and_grades_the_other(tmp_path: Path) -> None:
+    write_submission(submission := tmp_path / "submission", "ada", "import os\n")
+    (submission / "quorum_final.py").write_text(SOLUTION)
+    (tmp_path / "key").write_text("secret")
+    options = ["--lab", "quorums", "--key", str(tmp_path / "key")]
+    CliRunner().invoke(main, ["lab", "check", str(submission), *options])
+    results = json.loads((submission / RESULTS).read_text())
+    assert ("quorum_final.py" in results["output"], len(results["tests"])) == (True, 3)
+
+
+@pytest.mark.parametrize(("minutes", "exit_code"), [(40, 0), (41, 2), (120, 2)])
+def test_autograder_takes_only_a_timeout_that_gradescope_offers(
+    minutes: int, exit_code: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(autograder, "PACKAGED_DIRS", ())
+    options = ["--timeout", str(minutes), "--out", str(tmp_path / "a.zip")]
+    assert CliRunner().invoke(main, ["lab", "gradescope", "5", *options]).exit_code == exit_code
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("lab", ["4", "5", "10", "11", "12"])
+def test_no_file_that_the_commands_write_into_a_working_folder_looks_like_work(
+    lab: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    CliRunner().invoke(main, ["lab", "new", "c"])
+    course = "c" if lab in ("11", "12") else "code"
+    CliRunner().invoke(main, ["lab", "start", lab, "ada", "--student", "ada", "--course", course])
+    if lab == "5":  # a failed check writes a report with a trace
+        CliRunner().invoke(main, ["lab", "check", "ada", "--part", "1"])
+    submit(Path("ada"))
+    file = Path("ada", open_course(course).find(lab).file)
+    file.write_text(f"# edited after `lab submit`\n{file.read_text()}")
+    hand_in = unpack(Path("ada"), Path("out"), open_course(course))
+    assert (hand_in.problem, hand_in.unused) == ("", [])
+    assert Path("out", file.name).read_text() == file.read_text()
 
 
 def test_grade_is_cached_until_its_course_version_or_submission_changes(

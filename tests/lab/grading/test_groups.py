@@ -1,4 +1,4 @@
-"""A mark is final only if its owner and its version are certain."""
+"""A mark is final only if its owner and version are certain, and no other file may be work."""
 
 import csv
 import io
@@ -6,39 +6,43 @@ import struct
 import time
 import zipfile
 from collections import Counter
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from itertools import permutations
 from random import Random
 
 import pytest
 
 from replication.lab.checking.graded_parts import PartResult
 from replication.lab.definition.catalogue import Task
+from replication.lab.definition.courses import find_lab
 from replication.lab.definition.locks import lock_text
 from replication.lab.grading import class_grades
 from replication.lab.grading.class_grades import grade, submit
 from replication.lab.grading.outputs import submission_name
+from replication.lab.grading.platforms import normalize_name
+from tests.support.archives import make_zip
 from tests.support.harness.small_suite import invoke
 from tests.support.levels import sample_sizes
 
-LAB = "05-quorums"
+LAB, EXPERIMENT = "05-quorums", "01-one-crash"
 NOON_S = 1_793_534_400
 
 
 @pytest.fixture(autouse=True)
 def _read_marks_from_files(monkeypatch):
-    """Replace the checks, which take seconds: a solution is a comment with its mark."""
+    """Replace the checks, which take seconds: a solution ends in a comment with its mark."""
 
     def check_lab(lab, task, folder, **_):
-        mark = int((folder / lab.file).read_text().removeprefix("#"))
+        mark = int((folder / lab.file).read_text().rpartition("#")[2])
         return [PartResult(1, lab.part[0], mark, ran=True)]
 
     monkeypatch.setattr(class_grades, "check_lab", check_lab)
 
 
-def download(student, mark, minute=0, zone_h=0, *, has_utc=True):
+def download(student, mark, minute=0, zone_h=0, *, has_utc=True, lab=LAB):
     """Return a zip that was saved in a time zone. Those of release 0.12.0 lack the time in UTC."""
     packed, utc_s = io.BytesIO(), NOON_S + 60 * minute
-    files = {"lab.lock": lock_text(Task(LAB, student)), "quorum.py": f"# {mark}"}
+    files = {"lab.lock": lock_text(Task(lab, student)), find_lab(lab).file: f"# {mark}"}
     with zipfile.ZipFile(packed, "w") as archive:
         for name, text in files.items():
             entry = zipfile.ZipInfo(name, time.gmtime(utc_s + 3600 * zone_h)[:6])
@@ -49,7 +53,14 @@ def download(student, mark, minute=0, zone_h=0, *, has_utc=True):
 
 def truncate(data):
     """Return a download that ends after its lock."""
-    return data[: data.index(b"quorum.py")]
+    return data[: data.index(b"PK\3\4", 1) + 30]
+
+
+def work(lab, mark):
+    """Return a file whose contents show its lab."""
+    if lab == LAB:
+        return f"class Quorum(Replica):\n    pass\n# {mark}".encode()
+    return f'raft-lost = 0\nraft-outage = "1 s"\n# {mark}'.encode()
 
 
 def grade_files(files, folder):
@@ -61,6 +72,7 @@ def grade_files(files, folder):
 
 OLD, NEW = download("ada", 2), download("ada", 24, 5)
 OLD_IN_BERLIN = download("ada", 2, 0, 1)
+LAB_1 = download("ada", 3, lab=EXPERIMENT)
 ZIP, SECOND_ZIP = f"ada-{LAB}.zip", f"ada-{LAB} (1).zip"
 # The files of a class, and its marks. None is a row that is held back.
 CLASSES = {
@@ -81,7 +93,7 @@ CLASSES = {
     "unfinished download in a folder": ({"x/a.zip": OLD, "x/b.zip.part": b""}, [None]),
     "unknown kind of file": ({"ada.bin": b"?"}, [None]),
     "lost extension": ({f"ada-{LAB}": NEW}, [24]),
-    "document that is a zip": ({"bob.docx": NEW}, [0]),
+    "document that is a zip": ({"bob.docx": NEW}, [None]),
     "report next to the work": ({ZIP: NEW, "ada_report.pdf": b""}, [24]),
     "two files without a lock": ({"ada/quorum.py": b"# 2", "ada_v2/quorum.py": b"# 9"}, [None] * 2),
     "loose and nested file": ({"ada/quorum.py": b"# 2", "ada.py": b"#", ZIP: NEW}, [None]),
@@ -105,6 +117,28 @@ CLASSES = {
         {"s1 (2).zip": download("s1", 1), "s1-2.zip": download("s1", 2, 5), "s12.zip": b""},
         [2, None],
     ),
+    "two labs": ({"ada_lab5.zip": NEW, "ada_lab1.zip": LAB_1}, [24, 3]),
+    "two labs, one of them twice": (
+        {"ada_lab5.zip": NEW, "ada_5b.zip": OLD, "ada_lab1.zip": LAB_1},
+        [None, None, 3],
+    ),
+    "the same files in one folder": (
+        {"ada/ada_lab5.zip": NEW, "ada/ada_5b.zip": OLD, "ada/ada_lab1.zip": LAB_1},
+        [24, 3],
+    ),
+    "copy of another lab": ({"dave.zip": NEW, "ada_lab1.zip": LAB_1}, [None, None]),
+    "code next to an experiment": (
+        {
+            "x/lab.lock": lock_text(Task(EXPERIMENT, "ada")).encode(),
+            "x/answers.toml": b"# 3",
+            "x/quorum.py": b"# 9",
+        },
+        [3, 9],
+    ),
+    "stale zip that `lab submit` did not write": (
+        {"x/lab.lock": lock_text(Task(LAB, "ada")).encode(), "x/quorum.py": b"# 1", "x/a.zip": NEW},
+        [None],
+    ),
 }
 
 
@@ -112,6 +146,101 @@ CLASSES = {
 def test_only_a_clear_group_gets_a_mark(files, marks, tmp_path):
     rows = grade_files(files, tmp_path)
     assert Counter(None if row.broke else row.total for row in rows) == Counter(marks)
+
+
+# A further file next to the downloads of both labs, and the labs that it holds back.
+FURTHER_FILES = {
+    "quorum_final.py": (work(LAB, 9), {LAB}),
+    "new_quorum.py": (b"# 9", {LAB}),
+    "final/quorum.py": (b"# 9", {LAB}),
+    "solution.py": (b"# 9", {LAB}),
+    "Untitled.ipynb": (b"{}", {LAB}),
+    "quorum.txt": (b"# 9", {LAB}),
+    "onlinetext.html": (b"<p>class Quorum(Replica):</p>", {LAB}),
+    "notepad.txt": (work(LAB, 9).decode().encode("utf-16"), {LAB}),
+    "more.zip": (make_zip({"a/b/mine.py": work(LAB, 9)}), {LAB}),
+    "answers-final.toml": (b"# 9", {EXPERIMENT}),
+    "answers.toml.txt": (b"# 9", {EXPERIMENT}),
+    "My Answers.docx": (b"?", {EXPERIMENT}),
+    "results.md": (work(EXPERIMENT, 9), {EXPERIMENT}),
+    "upload.pdf": (download("ada", 30, 9), {LAB, EXPERIMENT}),
+    "a/b/c/more.rar": (b"?", {LAB, EXPERIMENT}),
+    "quorum copy.py": (b"# 24\r\n", set()),
+    "starter.py": (find_lab(LAB).starter.read_bytes(), set()),
+    "quorum_old.py": (work(LAB, 9), set()),
+    "quorum.py~": (work(LAB, 9), set()),
+    "quorum diagram.png": (b"?", set()),
+    "report.pdf": (b"%PDF", set()),
+    "README": (b"My quorum works.", set()),
+    "__MACOSX/._quorum.py": (b"\0", set()),
+    "mine.toml": (find_lab(LAB).path("well.toml").read_bytes() + b"# edited", set()),
+}
+
+
+@pytest.mark.parametrize("name", FURTHER_FILES)
+def test_a_further_file_holds_back_the_labs_of_which_it_may_be_work(name, tmp_path):
+    content, held_back = FURTHER_FILES[name]
+    rows = grade_files({"x/5.zip": NEW, "x/1.zip": LAB_1, f"x/{name}": content}, tmp_path)
+    assert {(row.student, row.lab, row.broke) for row in rows} == {
+        ("ada", lab, lab in held_back) for lab in (LAB, EXPERIMENT)
+    }
+    assert all(name in row.words for row in rows if row.broke)
+
+
+@pytest.mark.parametrize(
+    "other",
+    [
+        {"x/1.zip": truncate(LAB_1)},
+        {f"x/ada-{EXPERIMENT}.zip": b""},
+        {"x/notes.txt": work(EXPERIMENT, 9)},
+        {"x/answers.toml": f'a = 3 %\nwhose = {{lab = "{EXPERIMENT}", student = "ada"}}'.encode()},
+    ],
+    ids=["truncated", "empty", "renamed", "invalid"],
+)
+def test_a_second_lab_that_cannot_be_graded_has_its_row(other, tmp_path):
+    rows = {row.lab: row for row in grade_files({"x/5.zip": NEW} | other, tmp_path)}
+    assert rows.keys() == {LAB, EXPERIMENT}
+    assert (rows[EXPERIMENT].student, rows[EXPERIMENT].broke) == ("ada", True)
+
+
+@pytest.mark.parametrize(
+    ("lab", "content"),
+    [
+        (EXPERIMENT, b"raft-lost = 30 %\n# 0"),
+        (EXPERIMENT, b"raft-lost = 1\nraft-lost = 2\n# 0"),
+        (EXPERIMENT, "# 0".encode("utf-16")),
+        (LAB, "# \u00e9\n# 0".encode("latin-1")),
+    ],
+)
+def test_a_file_that_cannot_be_read_holds_its_mark_back(lab, content, tmp_path):
+    files = {"lab.lock": lock_text(Task(lab, "ada")), find_lab(lab).file: content}
+    [row] = grade_files({"ada.zip": make_zip(files)}, tmp_path)
+    assert (row.student, row.lab, row.broke) == ("ada", lab, True)
+
+
+@pytest.mark.parametrize("ids", [("ab-12", "ab12"), ("j.smith", "j_smith"), ("tom", "Tom")])
+@pytest.mark.parametrize("prefix", ["", "P_{}_assignsubmission_file/"])
+def test_similar_ids_have_a_row_each_and_a_total_if_they_are_two_people(ids, prefix, tmp_path):
+    files = {}
+    for mark, student in enumerate(ids, 1):
+        files[f"{prefix.format(mark)}{student}-{LAB} ({mark}).zip"] = download(student, mark)
+    rows = {row.student: row for row in grade_files(files, tmp_path)}
+    for mark, (student, other) in enumerate((ids, ids[::-1]), 1):
+        row = rows.pop(student)
+        assert (row.points, row.broke) == ((mark,), not prefix)
+        assert f"is similar to {other}" in row.words + row.note
+    assert not rows
+
+
+def test_without_their_course_the_labs_of_one_student_are_not_rivals(tmp_path):
+    def own(lab):
+        lock = lock_text(Task(lab, "ann", "c", course_folder=True))
+        return make_zip({"lab.lock": lock, "answers.toml": "# 1"})
+
+    files = {f"ann-12-own{number}.zip": own("12-own") for number in ("", " (1)")}
+    rows = grade_files(files | {"ann_lab1.zip": own(EXPERIMENT)}, tmp_path)
+    assert {row.lab for row in rows} == {"12-own", EXPERIMENT}
+    assert [row.words.endswith("--course FOLDER") for row in rows] == [True, True]
 
 
 def test_the_zip_of_lab_submit_records_the_time_in_utc(tmp_path, monkeypatch):
@@ -125,6 +254,7 @@ def test_the_zip_of_lab_submit_records_the_time_in_utc(tmp_path, monkeypatch):
 
 
 IDS = ("ada", "adam", "s1", "s12", "2021/0457", "Zoë", "b.o.b", "李明", "cy-2", "7001")
+IDS += ("b_o_b", "cy2")  # each is similar to another one
 ODD_NAMES = (
     "{id}_final{n}.zip",
     "{id} {n}.zip",
@@ -132,12 +262,18 @@ ODD_NAMES = (
     "{id}-" + LAB + " copy {n}.zip",
 )
 DAMAGE = ("truncated", "empty", "unfinished")
+RENAMED = {
+    LAB: ("quorum_final.py", "new quorum.py", "mine.py", "quorum.py.txt", "code.txt", "quorum"),
+    EXPERIMENT: ("answers-final.toml", "answers.toml.txt", "answers.txt", "lab.md", "mine.toml"),
+}
+HARMLESS = ("README", "README.md", "__MACOSX/._quorum.py", "__MACOSX/a/._answers.toml")
 
 
 @dataclass
 class Student:
     id: str
-    newest_mark: int = 0
+    newest_marks: dict[str, int] = field(default_factory=dict)  # by lab
+    renamed: set[str] = field(default_factory=set)  # the labs with later work under another name
     copies: bool = False
     is_copied: bool = False
     is_clear: bool = True  # the grader must give the mark
@@ -150,7 +286,7 @@ def draw_name(rng, student, style, number):
     if style == "odd":
         return rng.choice(ODD_NAMES).format(id=in_browser, n=number + 1)
     if style == "anonymous":
-        return f"work{'abcdefghij'[IDS.index(student)]}{'xyzw'[number]}.zip"
+        return f"work{'abcdefghijkl'[IDS.index(student)]}{'xyzw'[number]}.zip"
     stem = {
         "browser": f"{in_browser}-{LAB}",
         "safari": in_browser,
@@ -174,17 +310,14 @@ def draw_files(rng, student, others, marks, is_flat):
     numbers = rng.sample(range(count), count) if has_utc else range(count)
     files = {}
     for version, number in enumerate(numbers):
-        student.newest_mark, name, lock = (
-            next(marks),
-            draw_name(rng, student.id, style, number),
-            student,
-        )
+        student.newest_marks[LAB] = mark = next(marks)
+        name, lock = draw_name(rng, student.id, style, number), student
         # On a platform, a student who hands in only a copy leaves no trace of their own id.
         owners = [other for other in others if is_flat or not (other.copies or student.is_copied)]
         if owners and style != "anonymous" and rng.random() < 0.08:
             lock = rng.choice(owners)
             student.copies = student.is_unclear = lock.is_copied = lock.is_unclear = True
-        data = download(lock.id, student.newest_mark, 7 * version, zones[version], has_utc=has_utc)
+        data = download(lock.id, mark, 7 * version, zones[version], has_utc=has_utc)
         if lock is student and rng.random() < 0.15:
             damage = rng.choice(DAMAGE)
             data = b"" if damage == "empty" and style != "anonymous" else truncate(data)
@@ -200,7 +333,33 @@ def draw_files(rng, student, others, marks, is_flat):
         student.is_clear &= is_numbered
     if rng.random() < 0.2 and (is_numbered or not is_flat):
         files[f"{student.id.replace('/', '_')} report.pdf"] = b"%PDF"
+    return files | draw_further_files(rng, student, marks, is_flat, style != "anonymous")
+
+
+def draw_further_files(rng, student, marks, is_flat, is_named):
+    """Return a second lab, later work under other names, and files that are no work."""
+    files, prefix = {}, student.id.replace("/", "_")
+    if rng.random() < 0.4:
+        student.newest_marks[EXPERIMENT] = mark = next(marks)
+        name = rng.choice((f"{prefix}-{EXPERIMENT}.zip", f"{prefix}_labone.zip"))
+        files[name] = download(student.id, mark, lab=EXPERIMENT)
+        student.is_clear &= is_named or not is_flat
+        if rng.random() < 0.15:
+            files[name], student.is_unclear = truncate(files[name]), True
+    for lab in [*student.newest_marks]:
+        # Without a platform, a file is attributed by the id in a readable lock.
+        if rng.random() < 0.2 and not (is_flat and student.is_unclear):
+            student.newest_marks[lab] = mark = next(marks)
+            files[f"{prefix}_" * is_flat + rng.choice(RENAMED[lab])] = work(lab, mark)
+            student.renamed.add(lab)
+            student.is_clear &= not is_flat
+    if rng.random() < 0.4 and not is_flat:
+        files[rng.choice(HARMLESS)] = b"Read me."
     return files
+
+
+def is_similar(student, other):
+    return other is not student and normalize_name(other.id) == normalize_name(student.id)
 
 
 def draw_class(rng, layout):
@@ -209,6 +368,7 @@ def draw_class(rng, layout):
     files, marks, serials, metadata = {}, iter(range(1, 99)), iter(range(900, 999)), ""
     for number, student in students.items():
         others = [other for other in students.values() if other is not student]
+        others = [other for other in others if not is_similar(student, other)]
         person = f"person{'abcde'[int(number) - 21]}"
         for name, data in draw_files(rng, student, others, marks, layout == "flat").items():
             prefix = {
@@ -217,10 +377,14 @@ def draw_class(rng, layout):
                 "Canvas": f"{person}_{number}_{next(serials)}_",
                 "Gradescope": f"submission_{number}/",
             }[layout]
-            files[prefix + name] = data
+            if layout != "Canvas" or "/" not in name:
+                files[prefix + name] = data
         metadata += f"submission_{number}:\n  :submitters:\n  - :sid: {number}\n...\n"
     if layout == "Gradescope":
         files["submission_metadata.yml"] = metadata.encode()
+    for student, other in permutations(students.values(), 2):
+        if is_similar(student, other) and (layout == "flat" or other.is_unclear):
+            student.is_clear = False
     return files, students
 
 
@@ -252,13 +416,19 @@ def test_a_final_mark_is_that_of_the_newest_own_file_and_clear_groups_get_one(si
         assert exit_code == (0 if final == rows else 4), seed
         for number, student in students.items():
             column, key = ("student", student.id) if layout == "flat" else ("platform id", number)
-            own = [row for row in final if row[column].lstrip("'") == key]
-            marks = [int(row["points"]) for row in own]
-            final = [row for row in final if row not in own]
-            assert marks in ([], [student.newest_mark]), (seed, student)
-            if student.is_unclear or student.is_clear:
-                assert bool(marks) is not student.is_unclear, (seed, student)
-            outcomes[bool(marks)] += 1
+            for lab, newest_mark in student.newest_marks.items():
+                own = [row for row in rows if (row[column].lstrip("'"), row["lab"]) == (key, lab)]
+                marks = [int(row["points"]) for row in own if row["points"]]
+                final = [row for row in final if row not in own]
+                assert marks in ([], [newest_mark]), (seed, student)
+                is_unclear = student.is_unclear or lab in student.renamed
+                if student.is_clear and not is_unclear:
+                    assert marks, (seed, student)
+                # A copy of one lab need not hold back the other.
+                elif is_unclear and (lab == LAB or lab in student.renamed):
+                    assert not marks, (seed, student)
+                assert own or (lab == LAB and student.is_unclear), (seed, student)
+                outcomes[bool(marks)] += 1
         # The remaining rows belong to no student, and so cannot have any points.
         assert {row["points"] for row in final} <= {"0"}, seed
     assert min(outcomes[True], outcomes[False]) > outcomes.total() / 4

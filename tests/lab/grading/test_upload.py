@@ -16,7 +16,7 @@ from replication.lab.grading import class_grades
 from replication.lab.grading.class_grades import Grade
 from replication.lab.grading.grade_sheets import CELLS_MAX, COLUMNS_MAX, ROWS_MAX, read_grade_sheet
 from replication.lab.grading.platforms import Person, normalize_name, parse_person
-from replication.lab.grading.unpacking import LAB_FILES_MAX
+from replication.lab.grading.unpacking import LAB_FILES_MAX, MANIFEST
 from replication.lab.grading.upload import write_upload
 from tests.support.archives import make_zip
 from tests.support.harness.small_suite import invoke
@@ -83,7 +83,7 @@ def graded(tmp_path, monkeypatch):
         results = [PartResult(number, part) for number, part in enumerate(lab.part, 1)]
         for result in results:
             result.ran, result.score = True, result.part.points * (result.number <= passed)
-            result.own_release = "" if task.is_of_this_release else "0.11.0"
+            result.own_release = "" if task.is_of_this_release else "0.13.0"
         return results
 
     monkeypatch.setattr(class_grades, "check_lab", check_lab)
@@ -175,7 +175,7 @@ def test_canvas_class_without_a_sheet_names_the_files_that_it_joins():
 )
 def test_ordinary_names_hide_neither_a_copy_nor_a_student(names):
     grade_class(dict(zip(names, (solution("501", 4), solution("501", 4), "%PDF"), strict=True)))
-    expected = [(name[:-4], points, "") for name, points in zip(names, ("", "", "0"), strict=True)]
+    expected = [(name[:-4], "", "") for name in names]
     assert summarize("submission", "points", "platform") == sorted(expected)
 
 
@@ -247,7 +247,7 @@ def test_canvas_id_counts_only_with_the_name_of_its_person(name, is_entered):
 def test_a_lock_with_the_id_that_the_sheet_has_for_another_person_is_not_uploaded(student, entered):
     files = {
         "rossiåse_81_1_a.zip": solution(student, 4),
-        "silvarui_82_2_a.pdf": "",
+        "silvarui_82_2_README.md": "",
         "s.csv": CANVAS,
     }
     result = grade_class(files, "--grade-sheet", "class/s.csv", "--column", "501")
@@ -285,9 +285,13 @@ DOWNLOAD = "ada-05-quorums"
         ({"a.zip": OLD, "b.zip": "truncated"}, ""),
         ({"a.zip": OLD, "b.zip": solution("bob", 4, day=2)}, ""),
         ({"a.7z": "?"}, ""),
-        ({"a.pdf": "%PDF"}, "0"),
+        ({"a.pdf": "%PDF"}, ""),
+        ({"README": "Sorry."}, "0"),
+        ({"answers.txt": "30 %"}, ""),
+        ({"a.zip": NEW, "README": "Hello.", "quorums.pdf": "%PDF"}, "10"),
+        ({"a.zip": OLD, "quorum.py.txt": "# 4"}, ""),
     ],
-    ids=range(13),
+    ids=range(17),
 )
 @pytest.mark.parametrize("prefix", ["Zoë Müller_71_assignsubmission_file/", "rossi_81_NUMBER_"])
 def test_the_newest_version_is_uploaded_or_else_none(files, points, prefix):
@@ -326,6 +330,7 @@ def test_row_of_a_broken_download_has_its_student_and_maximum(prefix, content):
 def test_the_backups_and_packages_in_a_working_folder_are_not_graded():
     others = ["old_quorum.py", "old/quorum.py", "venv/lib/quorum.py", "venv/lib/log.py"]
     files = ADA | dict.fromkeys(others, "# 1") | {f"{DOWNLOAD}.zip": OLD}
+    files[MANIFEST] = f'{{"files": {{"{DOWNLOAD}.zip": ""}}}}'  # `lab submit` wrote that zip
     grade_class({f"ada/{name}": content for name, content in files.items()})
     assert summarize("lab", "points") == [("05-quorums", "10")]
 
@@ -410,7 +415,7 @@ def test_invalid_metadata_of_gradescope_is_refused(text):
 def test_the_failed_parts_of_an_earlier_release_are_left_to_that_release():
     def earlier(student, passed):
         return {
-            f"{student}/lab.lock": lock(student, lock_format=13),
+            f"{student}/lab.lock": lock(student, lock_format=15),
             f"{student}/quorum.py": passed,
         }
 
@@ -420,11 +425,38 @@ def test_the_failed_parts_of_an_earlier_release_are_left_to_that_release():
     assert result.exit_code == 4
     expected = [("", "2", ""), ("10", "2", "4"), ("2", "2", "0")]
     assert summarize("points", "part 1", "part 2") == expected
-    folder = Path("grades/regrade/0.11.0")
-    assert f"@187d8bcd replication lab grade {folder} --out" in result.stdout
+    folder = Path("grades/regrade/0.13.0")
+    assert f"@56b89e0f replication lab grade {folder} --out" in result.stdout
     assert {*folder.glob("*/*")} == {folder / "ada/lab.lock", folder / "ada/quorum.py"}
     assert grade_class(earlier("ada", "# 4")).exit_code == 0
     assert not folder.exists()
+
+
+@pytest.mark.parametrize(
+    ("lab", "lock_format", "course_format", "release"),
+    [
+        ("05-quorums", 1, 0, None),
+        ("05-quorums", 14, 0, None),
+        ("05-quorums", 14, 14, None),
+        ("04-primary", 14, 0, None),
+        ("05-quorums", 15, 15, "0.13.0"),
+        ("05-quorums", 15, FORMAT, None),
+        ("10-choose", 14, 0, "0.12.0"),
+        ("10-choose", 14, FORMAT, None),
+    ],
+)
+def test_no_lock_sends_code_to_a_release_that_cannot_confine_it(
+    lab, lock_format, course_format, release
+):
+    Path("c").mkdir()
+    Path("c/course.toml").write_text(f'code = "c"\nlabs = ["{lab}"]\nlock_format = {course_format}')
+    files = {"lab.lock": lock("eve", lab, lock_format) + 'course = "c"', find_lab(lab).file: "# 0"}
+    files |= {"log.py": "# 0"}  # lab 10 runs it only on the student's computer
+    result = grade_class({"eve.zip": make_zip(files)}, "--course", "c")
+    assert (result.exit_code, summarize("points")) == (4, [("",)])
+    copied = {path.relative_to("grades/regrade") for path in Path().glob("grades/regrade/*/*/*")}
+    expected = {Path(release, "eve", name) for name in [*files][:2]} if release else set()
+    assert (copied, "uvx" in result.stdout) == (expected, bool(release))
 
 
 @pytest.mark.long
@@ -608,7 +640,7 @@ def draw_class(rng, platform):
     """Return a class's files, its sheet, its points in lab 5 by id, and if some are held back."""
     files, points, rows, holders = {}, {}, [], []
     patterns = rng.sample(ORDINARY_NAMES, rng.randint(1, 3))
-    count = rng.randint(5, 7)
+    count, has_pdf = rng.randint(5, 7), False
     serials = iter(rng.sample(range(1000, 2400), 3 * count))
     for number, person_id in enumerate(rng.sample(range(20, 60), count)):
         first, last, student = rng.choice(FIRST_NAMES), rng.choice(LAST_NAMES), str(7001 + number)
@@ -635,8 +667,9 @@ def draw_class(rng, platform):
             elif platform == "Canvas":
                 name = f"{normalize_name(last + first)}_{late}{person_id}_{serial}_{name}"
             files[name + ending] = content
-        scored = {"pdf": "0", "other lab": ""}.get(kind, {0: "0", 1: "2", 4: "10"}[passed])
+        scored = {"pdf": "", "other lab": ""}.get(kind, {0: "0", 1: "2", 4: "10"}[passed])
         points[key := str(person_id) if platform else name] = scored
+        has_pdf |= kind == "pdf"
         if kind == "copy" or number == 0:
             holders.append(key)
         moodle_row = f"Participant {person_id},{first} {last},,10"
@@ -646,7 +679,7 @@ def draw_class(rng, platform):
     header = "Student,ID,Section,Grade (7)\nPoints Possible,,,10"
     if platform == "Moodle":
         header = "Identifier,Full name,Grade,Maximum grade"
-    return files, "\n".join([header, *rows]), points, is_held_back
+    return files, "\n".join([header, *rows]), points, is_held_back or has_pdf
 
 
 @pytest.mark.long

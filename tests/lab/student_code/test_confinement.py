@@ -17,7 +17,8 @@ from replication.lab.student_code import sandbox
 from replication.lab.student_code.restrictions import USER_VARIABLE, paths_without
 from replication.lab.student_code.rules import STANDARD_MODULES
 from tests.support.harness.small_suite import invoke
-from tests.support.labs import read_solution
+from tests.support.labs import SOLUTIONS, read_solution
+from tests.support.paths import ROOT
 
 LAB = find_lab("quorums")
 MARKER = "MARKER-4711"
@@ -39,6 +40,8 @@ raise RuntimeError(lines.get_history_item(1))
 ACTIONS = {
     "read": "open(PATH).read()",
     "list": "os.listdir(os.path.dirname(PATH))",
+    "list the clone": f"os.listdir({str(ROOT)!r})",
+    "list a folder of the clone": f"os.listdir({str(SOLUTIONS)!r})",
     "example solution": f"open({str(TEMPLATE / '11-resend/solution.py')!r}).read()",
     "write": "open(PATH, 'a')",
     "truncate": "os.truncate(PATH, 0)",

@@ -128,7 +128,7 @@ class LabSite:
 
     def downloaded_task(self, folder: Path) -> Task:
         """Download the lab, and return the lock that the grader finds in it."""
-        assert unpack(self.download(folder), folder / "unpacked", built_in_course()) == ""
+        assert unpack(self.download(folder), folder / "unpacked", built_in_course()).problem == ""
         return read_task(folder / "unpacked")
 
     def store(self, entries: Mapping[str, str]) -> None:

@@ -117,3 +117,8 @@ class Trace:
     note: str = ""
     down: list[str] = field(default_factory=list)  # nodes that were down at the start of the trace
     origin_ns: int = 0  # start of the workload
+
+
+def without_marks(text: str) -> str:
+    """Return a text of a trace with plain write ids."""
+    return text.replace("⟦", "").replace("⟧", "")

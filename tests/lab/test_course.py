@@ -224,7 +224,8 @@ def test_script_finds_bugs_that_some_seeds_miss(
         known_bug.part - 1
     ]
     assert result.failure is not None
-    assert TRACE_PREFIX in result.failure.message
+    assert result.failure.script_steps
+    assert result.failure.schedule or TRACE_PREFIX in result.failure.message
 
 
 @pytest.mark.long

@@ -12,8 +12,9 @@ from typing import Any
 
 import msgspec
 
+from replication.history import Operation
 from replication.history.files import write_history
-from replication.history.steps import Trace
+from replication.history.steps import Trace, without_marks
 from replication.lab.checking.diagnosis import (
     RULE,
     PartFailure,
@@ -45,7 +46,7 @@ from replication.report.storage import run_directory
 from replication.report.storage.jobs import using_run
 from replication.simulation.execute import simulate
 from replication.simulation.recording import Recorder
-from replication.trace.focus import candidate_focuses, focus_on_rule_violation
+from replication.trace.focus import candidate_focuses, focus_on_rule_violation, witness_operations
 from replication.trace.replay import replay_and_trace
 from replication.trace.selection import TraceFocus
 from replication.util.ownership import OutputFolder, writable_path
@@ -118,8 +119,9 @@ def _explain_schedule(
     lab: Lab, part: Part, miss: PartFailure, source: Source
 ) -> tuple[PartFailure, Trace | None]:
     """Shrink a failed schedule and trace it. If few steps remain, the failure lists them."""
-    with open_schedule_checker(lab, part, source) as checker:
-        miss = checker.shrink(miss)
+    if not miss.script_steps:  # a script's schedule has no needless step
+        with open_schedule_checker(lab, part, source) as checker:
+            miss = checker.shrink(miss)
     rerun = _trace_in_sandbox(rerun_schedule, source, miss.schedule, miss.message)
     trace = rerun.trace
     if trace is not None and not trace.note and len(trace.rows) <= LISTED_STEPS_MAX:
@@ -177,13 +179,27 @@ def _explain_failure(
         if miss.is_shared_state:
             trace.headline, trace.words = miss.message, trace.headline
         else:
-            miss = msgspec.structs.replace(miss, message=trace.words, causes=trace.causes)
             side = miss.findings and miss.findings.sides[lab.side]
             finding = side and side.findings.get(miss.failed_check)
             if finding and finding.witnesses and history:
-                hint = hint_from_witness(history, finding.witnesses[explanation.focus_index])
+                witness = finding.witnesses[explanation.focus_index]
+                hint = hint_from_witness(history, witness)
                 miss = msgspec.structs.replace(miss, witness_hint=hint)
+                if candidates[explanation.focus_index].version_dropped:
+                    _describe_traced_overwrite(trace, witness_operations(history, witness))
+            causes = [*map(without_marks, trace.causes)]
+            miss = msgspec.structs.replace(miss, message=trace.words, causes=causes)
     return explanation.explain_absence(miss), trace
+
+
+def _describe_traced_overwrite(trace: Trace, proof: Sequence[Operation]) -> None:
+    """Make the text of a trace name the write that it shows replacing a lost update.
+
+    A history shows only which write remained in the end, and an earlier one may have done it.
+    """
+    replacing = {write_id for write_id, kind in trace.versions.items() if kind == "found"}
+    if not replacing <= {operation.write_id for operation in proof}:
+        trace.words = f"In {trace.key}, {without_marks(trace.headline)}."
 
 
 def failure_focuses(lab: Lab, result: PartResult) -> list[TraceFocus]:

@@ -139,18 +139,21 @@ class _Replay:
 def replay_schedule(backend: seam.Backend, schedule: Schedule, headline: str) -> Trace:
     """Replay a failed schedule on a student's replicas, and return a trace of its last steps.
 
-    It shows only the messages that arrived, and those of the last step.
+    It shows only the messages that arrived and those of the last step, and omits idle timers.
     """
     cluster = _RecordedCluster(backend, schedule)
     run_schedule(cluster, schedule)
     events = cluster.events
-    first = max(min(schedule.size, len(events) - 1), len(events) - SCHEDULE_ROWS_MAX)
-    rows, arrows = cluster.rows[first:], []
-    for number, event in enumerate(events[first:]):
+    steps = range(min(schedule.size, len(events) - 1), len(events))
+    shown = [index for index in steps[:-1] if not cluster.is_idle(index)]
+    shown = [*shown, steps[-1]][-SCHEDULE_ROWS_MAX:]
+    row_numbers = {index: number for number, index in enumerate(shown)}
+    rows, arrows = [cluster.rows[index] for index in shown], []
+    for index, number in row_numbers.items():
+        event = events[index]
         if event.received is not None:
             cause, packed = event.received
-            since = cause - first if cause >= first else None
-            kind = cluster.type_name(event.node, packed)
+            kind, since = cluster.type_name(event.node, packed), row_numbers.get(cause)
             arrows.append(Arrow(events[cause].node, event.node, kind, since, number))
         if event.request is not None:
             arrows.append(Arrow(CLIENT, event.node, event.request.kind, None, number))
@@ -160,9 +163,8 @@ def replay_schedule(backend: seam.Backend, schedule: Schedule, headline: str) ->
     for to, packed in events[-1].sent:
         kind = cluster.type_name(events[-1].node, packed)
         arrows.append(Arrow(events[-1].node, to, kind, last, last, "answer"))
-    clients = [CLIENT] if any(event.request or event.responses for event in events[first:]) else []
-    count = len(events) - schedule.size
-    note = f"The last {len(rows)} of {count:,} steps." if count > len(rows) else ""
+    clients = [CLIENT] if any(CLIENT in (each.sender, each.receiver) for each in arrows) else []
+    note = f"{len(rows)} of {len(steps):,} steps." if len(steps) > len(rows) else ""
     return Trace(
         headline, headline, [], None, clients, [*cluster.members], rows, arrows, [], note=note
     )
@@ -174,6 +176,7 @@ class _RecordedCluster(SteppedCluster):
     def __init__(self, backend: seam.Backend, schedule: Schedule) -> None:
         super().__init__(backend, schedule)
         self.rows: list[Row] = []
+        self._after_faults: set[int] = set()  # the rows that mention a pause or a clock change
         self._printer = StateFormatter(data=True)
         self._unmentioned: list[str] = []  # pauses and clock changes that no row mentions yet
 
@@ -190,6 +193,13 @@ class _RecordedCluster(SteppedCluster):
         if self._unmentioned and self.rows[first:]:
             self.rows[first].words = ". ".join([*self._unmentioned, self.rows[first].words])
             self._unmentioned = []
+            self._after_faults.add(first)
+
+    def is_idle(self, index: int) -> bool:
+        """Return whether a step is a timer that had no effect, and that no fault preceded."""
+        event = self.events[index]
+        has_effect = event.sent or event.responses or event.crash or self.rows[index].changes
+        return event.kind == "timer" and not has_effect and index not in self._after_faults
 
     def type_name(self, node: str, packed: bytes) -> str:
         return type(self.cores[node].decoder.decode(packed)).__name__
@@ -211,6 +221,8 @@ class _RecordedCluster(SteppedCluster):
             row.words += f" and becomes {event.role}"
         elif event.kind == "timer" and event.sent:
             row.words += f" and sends {self.type_name(event.node, event.sent[0][1])}"
+        if any(not error for _, error, _ in event.responses):
+            row.words += ", and answers the client"
         if event.is_late and event.kind != "timer":
             row.words += ", before its overdue timers"
         if event.crash:

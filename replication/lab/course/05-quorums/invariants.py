@@ -2,7 +2,7 @@
 
 from functools import partial
 
-from replication.lab.events import Violation, is_older, join_names
+from replication.lab.events import Violation, is_older
 from replication.lab.quorums import complete_requests, track_replies
 
 
@@ -29,9 +29,9 @@ def quorums_overlap(run, lab):
                 write, read = smallest["write"], smallest["read"]
                 raise Violation(
                     event,
-                    f"A write was acknowledged when it was on {join_names(write)}, and a read "
-                    f"was answered from the values of {join_names(read)}. {len(write)} + "
-                    f"{len(read)} is not more than {len(run.members)}, so a read can miss a write",
+                    f"A write was acknowledged when it was on {len(write)} of {len(run.members)} "
+                    f"replicas, and a read was answered from the values of {len(read)}. Quorums "
+                    "of these sizes need not overlap, so a read can miss a write",
                 )
 
 

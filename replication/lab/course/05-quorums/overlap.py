@@ -1,8 +1,11 @@
 """Tests of the student's replica (n1) as coordinator, with reordered or duplicated replies."""
 
+from replication.lab.events import Violation, join_names
 from replication.lab.quorums import old_replies_do_not_count
+from replication.lab.scheduling.stepped_cluster import Action
 from replication.lab.scripted import (
     MEMBERS,
+    ClusterFailure,
     message_step,
     read_step,
     require,
@@ -72,15 +75,55 @@ def read_and_write_quorums_overlap(node, lab):
             quorum = _quorum_of_response(moves, request, message)
             if quorum and len(quorum[0]) < len(fewest[request][0]):
                 fewest[request] = quorum
-    (write_quorum, _), (read_quorum, _) = fewest.values()
-    if len(write_quorum) + len(read_quorum) <= len(MEMBERS):
-        _, steps = min(fewest.values(), key=lambda quorum: len(quorum[0]))
-        [moves] = node.run_sequences([steps])
-        raise AssertionError(
-            f"n1 acknowledged a write stored on {_join_names(write_quorum)}, and answered a read "
-            f"with replies from {_join_names(read_quorum)}. {len(write_quorum)} + "
-            f"{len(read_quorum)} is not more than 5, so the read can miss the write. "
-            f"{moves[-1].trace}"
+    (write_quorum, write_steps), (read_quorum, read_steps) = fewest.values()
+    if len(write_quorum) + len(read_quorum) > len(MEMBERS):
+        return
+    write_replies = [step for step in write_steps if step.message == stored]
+    read_replies = [step for step in read_steps if step.message == nothing]
+    [moves] = node.run_sequences([[*requests, *write_replies, *read_replies]])
+    # The same code runs on all replicas, so the read is repeated on those that lack the write.
+    others = [member for member in reversed(MEMBERS) if member not in write_quorum] or MEMBERS
+    moved = dict(zip(dict.fromkeys(["n1", *read_quorum]), others, strict=False))
+    actions = []
+    _add_request(actions, "write", "n1", [step.command[1] for step in write_replies])
+    _add_request(actions, "read", others[0], [moved.get(step.command[1]) for step in read_replies])
+    raise ClusterFailure(
+        f"n1 acknowledged a write that was stored on {len(write_quorum)} of 5 replicas, and "
+        f"answered a read from the values of {len(read_quorum)}. Quorums of these sizes need not "
+        f"overlap, so a read on another coordinator can miss such a write. {moves[-1].trace}",
+        actions,
+        _read_is_not_stale,
+    )
+
+
+def _add_request(actions, kind, coordinator, peers):
+    """Append a request and the replies of ``peers``. A peer that is listed twice is duplicated."""
+    request, replies = len(actions) + 1, {}
+    actions.append(Action(request, kind, coordinator, key="k"))
+    for peer in filter(None, peers):
+        if peer not in replies:
+            replies[peer] = (len(actions) + 1, peer, coordinator, 0)
+            asked = (request, coordinator, peer, 0)
+            actions.append(Action(len(actions) + 1, "deliver", message=asked))
+        actions.append(Action(len(actions) + 1, "deliver", message=replies[peer]))
+
+
+def _read_is_not_stale(run, lab):
+    answered = [(event, request) for event in run.events for request in event.answered]
+    if [request.kind for _, request in answered] != ["write", "read"]:
+        return
+    [(acknowledged, write), (last, read)] = answered
+    if acknowledged.index < read.index and not read.returned:
+        before = run.events[: acknowledged.index + 1]
+        written = {event.node for event in before if event.stored(write.key)}
+        replied = {event.sender for event in run.events if isinstance(event.message, lab.Have)}
+        asked = {read.node, *replied}
+        raise Violation(
+            last,
+            f"A write of {write.key} was acknowledged when it was stored on {join_names(written)}. "
+            f"A later read of {read.key} was answered from the values of {join_names(asked)}, and "
+            f"returned nothing. The read is stale: {len(written)} + {len(asked)} is not more than "
+            f"{len(run.members)}, so the two quorums need not overlap",
         )
 
 
@@ -104,7 +147,3 @@ def _quorum_of_response(moves, request, message):
                 replicas.add("n1")
             return sorted(replicas), [earlier.step for earlier in moves[:count]]
     return None
-
-
-def _join_names(replicas):
-    return " and ".join(replicas) or "no replica"

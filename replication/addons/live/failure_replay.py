@@ -5,6 +5,7 @@ also shows its fields and messages. The steps are those of the trace
 (``replication.history.steps``).
 """
 
+import re
 from bisect import bisect_left
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
@@ -24,7 +25,7 @@ from replication.addons.live.observations import (
 )
 from replication.addons.live.simulation import SLICE_NS, SimulatedSession
 from replication.errors import ConfigError
-from replication.history.steps import Row, Trace
+from replication.history.steps import Row, Trace, without_marks
 from replication.lab.checking.explanation import explain_failure
 from replication.lab.checking.failure_time import find_failure_point
 from replication.lab.checking.graded_parts import PartResult, read_source
@@ -45,7 +46,7 @@ START_CAPTION = (
     "Paused just before the incorrect response. Step with ◀ and ▶. Click a replica to see its "
     "state, or a message to drop or delay it."
 )
-
+_KEY_OR_WRITE = re.compile(r"\bk\d{4}\b|\bc\d+:\d+\b")
 BRANCHED_CAPTION = "You have changed the run from this point on. Does it still fail?"
 
 
@@ -86,7 +87,7 @@ class Failure:
         key = key_label((self.trace and self.trace.key) or "")
 
         def step(at_ns: int, text: str, node: str, *, is_changed: bool = False) -> dict[str, Any]:
-            caption = _apply_display_labels(text)
+            caption = _with_both_names(text)
             moment = Moment(caption, show=key, conditions={CHANGED: is_changed}, at_ns=at_ns)
             return asdict(moment) | {"node": node}
 
@@ -110,8 +111,10 @@ class Failure:
             # A read may miss several writes: name the one that the trace explains.
             if missed and (fact["t"], fact.get("kind")) == (heard_ns, "stale_read"):
                 fact |= describe_stale_read(fact["old"], missed[0])
+        if self.trace and self.trace.key and self.trace.key not in headline:
+            headline = f"{self.trace.key}: {headline}"
         steps += [
-            step(begin_ns, START_CAPTION, node),
+            step(begin_ns, f"{headline}. {START_CAPTION}", node),
             step(heard_ns + 1, headline, node),
             step(0, BRANCHED_CAPTION, node, is_changed=True),
         ]
@@ -169,8 +172,20 @@ class FailureSession(SimulatedSession):
 
     def __init__(self, failure: Failure, log: Sequence[TimedCommand], until_ns: int) -> None:
         self._steps = sorted([at_ns for at_ns, _ in failure.rows] or [failure.at_ns])
-        self._inspector = ReplicaInspector((failure.trace and failure.trace.key) or "")
+        self._key = (failure.trace and failure.trace.key) or ""
+        self._inspector = ReplicaInspector(self._key)
         super().__init__(failure.plan, log, until_ns, (failure.family,), self._inspector)
+
+    def facts(self) -> dict[str, list[Fact]]:
+        """Omit the events of the workload's other keys, which would pass for the failure."""
+        sides = super().facts()
+        for facts in sides.values() if self._key else ():
+            facts[:] = [fact for fact in facts if not self._is_about_another_key(fact)]
+        return sides
+
+    def _is_about_another_key(self, fact: Fact) -> bool:
+        is_of_workload = fact["f"] == "event" and fact.get("request") is None
+        return is_of_workload and fact.get("key") not in (key_label(self._key), "", None)
 
     def slice_ns(self) -> int:
         """Return how far to advance virtual time next: less when a traced step is near."""
@@ -223,4 +238,14 @@ class ReplicaInspector:
 
 
 def _apply_display_labels(text: str) -> str:
-    return replace_ids_with_display_labels(text).replace("⟦", "").replace("⟧", "")
+    return without_marks(replace_ids_with_display_labels(text))
+
+
+def _with_both_names(caption: str) -> str:
+    """Name each key and write as the failure's message does, and then as the page draws it."""
+
+    def name(match: re.Match[str]) -> str:
+        label = replace_ids_with_display_labels(match[0])
+        return label if label == match[0] else f"{match[0]} ({label})"
+
+    return _KEY_OR_WRITE.sub(name, without_marks(caption))

@@ -1,6 +1,6 @@
 """The labs and scenarios in Chromium, which can reach only a local static server.
 
-All tests share one tab, because Python takes long to load. The last one stops it.
+All tests share one tab, because Python takes long to load. The last ones stop it.
 """
 
 import json
@@ -350,6 +350,56 @@ def test_the_same_clicks_give_the_same_facts_on_the_live_page(site: LabSite) -> 
         requests,
     )
     assert json.loads(found) == json.loads(json.dumps(expected))
+
+
+def test_using_a_report_or_the_live_page_keeps_the_student_signed_in(site: LabSite) -> None:
+    page = site.page
+    site.start_lab(9, "kim", {})
+    page.locator(".command:has-text('simulate') button").first.click()
+    page.wait_for_selector(".reading iframe", timeout=PYTHON_LIMIT_MS)
+    # Playwright's own clock cannot be uninstalled, and the other tests share this tab.
+    page.evaluate("""async () => {
+        const {frameEvents} = await import("./browser/viewer.js"), {now} = Date;
+        Object.assign(window, {aheadMs: 0, inputs: 0, restoreClock: () => { Date.now = now; }});
+        Date.now = () => now() + aheadMs;
+        frameEvents.addEventListener("input", () => inputs++);
+    }""")
+    try:
+        for frame in (".reading iframe", "#viewer iframe"):
+            if frame == "#viewer iframe":
+                site.press(".watch")
+                page.frame_locator(frame).locator("svg").first.wait_for(timeout=PYTHON_LIMIT_MS)
+            for _ in range(2):
+                inputs = page.evaluate("aheadMs += 20 * 60_000, inputs")
+                page.frame_locator(frame).locator("body").dispatch_event("pointerdown")
+                page.wait_for_function("before => inputs > before", arg=inputs)
+                assert site.student() == "kim"
+        page.evaluate("aheadMs += 31 * 60_000")
+        page.keyboard.press("Shift")
+        page.wait_for_selector("#who[open]")
+    finally:
+        page.evaluate("restoreClock()")
+
+
+def test_signing_out_ends_the_students_run(site: LabSite) -> None:
+    site.start_lab(5, "ada", {QUORUMS.file: "while True:\n    pass\n"})
+    site.wait_for_python()
+    site.page.click(".check")
+    site.enter_id("bob")
+    assert site.page.is_hidden("#stop")
+    assert site.page.inner_text(".error") == ""
+    site.wait_for_python()
+
+
+def test_a_sheet_gets_its_seed_after_a_run_was_stopped(site: LabSite) -> None:
+    site.start_lab(5, "ada", {QUORUMS.file: "while True:\n    pass\n"})
+    site.wait_for_python()
+    site.page.click(".check")
+    site.open("lab=1")
+    assert "YOUR-SEED" in site.page.inner_text(".sheet")
+    site.page.click("#stop")
+    seed = Task(find_lab("1").name, "ada").experiment_seed
+    site.page.wait_for_selector(f".sheet:has-text('--seed {seed}')", timeout=PYTHON_LIMIT_MS)
 
 
 def test_an_endless_loop_can_be_stopped(site: LabSite) -> None:

@@ -13,7 +13,13 @@ from urllib.request import Request, urlopen
 import pytest
 from click.testing import CliRunner
 
+from replication.addons.live.failure_replay import load_failure
+from replication.addons.live.observations import colour_name_of_write, key_label
 from replication.cli import main
+from replication.lab.checking.graded_parts import check_lab
+from replication.lab.definition.catalogue import Task
+from replication.lab.definition.courses import read_course
+from replication.lab.definition.handout import write_new_course
 from tests.support.paths import TESTS
 
 LAB = TESTS / "lab/solutions" / "05-quorums"
@@ -93,3 +99,23 @@ def test_passing_or_unknown_part_cannot_be_watched(folder: Path) -> None:
     for part, message in (("1", "part 1 passes"), ("9", "no part 9")):
         done = CliRunner().invoke(main, ["lab", "watch", part, str(folder)])
         assert (done.exit_code, message in done.output) == (2, True), done.output
+
+
+@pytest.mark.long
+def test_the_replay_names_the_key_and_the_write_of_the_failure(tmp_path: Path) -> None:
+    write_new_course(tmp_path / "c")
+    lab = read_course(tmp_path / "c").find("11")
+    (tmp_path / lab.file).write_text(lab.starter_text())
+    [result, *_] = check_lab(lab, Task(lab.name, "ada"), tmp_path, only=1)
+    failure = load_failure(lab, result, tmp_path)
+    sides = failure.replay([], 0).facts()
+    shown = failure.playback_fields(sides)
+    key = failure.trace.key
+    [write] = [write for write, kind in failure.trace.versions.items() if kind == "missed"]
+    assert (key in failure.message, write in failure.message) == (True, True)
+    *_, first, last, _ = shown["moments"]
+    for moment in (first, last):
+        assert key in moment["say"]
+        assert f"{write} ({colour_name_of_write(write)})" in moment["say"]
+    events = [fact for fact in sides["leaderless"] if fact["f"] == "event"]
+    assert {event.get("key") for event in events} <= {None, "", key_label(key)}

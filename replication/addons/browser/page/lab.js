@@ -104,7 +104,9 @@ export class LabView {
   // The seed and an experiment's twist depend on the student id.
   async loadAssignment() {
     const {saved} = this, task = await this.python.call("assignment", {work: this.work});
-    if (task.error || saved !== this.saved) return;
+    if (saved !== this.student.work || !this.view.isConnected) return;
+    if (task.wasWaiting) return this.loadAssignment();
+    if (task.error) return;
     this.task = task;
     this.drawSheet();
     this.drawHeading();

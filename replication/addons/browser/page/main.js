@@ -67,6 +67,8 @@ async function showCurrentView() {
 }
 
 python.addEventListener("change", drawState);
+// A run ends with its visit. Looking up an assignment takes a moment, and is not worth a new interpreter.
+student.addEventListener("leave", () => { if (python.calls.some(name => name !== "assignment")) python.stop(); });
 student.addEventListener("change", () => view?.loadWork());
 checkEvents.addEventListener("change", ({detail}) => view.showCheck?.(detail));
 reportEvents.addEventListener("change", () => view.drawReports?.());

@@ -15,11 +15,15 @@ export class Python extends EventTarget {
 
   get state() { return this.#failure ? "failed" : !this.#isReady ? "loading" : this.#waiting.length ? "busy" : "ready"; }
 
+  // The names of the calls that are running or waiting.
+  get calls() { return this.#waiting.map(({name}) => name); }
+
   // Calls a method of Requests (requests.py). If that fails or is stopped, the result is {error}.
+  // It also has `wasWaiting` if the call never began, because another one was running.
   call(name, values, onProgress) {
     if (this.#failure) return Promise.resolve({error: this.#failure});
     return new Promise(resolve => {
-      this.#waiting.push({resolve, onProgress});
+      this.#waiting.push({name, resolve, onProgress});
       this.#worker.postMessage({name, json: JSON.stringify(values)});
       this.#changed();
     });
@@ -52,7 +56,7 @@ export class Python extends EventTarget {
   #end(error) {
     this.#worker.onmessage = null;
     this.#worker.terminate();
-    for (const {resolve} of this.#waiting.splice(0)) resolve({error});
+    this.#waiting.splice(0).forEach(({resolve}, index) => resolve({error, wasWaiting: index > 0}));
     this.#changed();
   }
 

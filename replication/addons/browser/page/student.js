@@ -1,6 +1,7 @@
 // Who is working in this tab. Students may share a browser, so the id is stored nowhere: each visit begins without one.
 import {$, choose, closeDialogs, isSaying, say} from "./dom.js";
 import {SITE, storageEvents} from "./storage.js";
+import {frameEvents, onInput} from "./viewer.js";
 import {SavedWork, UnnamedWork, studentsWithWork} from "./work.js";
 
 const IDLE_MINUTES_MAX = 30;
@@ -9,6 +10,7 @@ const dialog = $("#who"), field = $("#student");
 const noWorkMessage = id => `This browser has no saved work of "${id}" yet.`;
 
 // It sends a "change" event when a visit begins or ends. `work` is then a new object.
+// If a visit ends, "leave" comes first.
 export class Student extends EventTarget {
   // Tells the site's other tabs which id was entered, or "" after signing out.
   #tabs = new BroadcastChannel(SITE);
@@ -34,10 +36,12 @@ export class Student extends EventTarget {
     addEventListener("pagehide", () => this.#leave(""));
     setInterval(() => this.#leaveIfIdle(), IDLE_CHECK_INTERVAL_MS);
     document.addEventListener("visibilitychange", () => this.#leaveIfIdle());
-    for (const type of ["keydown", "pointerdown", "wheel"]) addEventListener(type, () => {
+    const noteInput = () => {
       this.#leaveIfIdle();
       this.#lastInputMs = Date.now();
-    }, {capture: true, passive: true});
+    };
+    onInput(window, noteInput);
+    frameEvents.addEventListener("input", noteInput);
   }
 
   get id() { return this.work.student; }
@@ -78,7 +82,9 @@ export class Student extends EventTarget {
   }
 
   #show(work) {
+    const hasLeft = Boolean(this.id);
     this.work = work;
+    if (hasLeft) this.dispatchEvent(new Event("leave"));
     this.#lastInputMs = Date.now();
     // A dialog or a message may show the previous student's work.
     closeDialogs();

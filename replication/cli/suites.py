@@ -80,14 +80,16 @@ def _start(request: Request, options: CommandOptions) -> tuple[Path, Results, li
     folder, results, cases = start_suite(options, request, partial(check_cases, options))
     warn_of_unused_systems(options.systems, {case.family for case in cases if case.scenario})
     if request.changes_settings:
-        skipped: dict[str, list[str]] = {}
+        skipped: dict[str, list[str]] = {}  # the labels, by the reason
         for case in cases:
             is_missed = case.family in request.sides and case.unavailable not in NEEDLESS
             if case.scenario is None and is_missed:
-                skipped.setdefault(case.unavailable, []).append(case.id)
-        for reason, ids in skipped.items():
-            verb = "is" if len(ids) == 1 else "are"
-            echo(f"warning: {', '.join(ids)} {verb} skipped: {reason}", err=True)
+                skipped.setdefault(case.unavailable, []).append(case.label)
+        for reason, labels in skipped.items():
+            subject = f'"{labels[0]}" is'
+            if len(labels) > 1:
+                subject = f'{len(labels)} variants, such as "{labels[0]}", are'
+            echo(f"warning: {subject} skipped: {reason}", err=True)
     _offer_protocols(options, cases)
     return folder, results, cases
 

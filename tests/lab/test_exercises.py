@@ -216,8 +216,7 @@ OWN_CODE = r"--leader(?:less)? \w+:backend"
 )
 def test_commands_for_debugging_run_the_solution(student):
     simulate, live = student.commands
-    # The sheet promises no verdict, and a run that overwrites its keys cannot decide durability.
-    student.run(simulate, exit_codes=[ExitCode.MET, ExitCode.UNKNOWN])
+    student.run(f"{simulate} --seed 1")
     [run] = student.folders(student.lab.side).values()
     assert any(
         each.outcome is Outcome.OK for each in read_history(run / student.lab.side).operations
@@ -314,7 +313,7 @@ def test_committing_an_earlier_term_passes_the_scenarios_with_a_crash_or_a_parti
 
 
 SMALLER_QUORUM = r"Set ([WR]) to (\d), so that R \+ W = N, and check again"
-NO_OVERLAP = r"\d \+ \d is not more than 5|These quorums need not overlap"
+NO_OVERLAP = r"\d \+ \d is not more than 5|Quorums of these sizes need not overlap"
 
 
 def with_smaller_quorum(student, text):

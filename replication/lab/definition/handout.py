@@ -13,6 +13,7 @@ import msgspec
 from replication.errors import ConfigError
 from replication.lab.definition.catalogue import (
     ANSWERS,
+    DEBUG_SCENARIO,
     FORMAT,
     LOCK,
     SHEET,
@@ -123,6 +124,7 @@ def _students_copy(part: Part) -> Part:
 
 
 def _named_files(lab: Lab) -> Iterator[str]:
+    yield from filter(lab.find, [DEBUG_SCENARIO])
     for part in lab.all_parts():
         yield from part.file_names
         yield from _question_files(lab, part)
@@ -150,6 +152,8 @@ def course_zip(course: Course, labs: Sequence[Lab]) -> bytes:
 def student_files(course: Course, task: Task) -> dict[str, bytes]:
     """Return by relative path what ``lab start`` writes, except for the sheet."""
     lab, files = course.lab_of(task), {}
+    if debug_scenario := lab.find(DEBUG_SCENARIO):
+        files[DEBUG_SCENARIO] = debug_scenario.read_bytes()
     for part in (part for part in lab.part if not part.private):
         for name in filter(None, (part.scenario, *_question_files(lab, part))):
             files[Path(name).name] = lab.path(name).read_bytes()

@@ -150,5 +150,5 @@ def test_variants_that_are_skipped_for_one_reason_share_a_warning(monkeypatch, t
     monkeypatch.setattr(suites, "execute_suite", lambda *arguments, **options: sys.exit(0))
     result = invoke("simulate", "quick", "epaxos", "--set", REGIONS, "--out", tmp_path)
     [warning] = (line for line in result.stderr.splitlines() if "no settings N, W and R" in line)
-    assert "wan.one" in warning
-    assert "writers.one" in warning
+    assert 'variants, such as "W = R = 1", are skipped' in warning
+    assert "wan.one" not in warning, "that id appears in no report"

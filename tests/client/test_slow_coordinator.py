@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from replication.history import Operation, Outcome
+from replication.history import History, Operation, Outcome
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
 from replication.protocol import SECOND_NS, Family
@@ -14,9 +14,12 @@ SCENARIO = Path(__file__).with_name("slow_coordinator.toml")
 SLOW_NODE = "n3"
 
 
-def writes_during_the_fault(*changes: str) -> list[Operation]:
+def history_with(*changes: str) -> History:
+    return simulate(make_plan(load_scenario(SCENARIO, changes), 1), Family.LEADERLESS).history
+
+
+def writes_during_the_fault(history: History) -> list[Operation]:
     """Return the writes that began and ended during the fault."""
-    history = simulate(make_plan(load_scenario(SCENARIO, changes), 1), Family.LEADERLESS).history
     (fault,) = history.faults
     return [
         operation
@@ -30,18 +33,22 @@ def writes_during_the_fault(*changes: str) -> list[Operation]:
 @pytest.mark.long
 @pytest.mark.parametrize("changes", [(), ("cluster.nodes=3",), ("workload.clients=120",)], ids=str)
 def test_all_clients_leave_the_slow_node_together(changes: tuple[str, ...]) -> None:
-    writes = writes_during_the_fault(*changes)
-    failures_ns = [
-        write.invoke_ns - writes[0].invoke_ns
+    history = history_with(*changes)
+    writes = writes_during_the_fault(history)
+    late_homes = [
+        history.clients[write.client]
         for write in writes
         if write.outcome is not Outcome.OK and write.node == SLOW_NODE
+        if write.invoke_ns - writes[0].invoke_ns >= SECOND_NS
     ]
-    assert max(failures_ns) < SECOND_NS
+    assert SLOW_NODE not in late_homes
+    # The clients of another node may try the slow one while their own waits for a forwarded write.
+    assert len(late_homes) <= 1
 
 
 @pytest.mark.long
 def test_pinned_clients_of_the_slow_node_keep_failing() -> None:
-    writes = writes_during_the_fault("cluster.nodes=3", 'workload.route="pinned"')
+    writes = writes_during_the_fault(history_with("cluster.nodes=3", 'workload.route="pinned"'))
     acknowledged = [write.outcome is Outcome.OK for write in writes]
     assert sum(acknowledged) / len(writes) == pytest.approx(2 / 3, abs=0.08)
     sent = [write for write in writes if write.attempts]

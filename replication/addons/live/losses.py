@@ -92,7 +92,7 @@ class LossDetector:
         """Create a detector. Set ``updates`` if the workload's writes are read-modify-write."""
         self._one_leader = promises.has_leader
         self._keeps_siblings = promises.keeps_siblings
-        self._last_write_wins = promises.last_write_wins
+        self.last_write_wins = promises.last_write_wins
         self._keys = defaultdict[str, _KeyState](lambda: _KeyState(has_updates=updates))
         self._lost: set[str] = set()
         self._leader: tuple[int, NodeId] = (0, "")  # the latest, with its term
@@ -116,7 +116,7 @@ class LossDetector:
             if before != after:
                 key.stored[node] = after
                 key.changed = True
-                if self._last_write_wins and not key.has_updates:
+                if self.last_write_wins and not key.has_updates:
                     key.record_overwrites(before, after)
 
     def record_operation(self, operation: Operation) -> Operation | None:
@@ -182,6 +182,12 @@ class LossDetector:
         if key.was_overwritten.get(write.write_id or "", True):
             return False
         return key.may_overwrite(key.versions(), write)
+
+    def is_overwrite(self, key_name: str, dropped_id: str, winner_id: str) -> bool:
+        """Return whether a node that drops a version merely overwrites it with a blind put."""
+        key = self._keys[key_name]
+        is_executing = winner_id in key.just_ended or winner_id not in key.writes
+        return not key.has_updates and (is_executing or key.was_overwritten.get(dropped_id, True))
 
     def detect_losses(self, now_ns: int) -> Iterator[tuple[int, Operation]]:
         """Yield (time in ns, write) for each acknowledged write that is newly known to be lost."""

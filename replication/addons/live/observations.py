@@ -267,7 +267,11 @@ class FactEmitter:
         discarded = self._losses.is_discarded(write)
         fate = "last-write-wins discarded it" if discarded else "it is lost"
         if overwritten:
-            fate = "another client overwrote it (a lost update)"
+            is_by_timestamp = self._losses.last_write_wins
+            fate = (
+                "last-write-wins discarded it" if is_by_timestamp else "another client overwrote it"
+            )
+            fate += " (a lost update)"
         description = f"had its write of {value} acknowledged, but {fate}"
         if self._is_cart(write.key):
             description = f"added {value} to the cart and got an ok, but {fate}"
@@ -319,6 +323,11 @@ class FactEmitter:
         """Describe a node's event about ``key`` with the page's labels."""
         if self._carts and self._is_cart(key) and (caption := self._carts.describe_event(event)):
             return caption
+        if event.name == "version_dropped":
+            ids = [(event.fields[name] or {}).get("write_id", "") for name in ("dropped", "winner")]
+            if self._losses.is_overwrite(key, *ids):
+                old, new = map(self._value_label, ids)
+                return f"overwrites {old} of {self._user_keys.get(key, key_label(key))} with {new}"
         if key in self._user_keys:
             # The user's key stays as it was typed, even if it looks like a write id.
             event = replace(event, fields={**event.fields, "key": _KEY_PLACEHOLDER})

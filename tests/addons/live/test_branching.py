@@ -100,7 +100,7 @@ class Student:
         assert self.page.texts(".asked") == requests * 2
         labels = [label for label in self.page.shown()["nodes"] if label.endswith(", down")]
         assert labels == [f"{node}, down" for node in sorted(down)] * 2
-        assert self.page.page.locator(".net line[stroke-dasharray]").count() == 2 * is_split
+        assert self.page.page.locator(".net .partition").count() == 2 * is_split
         assert ("Start" in self.page.page.inner_text("#background")) == is_stopped
 
 

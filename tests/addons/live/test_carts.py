@@ -35,6 +35,8 @@ def test_the_items_reported_as_lost_are_those_that_replicas_drop() -> None:
     assert not kept & lost
     discards = {fact["words"] for fact in facts if fact.get("kind") == "version_dropped"}
     assert discards == {"discards the cart with oil: the one with nuts is newer"}
+    losses = [fact["words"] for fact in facts if fact.get("kind") == "write_lost"]
+    assert all(words.endswith("last-write-wins discarded it (a lost update)") for words in losses)
     assert not dropped_items(sides["leader"])
 
 

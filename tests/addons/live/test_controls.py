@@ -139,8 +139,62 @@ def test_the_badge_counts_versions_only_if_both_sides_have_written(
 ) -> None:
     page = Page(browser, f"{address}#log=1000000000:cut:{sides};4000000000:heal")
     page.page.click("#play")
-    page.page.dispatch_event("#notice button:text('OK')", "click")  # it covers the timeline
+    page.page.dispatch_event("#notice button:text('OK')", "click")
     assert "c1 and c5" in page.page.inner_text("#hint")
     page.page.click("#time", position={"x": 1200, "y": 50})
     page.wait_until_drawn()
     assert ("2 versions" in page.page.inner_text("[data-side=leaderless] .state")) == has_conflict
+
+
+def test_each_write_gets_a_new_value_despite_a_double_click_or_a_reload(
+    browser: Any, address: str
+) -> None:
+    page = Page(browser, address)
+    page.rewind_to_start()
+    page.page.dblclick("#request [value=write]")
+    page.wait_until_drawn()
+    page.reload()
+    for _ in range(6):
+        page.page.click("#request [value=write]")
+        page.wait_until_drawn()
+    values = [action.rpartition(":")[2] for _, action in page.log]
+    assert values == ["tea", "coffee", "juice", "water", "milk", "cocoa", "tea2"]
+
+
+def test_a_shortcut_works_as_the_capital_that_help_lists(browser: Any, address: str) -> None:
+    page = Page(browser, address)
+    page.rewind_to_start()
+    page.press("Shift+P", "Shift+H")
+    assert [action.partition(":")[0] for _, action in page.log] == ["cut", "heal"]
+
+
+def test_the_page_says_so_while_it_simulates_a_run_again(browser: Any, address: str) -> None:
+    page = Page(browser, f"{address}#log=200000000:kill:n1")
+    page.skip_to_end()
+    page.press(",", ",")
+    held: list[Any] = []
+    page.page.route(
+        "**/engine",
+        lambda route: held.append(route) if "open" in route.request.post_data else route.fallback(),
+    )
+    for start in (lambda: page.page.keyboard.press("p"), page.page.reload):  # the first branches
+        start()
+        page.page.wait_for_selector("#progress:has-text('Simulating the run again up to 0.')")
+        held.pop().fallback()
+        page.page.wait_for_selector("#progress", state="hidden")
+        page.wait_until_drawn()
+
+
+@pytest.mark.parametrize(("width", "height"), [(1280, 720), (390, 844)])
+def test_a_notice_covers_nothing(browser: Any, address: str, width: int, height: int) -> None:
+    page = Page(browser, f"{address}#log=9000000000:kill:n1")
+    page.page.set_viewport_size({"width": width, "height": height})
+    page.rewind_to_start()
+    page.press("p")
+    page.page.wait_for_selector("#notice button:text('Undo')")
+    sides, notice, *below = (
+        page.page.locator(f"#{name}").bounding_box()
+        for name in ("sides", "notice", "actions", "time", "bar")
+    )
+    assert sides["y"] + sides["height"] <= notice["y"]
+    assert all(notice["y"] + notice["height"] <= box["y"] < height for box in below)

@@ -123,3 +123,69 @@ def test_the_badge_counts_two_carts_until_the_replicas_have_exchanged_them(
     times = [healed_ns - 1, healed_ns, healed_ns + 10 * MS, 8000 * MS]
     counts = evaluate(browser, response, "leaderless", times, "side.conflictCount('cart', t)")
     assert counts == [2, 2, 2, 1]
+
+
+# Returns the partitions whose line touches a node, or does not have the groups on its two sides.
+WRONG_PARTITION_LINES = """async () => {
+    const {Ring} = await import("/draw.js"), wrong = [];
+    const svg = document.createElementNS("http://www.w3.org/2000/svg", "svg");
+    document.body.append(svg);
+    for (const [width, height] of [[620, 240], [620, 400], [380, 200], [380, 380]]) {
+        svg.style = `width: ${width}px; height: ${height}px`;
+        for (let count = 2; count <= 9; count++) {
+            const nodes = Array.from({length: count}, (_, i) => `n${i + 1}`);
+            const ring = new Ring(svg, nodes, {});
+            for (let first = 0; first < count; first++) for (let size = 1; size < count; size++) {
+                const group = [...nodes, ...nodes].slice(first, first + size);
+                const sides = [group, nodes.filter(node => !group.includes(node))];
+                ring.drawLinks({number: `${first}/${size}`, sides});
+                const line = svg.querySelector(".partition"), points = [...line.points];
+                const isTouched = node => {
+                    const [x, y] = ring.position(node);
+                    line.setAttribute("stroke-width", 2 * ring.r + 9);
+                    line.removeAttribute("stroke-dasharray");
+                    return line.isPointInStroke(new DOMPoint(x, y));
+                };
+                const isLeft = (a, b, c) => (b.x - a.x) * (c.y - a.y) > (b.y - a.y) * (c.x - a.x);
+                const isCut = link => {
+                    const [a, b] = link.map(node => new DOMPoint(...ring.position(node)));
+                    return points.slice(1).some((d, i) =>
+                        isLeft(a, b, points[i]) !== isLeft(a, b, d)
+                        && isLeft(points[i], d, a) !== isLeft(points[i], d, b));
+                };
+                const links = nodes.flatMap((a, i) => nodes.slice(0, i).map(b => [a, b]));
+                const isAcross = ([a, b]) => group.includes(a) !== group.includes(b);
+                if (nodes.some(isTouched) || links.some(link => isAcross(link) && !isCut(link)))
+                    wrong.push([width, height, count, group.join()]);
+            }
+        }
+    }
+    return wrong;
+}"""
+
+
+def test_the_line_of_a_partition_lies_between_the_groups_and_touches_no_node(browser: Any) -> None:
+    assert open_modules(browser).evaluate(WRONG_PARTITION_LINES) == []
+
+
+def test_a_write_that_an_overlapping_one_replaced_says_so(browser: Any, address: str) -> None:
+    actions = {400: "cut:n1,n2:n3,n4,n5", 450: "write:n1:drink:tea", 600: "write:n5:drink:coffee"}
+    actions |= {800: "heal", 1000: "background:off"}
+    log = ";".join(f"{at_ms * MS}:{action}" for at_ms, action in actions.items())
+    page = Page(browser, f"{address}#seed=1&set=versions%3Dlww&log={log}")
+    page.skip_to_end()
+    side = "[data-side=leaderless]"
+    assert page.texts(f"{side} .loss") == ["Nothing lost"]
+    assert "replaced by tea; the writes overlapped" in page.texts(f"{side} .detail")[1]
+    assert "discards" not in page.texts(f"{side} .captions")[0]
+
+
+def test_lost_updates_are_not_counted_as_lost_writes(browser: Any) -> None:
+    script = """async () => {
+        const {drawLoss} = await import("/loss.js"), section = document.createElement("section");
+        section.innerHTML = "<div class=loss></div>";
+        const lost = [false, true, true].map(overwritten => ({n: "c1", value: "a", overwritten}));
+        drawLoss(section, lost, [], []);
+        return [...section.querySelectorAll(".count, .reads")].map(each => each.textContent);
+    }"""
+    assert open_modules(browser).evaluate(script) == ["✕ 1 LOST WRITE", "2 lost updates"]

@@ -106,6 +106,17 @@ def test_last_write_wins_discards_a_background_write_only_after_a_partition(faul
     lost = run.facts("leaderless", "event", kind="write_lost")
     assert [(fact["key"], fact["discarded"]) for fact in lost] == [("cart", True)] * bool(faults)
     assert not run.facts("leader", "event", kind="write_lost")
+    dropped = run.facts("leaderless", "event", kind="version_dropped")
+    assert any(fact["words"].startswith("discards") for fact in dropped) == bool(faults)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("seed", "commands"), [(1, [(1100, ["kill", "n2"])]), (4, [])])
+def test_the_lesson_on_a_crash_loses_nothing(seed: int, commands: Any) -> None:
+    run = Run(4000, *commands, scenario="leader-crash", seed=seed)
+    assert {len(clients) for clients in run.response["key_users"].values()} == {1}
+    for side in SIDES:
+        assert not run.facts(side, "event", kind="write_lost")
 
 
 @pytest.mark.long

@@ -4,6 +4,7 @@ import {MS, USER_KEY_PREFIX, until, within} from "./state.js";
 import {COLOURS, svgElement} from "./svg.js";
 
 const NODE_RADIUS = 60;
+const PARTITION_CLEARANCE = NODE_RADIUS + 24;   // from the centre of a node to the line of a partition
 const TOP = 74, BOTTOM = 92;             // margins from the centres of the top and bottom nodes
 const CLIENT_FIGURES_MAX = 2;               // of one node; more clients share one figure
 const CLIENT_SPACING = 56;                  // between the clients of one node
@@ -39,9 +40,11 @@ export class Ring {                    // draws one cluster
 
   angle(index) { return (-90 + 360 * index / this.nodes.length) * Math.PI / 180; }
 
+  pointAt(index) { return [this.cx + this.rx * Math.cos(this.angle(index)), this.cy + this.ry * Math.sin(this.angle(index))]; }
+
   position(name) {                       // of a node, of a background client, or of the user's client "n1.you"
     const isUser = name.endsWith(".you"), home = isUser ? name.split(".")[0] : this.clientNodes[name];
-    const angle = this.angle(this.nodes.indexOf(home ?? name)), x = this.cx + this.rx * Math.cos(angle), y = this.cy + this.ry * Math.sin(angle);
+    const index = this.nodes.indexOf(home ?? name), angle = this.angle(index), [x, y] = this.pointAt(index);
     if (!home) return [x, y];
     // Clients stand outside the ring. A node on its axis has room for the user's client on the other side.
     const isOnAxis = Math.abs(Math.cos(angle)) < .1, direction = isOnAxis ? (isUser ? -1 : 1) : Math.sign(Math.cos(angle));
@@ -88,17 +91,25 @@ export class Ring {                    // draws one cluster
       const [[x1, y1], [x2, y2]] = [this.position(a), this.position(b)];
       lines.push(svgElement("line", {x1, y1, x2, y2, stroke: "var(--line)", "stroke-width": 3}));
     }
-    const gaps = this.nodes.flatMap((a, i) => {
-      const b = this.nodes[(i + 1) % this.nodes.length];
-      if (where[a] === where[b]) return [];
-      const angle = this.angle(i + .5);
-      return [[this.cx + (this.rx + 85) * Math.cos(angle), this.cy + (this.ry + 55) * Math.sin(angle)]];
-    });
-    if (gaps.length === 2) {
-      const [[x1, y1], [x2, y2]] = gaps;
-      lines.push(svgElement("line", {x1, y1, x2, y2, stroke: "var(--bad)", "stroke-width": 9, "stroke-dasharray": "26 12"}));
-    }
+    const points = this.partitionLine(where).join(" ");
+    if (points) lines.push(svgElement("polyline", {points, class: "partition", fill: "none", stroke: "var(--bad)", "stroke-width": 9, "stroke-dasharray": "26 12", "stroke-linejoin": "round"}));
     this.links.replaceChildren(...lines);
+  }
+
+  // Returns the points of a line between two groups of adjacent nodes, or [] if the partition has another shape.
+  // The line crosses the ring in the two gaps, and bends around each node that a straight line would touch.
+  partitionLine(where) {
+    const {nodes} = this, gaps = [...nodes.keys()].filter(i => where[nodes[i]] !== where[nodes[(i + 1) % nodes.length]]);
+    if (gaps.length !== 2) return [];
+    if (2 * (gaps[1] - gaps[0]) > nodes.length) gaps.push(gaps.shift() + nodes.length);   // the smaller group lies between them
+    const [from, to] = gaps.map(i => this.pointAt(i + .5)), length = Math.hypot(to[0] - from[0], to[1] - from[1]);
+    const inwards = [(from[1] - to[1]) / length, (to[0] - from[0]) / length], points = [from];
+    for (let i = gaps[0] + 1; i <= gaps[1]; i++) {
+      const [x, y] = this.pointAt(i), distance = (from[0] - x) * inwards[0] + (from[1] - y) * inwards[1];
+      if (distance < PARTITION_CLEARANCE) points.push([x + PARTITION_CLEARANCE * inwards[0], y + PARTITION_CLEARANCE * inwards[1]]);
+    }
+    points.push(to);
+    return [extend(points[1], from), ...points, extend(points.at(-2), to)];
   }
 
   messageAt([x, y]) {                    // returns the peer message at this point, if any
@@ -191,6 +202,11 @@ export class Ring {                    // draws one cluster
   drawDragLine(line) {
     this.overlay.replaceChildren(...(line ? [svgElement("line", {x1: line[0][0], y1: line[0][1], x2: line[1][0], y2: line[1][1], stroke: "var(--bad)", "stroke-width": 9, opacity: .6})] : []));
   }
+}
+
+function extend([x1, y1], [x2, y2]) {      // returns a point on the line a little beyond its second point
+  const factor = NODE_RADIUS / Math.hypot(x2 - x1, y2 - y1);
+  return [x2 + factor * (x2 - x1), y2 + factor * (y2 - y1)];
 }
 
 function drawLog(x, y, log, lastIndex) {   // the same log indexes on every node, so that logs can be compared

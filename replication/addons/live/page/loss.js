@@ -7,6 +7,7 @@ function describeLoss(lost) {               // names the client and the acknowle
   return `${n}: ${value ? formatList(values) : "a delete"} ${value && values.length > 1 ? "were" : "was"} acknowledged`;
 }
 
+const count = (items, noun) => `${items.length} ${noun}${items.length === 1 ? "" : "s"}`;
 const span = (name, text) => Object.assign(document.createElement("span"), {className: name, textContent: text});
 
 export function drawLoss(section, lost, staleReads, totals) {
@@ -14,12 +15,13 @@ export function drawLoss(section, lost, staleReads, totals) {
   if (box.dataset.renderKey === renderKey) return;
   box.dataset.renderKey = renderKey;
   if (totals.length) return drawMoney(section, box, totals);
-  const reads = `${staleReads.length} ${staleReads.length === 1 ? "stale read" : "stale reads"}`;
+  const reads = count(staleReads, "stale read");
   section.classList.toggle("lost", lost.length > 0);
   section.classList.toggle("stale", staleReads.length > 0 && !lost.length);
-  const noun = lost.every(write => write.overwritten) ? "UPDATE" : "WRITE", read = staleReads.at(-1);
-  const kind = `LOST ${noun}${lost.length === 1 ? "" : "S"}`;
-  if (lost.length) box.replaceChildren(span("count", `✕ ${lost.length} ${kind}`), span("reads", read ? reads : ""), span("details", describeLoss(lost)));
+  const updates = lost.filter(write => write.overwritten), writes = lost.filter(write => !write.overwritten), read = staleReads.at(-1);
+  const [worst, noun] = writes.length ? [writes, "lost write"] : [updates, "lost update"];
+  const others = [writes.length && updates.length && count(updates, "lost update"), read && reads].filter(Boolean).join(", ");
+  if (lost.length) box.replaceChildren(span("count", `✕ ${count(worst, noun).toUpperCase()}`), span("reads", others), span("details", describeLoss(worst)));
   else if (read) box.replaceChildren(span("count", reads), span("details", `${read.n} ${read.brief}`));
   else box.replaceChildren(span("count", "Nothing lost"));
 }

@@ -23,6 +23,7 @@ const REAL_TIMELINE_SPAN = 40e9;           // real clusters cannot be rewound, s
 const SLICE = 10 * MS;                     // the engine simulates in whole slices, and executes commands between them
 const DROP_LEAD = 2 * SLICE;               // a command to drop or delay a message is logged this long before the message is sent
 const SEARCH_STEP_MS = 50, SEARCH_SPAN = 5e9;   // of the search for the next event
+const PROGRESS_DELAY_MS = 400;             // a run that opens sooner needs no message
 let request, session, sides = {}, rings = {}, log = [], followedRequest, userKey, userKeys = [], lastProblem = "";
 let now = 0, end = 0;                      // the time that the page shows, and the time that the engine has reached
 let endAtSeek = 0;                         // `end` when the user last moved the clock; the page is rewound until it gets there
@@ -105,7 +106,10 @@ async function restart(options) {          // returns an error message if the ru
 
 // Opens a run, simulates it at least up to `until`, and shows the time `when`. Returns the engine's response if that fails.
 async function open(options, when = 0, {until = 0, keepsPreviousUrl = false} = {}) {
+  const progress = when ? `Simulating the run again up to ${(Math.max(when, until) / 1e9).toFixed(2)} s.` : "Starting the clusters.";
+  const timer = setTimeout(() => showProgress(progress), PROGRESS_DELAY_MS);
   const response = await ask({open: {...options, until: Math.max(when, until)}});
+  clearTimeout(timer); showProgress("");
   if (response.error) return response;
   hideNotice(); lastProblem = "";
   options = {...options, seed: response.seed}; session = {...response, options}; log = options.log;
@@ -113,7 +117,7 @@ async function open(options, when = 0, {until = 0, keepsPreviousUrl = false} = {
   if (!session.real) saveInUrl(options, log, keepsPreviousUrl);
   document.body.classList.toggle("lesson", Boolean(options.scenario || response.begin));
   document.body.classList.toggle("inspecting", "begin" in response);
-  buildSides(response); requestForm.open(response);
+  buildSides(response); requestForm.open(response, log);
   if (session.real) speed = 1;
   lesson.open(response, sides, log);
   if (response.skipped.length) showNotice(`The run in the URL continues without these actions:\n${response.skipped.slice(0, 3).join("\n")}`);
@@ -409,14 +413,14 @@ addEventListener("keydown", event => {
   const timeKeys = {" ": togglePlay, ArrowLeft: () => step(-1), ArrowRight: () => step(1), ",": () => seekBy(-10), ".": () => seekBy(10)};
   const done = {...(session.real ? {} : timeKeys), l: () => act(killLeader), h: () => runCommand("heal"), f: () => document.documentElement.requestFullscreen?.(),
     k: () => { const all = $("keys").children; all[([...all].findIndex(item => item.className) + 1) % all.length].click(); },
-    p: split, g: toggleLegend, "?": toggleLegend}[event.key] ?? (/^[1-9]$/.test(event.key) && session.nodes[event.key - 1] ? () => killOrRestart(session.nodes[event.key - 1]) : null);
+    p: split, g: toggleLegend, "?": toggleLegend}[event.key.length > 1 ? event.key : event.key.toLowerCase()] ?? (/^[1-9]$/.test(event.key) && session.nodes[event.key - 1] ? () => killOrRestart(session.nodes[event.key - 1]) : null);
   if (done) { event.preventDefault(); done(); }
 });
 
 // Draw a placeholder while the engine starts.
 drawLegend($("legend").querySelector("div"));
-function showLoading(text) { $("loading").textContent = text; $("loading").hidden = $("legend").hidden = !text; }
-document.addEventListener("loading", event => showLoading(event.detail));
+function showProgress(text) { $("progress").textContent = text; }
+document.addEventListener("loading", event => { showProgress(event.detail); $("legend").hidden = false; });   // something to read meanwhile
 const placeholders = [1, 2, 3, 4, 5];
 buildSides({nodes: placeholders.map(item => `n${item}`), clients: Object.fromEntries(placeholders.map(item => [`c${item}`, `n${item}`])), systems: {leader: "…", leaderless: "…"}, one_leader: true});
 for (const name in rings) rings[name].draw(sides[name], key, 0, []);
@@ -426,9 +430,7 @@ try {
   addEventListener("pagehide", rememberPosition);
   document.addEventListener("visibilitychange", rememberPosition);   // a browser may discard a hidden tab without another event
   const position = frameElement ? undefined : savedPosition();
-  const slowStartTimer = setTimeout(() => showLoading(position ? `Returning to ${(position.now / 1e9).toFixed(2)} s of your run.` : "Starting the clusters."), 700);
   await act(() => openFromUrl(position));
-  clearTimeout(slowStartTimer);
   requestAnimationFrame(tick);
 } catch (error) { showNotice(`The page failed to start: ${error.message}`, {Reload: () => location.reload()}); }
-showLoading("");
+showProgress(""); $("legend").hidden = true;

@@ -50,7 +50,11 @@ function describeWrite(side, request, outcome, t) {
   const later = valuesOf(stored.filter(fact => !hasWrite(fact) && (isUp(fact) || !holders.length))).filter(isLater);
   // A write that was replaced between two polls of the nodes is in no history.
   const replacement = later.length && (firstReplacement(histories, request.number, isLater) ?? (copies.length ? null : later));
-  if (replacement) return ["acknowledged", "then replaced by ", ...listValues(replacement), holders.length ? `; still ${where}` : ""];
+  if (replacement) {
+    const overlaps = other => side.requests.find(({number}) => number === other.request)?.t < outcome.t;
+    const reason = replacement.some(overlaps) ? "; the writes overlapped, so either may win" : "";
+    return ["acknowledged", "then replaced by ", ...listValues(replacement), reason, holders.length ? `; still ${where}` : ""];
+  }
   const siblings = valuesOf(holders).filter(other => other.request !== request.number);
   if (siblings.length) return ["siblings", "acknowledged, next to ", ...listValues(siblings)];
   return ["acknowledged", where || "no node shows it"];

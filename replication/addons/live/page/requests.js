@@ -12,29 +12,40 @@ export class RequestForm {
   constructor(form, run, onChange) {
     this.form = form; this.fields = form.elements; this.onChange = onChange;
     this.error = document.getElementById("request-error");
-    this.fields.value.value = SUGGESTED_VALUES[0];
+    this.fields.value.value = this.suggestion = SUGGESTED_VALUES[0];
+    this.usedValues = new Set();
     this.fields.node.onchange = onChange;
     form.oninput = () => this.error.textContent = "";
+    form.onclick = event => { if (event.detail > 1 && event.target.matches("button")) event.preventDefault(); };   // a double click sends one request
     form.onsubmit = event => {
       event.preventDefault();
       const {key, value} = this.fields, kind = event.submitter.value, texts = kind === "write" ? [key, value] : [key];
       this.error.textContent = texts.map(field => this.problem(field)).filter(Boolean).join(" ");
       if (this.error.textContent) return;
       run(kind, this.node, ...texts.map(textOf));
-      const place = SUGGESTED_VALUES.indexOf(value.value);
-      if (kind === "write" && place >= 0) value.value = SUGGESTED_VALUES[(place + 1) % SUGGESTED_VALUES.length];
+      if (kind === "write") { this.usedValues.add(textOf(value)); this.suggestValue(); }
     };
   }
 
   get node() { return this.fields.node.value; }
   set node(name) { this.fields.node.value = name; this.onChange(); }
 
-  open({nodes, text_length_max}) {
+  open({nodes, text_length_max}, log) {
+    this.usedValues = new Set(log.filter(([, [kind]]) => kind === "write").map(([, command]) => command.at(-1)));
+    this.suggestValue();
     const chosen = nodes.includes(this.node) ? this.node : nodes[0];
     this.fields.node.replaceChildren(...nodes.map(node => new Option(node)));
     this.fields.node.value = chosen;
     this.lengthMax = text_length_max;
     for (const field of [this.fields.key, this.fields.value]) field.title = `1 to ${text_length_max} characters`;
+  }
+
+  suggestValue() {                         // one that the run has not used, unless the user has typed their own
+    if (this.fields.value.value !== this.suggestion) return;
+    for (let round = 1; ; round++) {
+      const unused = SUGGESTED_VALUES.map(value => round > 1 ? value + round : value).find(value => !this.usedValues.has(value));
+      if (unused) return void (this.fields.value.value = this.suggestion = unused);
+    }
   }
 
   suggestKey(key) {                        // that of a replayed request, so that the user can continue with it

@@ -22,6 +22,7 @@ from replication import api
 from replication.analysis.metrics.lookup import metric_value
 from replication.errors import ConfigError
 from replication.plan.redundancy import redundancy
+from replication.report.documents.tables import metric_label
 from replication.suite.claims import Outcome, claims_about_the_systems, judge_claim
 from replication.suite.definition.references import parse_condition
 from replication.suite.definition.schema import ChartTable
@@ -260,3 +261,11 @@ def test_storing_every_write_on_every_node_gains_little(tmp_path):
     # Real nodes gain 1.28 to 1.47. With a free store, the simulator would predict over 2.
     assert 1.2 < series.figure("ratio.throughput").median.value < 1.5
     assert metric_value(series.runs[0].side, "writes-acknowledged") == 1
+
+
+@pytest.mark.parametrize("name", ["quick", "comparison", "failover", "conflicts", "capacity"])
+def test_every_value_that_a_claim_may_show_has_a_label(name):
+    claims = [claim for section in shipped_suite(name).section for claim in section.claim]
+    conditions = [text for c in claims for each in (c, *c.counter) for text in each.holds]
+    metrics = {each.metric for text in conditions for each in parse_condition(text).references}
+    assert [metric for metric in metrics if metric_label(metric) == metric] == []

@@ -131,6 +131,8 @@ def metric_label(name: str, thresholds_ns: Iterable[int] = ()) -> str:
     For ``thresholds_ns``, see ``Metric.with_thresholds``.
     """
     metric = find_metric(name)
+    if metric is None and name.endswith(".ok") and (fraction := find_metric(f"{name}_share")):
+        return f"number of {fraction.label}"
     if metric is None:
         return _VIOLATIONS.sub(r"\1 violations", name)
     metric = metric.with_thresholds(thresholds_ns)

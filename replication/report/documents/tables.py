@@ -38,7 +38,7 @@ def metric_label(metric: str, all_series: Sequence[Series] = ()) -> str:
     if in_region and find_metric(in_region[2]):
         return f"{metric_label(in_region[2], all_series)}, from region {int(in_region[1]) + 1}"
     label = catalogue_label(metric, thresholds_ns(all_series))
-    return upper_first(label) if find_metric(metric) else metric
+    return metric if label == metric else upper_first(label)
 
 
 def source_note(all_series: Iterable[Series]) -> str:

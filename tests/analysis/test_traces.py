@@ -23,6 +23,7 @@ from replication.report.pages.run_report import for_display, run_report
 from replication.report.storage.run_file import make_header
 from replication.simulation.execute import simulate
 from tests.support.oracles.printed_events import Recording, check_events, nodes_in, printed_events
+from tests.support.pictures import browser_page
 
 # For each textbook topic: the variant whose events its command shows, and how they end.
 SHOWN = {
@@ -202,6 +203,41 @@ def test_markdown_html_and_stored_findings_have_the_same_events(handoffs):
     assert "Sequence diagram of hinted handoff" in page
     for text in (page, markdown([findings]), markdown([findings], full=True)):
         assert all(words in " ".join(text.replace("\\", "").split()) for _, words in events)
+
+
+# Returns the columns, the labels and the times of the diagram that is shown, and the greatest
+# distance in pixels from a label to the arrow or the dot of its step.
+DIAGRAM = """() => {
+    const shown = [...document.querySelectorAll(".trace-picture")].find(e => e.checkVisibility());
+    const all = selector => [...shown.querySelectorAll(selector)];
+    const gap = (a, b) => Math.hypot(
+        Math.max(0, a.left - b.right, b.left - a.right),
+        Math.max(0, a.top - b.bottom, b.top - a.bottom));
+    const distances = all(".label").map(label => {
+        const marks = label.matches(".news") ? ".happened" : ".arrow";
+        return Math.min(...all(`${marks}[data-step="${label.dataset.step}"]`).map(
+            mark => gap(label.getBoundingClientRect(), mark.getBoundingClientRect())));
+    });
+    const texts = [".column", ".label", ".tick"].map(name => all(name).map(e => e.textContent));
+    return [texts, Math.max(...distances)];
+}"""
+
+
+@pytest.mark.long
+@pytest.mark.needs("chromium")
+def test_a_diagram_has_all_replicas_and_its_labels_at_their_arrows_also_on_a_phone(handoffs):
+    _, history, findings = handoffs[2]
+    events = findings.sides[history.family].trace.events
+    [replicas] = (event.fields["replicas"] for event in events if event.kind == "write-sent")
+    with browser_page(1280, 800) as page:
+        page.set_content(to_html(run_report(for_display(findings))))
+        wide, wide_distance = page.evaluate(DIAGRAM)
+        page.set_viewport_size({"width": 390, "height": 800})
+        narrow, narrow_distance = page.evaluate(DIAGRAM)
+    assert all(wide)
+    assert narrow == wide
+    assert {*replicas} <= {*wide[0]}
+    assert max(wide_distance, narrow_distance) < 15
 
 
 def test_a_value_stays_text_in_the_diagram():

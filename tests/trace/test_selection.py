@@ -15,6 +15,7 @@ from replication.lab.checking.failure_time import find_failure_point
 from replication.lab.checking.graded_parts import check_lab, read_source
 from replication.lab.definition.catalogue import Task
 from replication.lab.definition.courses import find_lab
+from replication.report.charts.svg import text_width
 from replication.report.charts.trace import trace_page
 from replication.report.notes.collect import collect_notes
 from replication.report.storage.run_directory import read_trace
@@ -59,9 +60,9 @@ def test_a_long_label_next_to_the_first_column_is_not_cut_off() -> None:
         rows=[Row(0, "n1", "n1 returns an error")],
         arrows=[Arrow("n1", "c1", "error: not answered in time", since=0, kind="wrong")],
     )
-    lefts = re.findall(r'<text x="([^"]+)"[^>]*class="label wrong"', trace_page(trace))
-    assert lefts
-    assert min(map(float, lefts)) >= 0
+    middles = re.findall(r'<text x="([^"]+)"[^>]*class="label middle wrong"', trace_page(trace))
+    assert middles
+    assert min(map(float, middles)) >= text_width(trace.arrows[0].words, 15) / 2
 
 
 @pytest.mark.long

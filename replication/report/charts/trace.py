@@ -1,8 +1,7 @@
 """Draws a trace as a sequence diagram, with a column per node and client.
 
 Each row is one step of the trace. A replica's line has the colour of the version that it stores.
-The diagram comes in several widths. The narrowest, for phones, omits the message labels and relies
-on the list of steps below it.
+The diagram comes in several widths, of which the narrowest is for phones.
 """
 
 import re
@@ -27,6 +26,9 @@ TOP = 82
 ROW, LOW_ROW = 42, 34
 ROWS = 10  # longer traces use LOW_ROW, to fit on a screen
 FONT = 12.5
+PHONE_WIDTH, PHONE_GUTTER = 356, 58
+OFF_ARROW_COST = 7  # of a label, in the units of ``_placement_cost``
+STEEP_RISE = 12  # of an arrow along half of its label; the label of a steeper one is at its side
 _VERSION = re.compile("⟦([^⟧]*)⟧")
 Point = tuple[float, float]
 Box = tuple[float, float, float, float]  # left, top, right, bottom
@@ -39,14 +41,18 @@ class DiagramSize:
     class_: str
     gutter: float
     pitch: float
-    labels: bool
 
 
-SIZES = (
-    DiagramSize("wide", 62, 104, True),
-    DiagramSize("middle", 60, 78, True),
-    DiagramSize("narrow", 8, 46, False),
-)
+def _draw_in_all_sizes(trace: Trace) -> Markup:
+    """Return a drawing for each screen width. The page's style shows only one of them."""
+    columns = len(trace.clients) + len(trace.nodes)
+    phone_pitch = (PHONE_WIDTH - PHONE_GUTTER) / max(1, columns)
+    sizes = (
+        DiagramSize("wide", 62, 104),
+        DiagramSize("middle", 60, 78),
+        DiagramSize("narrow", PHONE_GUTTER, min(104, max(40, phone_pitch))),
+    )
+    return Markup("".join(_TraceDiagram(trace, size).render() for size in sizes))
 
 
 def version_letters(trace: Trace) -> dict[str, str]:
@@ -78,7 +84,7 @@ def trace_chart(trace: Trace, heading: str) -> Chart:
         level=heading,
         marked=partial(highlight_versions, trace),
         moment=lambda at_ns: formats.format_time(at_ns, trace.origin_ns),
-        drawings=Markup("".join(_TraceDiagram(trace, size).render() for size in SIZES)),
+        drawings=_draw_in_all_sizes(trace),
     )
     return Chart("", Markup(html))
 
@@ -90,8 +96,7 @@ def sequence_chart(trace: Trace) -> Chart:
         [formats.format_time(row.at_ns, trace.origin_ns), escape_unprintable(row.words)]
         for row in trace.rows
     ]
-    drawings = Markup("".join(_TraceDiagram(trace, size).render() for size in SIZES))
-    html = template.render(rows=rows, drawings=drawings)
+    html = template.render(rows=rows, drawings=_draw_in_all_sizes(trace))
     return Chart("", Markup(html), Table(["time", "event"], rows))
 
 
@@ -143,13 +148,16 @@ class _TraceDiagram:
             yield svg.element("rect", "", **box, class_="band", data_step=row)
 
     def _draw_quorum_groups(self) -> Iterator[str]:
-        for label, kind, nodes in self.trace.groups:
+        for number, (label, kind, nodes) in enumerate(self.trace.groups):
             places = [self.x[node] for node in nodes]
             left = min(places) - self.size.pitch / 2 + 3
             right = max(places) + self.size.pitch / 2 - 3
             yield svg.rect(left, 26, right - left, self.bottom - 26, f"group {kind}", rx=8)
-            if self.size.labels:
-                yield self._text(label, (left + right) / 2, 18, f"group-name middle {kind}")
+            # On a phone, the names of two groups would overlap in one line.
+            y = 11 + 12 * (number % 2) if self.size.class_ == "narrow" else 18
+            half_width = svg.text_width(self._plain_text(label), FONT) / 2
+            x = min((left + right) / 2, self.width - half_width)
+            yield self._text(label, x, y, f"group-name middle {kind}")
 
     def _draw_lifelines(self) -> Iterator[str]:
         """Yield each column's vertical line; a node's colour shows the versions it stores."""
@@ -253,29 +261,24 @@ class _TraceDiagram:
         before = ""
         for place, row in enumerate(self.trace.rows):
             at = formats.format_time(row.at_ns, self.trace.origin_ns)
-            if at != before and self.size.labels:
+            if at != before:
                 yield svg.text(at, self.size.gutter - 8, self.y(place) + 4, "tick end")
             before = at
             x, y = self.x[row.node], self.y(place)
             self.occupied_boxes.append((x - 7, y - 7, x + 7, y + 7))
-        for x in self.x.values():
-            self.lines.append(((x, TOP), (x, self.bottom)))
         has_wrong_arrow = any(arrow.kind == "wrong" for arrow in self.trace.arrows)
         last = len(self.trace.rows) - 1 if self.trace.breaks and not has_wrong_arrow else None
         for place, row in enumerate(self.trace.rows):
-            if row.label and self.size.labels:
+            if row.label:
                 kind = "wrong" if place == last else "news"
                 dot = self.x[row.node], self.y(place)
-                yield self._place_label(row.label, dot, kind, place, 1)
+                yield self._place_label(row.label, kind, place, dot)
         below: Counter[str] = Counter()  # height of the labels under each column
         for arrow in self.trace.arrows:
             if arrow.receiver not in self.x or arrow.sender not in self.x or not arrow.words:
                 continue
-            if not (self.size.labels or arrow.kind == "wrong"):
-                continue
-            (x1, _), end = self._arrow_endpoints(arrow)
+            start, end = self._arrow_endpoints(arrow)
             step = arrow.until if arrow.until is not None else arrow.since or 0
-            side = 1 if end[0] > x1 else -1
             if arrow.kind == "late":
                 for text in (arrow.words, f"{arrow.late_ns / 1e6:.0f} ms late"):
                     below[arrow.receiver] += 13
@@ -283,38 +286,41 @@ class _TraceDiagram:
                     yield self._text(text, end[0], base, "label late middle")
                     self.occupied_boxes.append((end[0], base - 10, end[0], base + 3))
             else:
-                yield self._place_label(arrow.words, end, arrow.kind, step, side)
+                # The arrow of a lost message is too short to carry its label.
+                tail = None if arrow.kind == "lost" else start
+                yield self._place_label(arrow.words, arrow.kind, step, end, tail)
 
-    def _place_label(self, text: str, at: Point, kind: str, step: int, side: int) -> str:
-        """Return an SVG label near the point ``at``, placed where it overlaps the least.
+    def _place_label(
+        self, text: str, kind: str, step: int, at: Point, tail: Point | None = None
+    ) -> str:
+        """Return an SVG label that is placed where it overlaps the least.
 
-        ``side`` is the preferred direction: 1 for right and -1 for left.
+        It is along the arrow from ``tail`` to ``at`` if there is room, or else next to ``at``.
         """
-        plain = self._plain_text(text)
-        width = svg.text_width(plain, 15 if kind == "wrong" else FONT) + 2
-        x, y = at
-        places = [
-            (x + way * 11 - (width if way < 0 else 0), y + down)
-            for way in (side, -side)
-            for down in (-6, 4, 15, -16, 25)
-        ]
-        # The drawing can grow to the right, but on the left are the times and its edge.
-        places = [place for place in places if place[0] >= self.size.gutter - 4]
-        left, base = min(places, key=lambda place: self._placement_cost(place, width))
-        self.occupied_boxes.append((left, base - 10, left + width, base + 3))
-        return self._text(text, left, base, f"label {kind}".strip(), step)
+        width = svg.text_width(self._plain_text(text), 15 if kind == "wrong" else FONT) + 2
+        places = [(0, box) for box in _boxes_along(tail, at, width)] if tail else []
+        places += [(OFF_ARROW_COST, box) for box in _boxes_around(at, width)]
+        costs: dict[Box, int] = {}
+        for cost, (left, top, right, bottom) in places:
+            # The drawing can grow to the right, but on the left are the times and its edge.
+            shift = max(0, self.size.gutter - 4 - left)
+            box = left + shift, top, right + shift, bottom
+            costs.setdefault(box, cost + self._placement_cost(box))
+        left, _, right, bottom = box = min(costs, key=costs.__getitem__)
+        self.occupied_boxes.append(box)
+        class_ = f"label middle {kind}".strip()
+        return self._text(text, (left + right) / 2, bottom - 3, class_, step)
 
-    def _placement_cost(self, place: Point, width: float) -> int:
+    def _placement_cost(self, box: Box) -> int:
         """Return the penalty of a label's position: for what it covers, and for sticking out."""
-        left, base = place
-        top, right, bottom = base - 10, left + width, base + 3
-        box = left, top, right, bottom
-        crossed = sum(_line_crosses_box(box, *line) for line in self.lines)
+        left, top, right, bottom = box
+        lifelines = sum(left < x < right for x in self.x.values())
+        arrows = sum(_line_crosses_box(box, *line) for line in self.lines)
         covered = sum(
             left < other[2] and other[0] < right and top < other[3] and other[1] < bottom
             for other in self.occupied_boxes
         )
-        return crossed + 3 * covered + 9 * (right > self.width)
+        return lifelines + 4 * arrows + 12 * covered + 6 * (right > self.width)
 
     def _plain_text(self, text: str) -> str:
         plain = _VERSION.sub(lambda match: self.short.get(match[1], match[1]), text)
@@ -329,6 +335,27 @@ class _TraceDiagram:
             content.append(svg.element("tspan", text, class_=f"letter {kind}") if kind else text)
         data = {} if step is None else {"data_step": step}
         return svg.element("text", "".join(content), x=x, y=y, class_=class_, **data)
+
+
+def _boxes_around(point: Point, width: float) -> Iterator[Box]:
+    """Yield the places for a label on the right of ``point``, and then those on its left."""
+    x, y = point
+    for left in (x + 9, x - 9 - width):
+        for base in (y - 6, y + 4, y + 15, y - 16):
+            yield left, base - 10, left + width, base + 3
+
+
+def _boxes_along(start: Point, end: Point, width: float) -> Iterator[Box]:
+    """Yield the places for the label of an arrow, beginning with the one above its middle."""
+    dx, dy = end[0] - start[0], end[1] - start[1]
+    rise = abs(dy) * min(1, width / max(1, abs(dx))) / 2
+    for fraction in (0.5, 0.7, 0.3, 1):
+        x, y = start[0] + fraction * dx, start[1] + fraction * dy
+        if rise > STEEP_RISE:
+            yield from _boxes_around((x, y), width)
+            continue
+        for top in (y - rise - 15, y + rise + 2):
+            yield x - width / 2, top, x + width / 2, top + 13
 
 
 def _line_crosses_box(box: Box, start: Point, end: Point) -> bool:

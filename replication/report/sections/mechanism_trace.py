@@ -184,7 +184,10 @@ def _diagram(variant: _Variant) -> Trace:
             else:
                 arrows.append(Arrow(sender, receiver, label, index, index, "answer"))
     names = [*(row.node for row in rows), *(n for a in arrows for n in (a.sender, a.receiver))]
-    nodes = [INFORMED, UNINFORMED] if is_gossip else [n for n in side.nodes if n in names]
+    named = {*names}
+    for event in trace.events:
+        named.update(event.peers, event.fields.get("replicas", ()))
+    nodes = [INFORMED, UNINFORMED] if is_gossip else [n for n in side.nodes if n in named]
     clients = [name for name in dict.fromkeys(names) if name not in nodes]
     headline = f"Sequence diagram of {NOUNS[trace.mechanism]}"
     return Trace(

@@ -69,6 +69,7 @@ def test_links_to_other_reports_work_only_in_the_folder(
     links = page.evaluate(LINKS)
     assert links
     assert all((reports["sweep"].parent / link).is_file() for link in links)
+    assert b"file://" not in page.pdf()
     page.goto(Path(shutil.copy(reports["sweep"], tmp_path)).as_uri())
     assert page.evaluate(LINKS) == []
 
@@ -82,6 +83,9 @@ def test_a_printout_has_the_collapsed_tables_with_all_columns(
     page.emulate_media(media="print")
     for section in ("failover", "conflicts", "findings", "measures"):
         assert page.eval_on_selector(f"#{section} table", "table => table.checkVisibility()")
+    assert page.locator("figure + details table").count(), "a caption refers to a long table"
+    for table in page.locator("figure + details table").all():
+        assert table.evaluate("table => table.checkVisibility()")
     edges = page.eval_on_selector_all(
         "table", "all => all.map(t => t.getBoundingClientRect().right)"
     )

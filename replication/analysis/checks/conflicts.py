@@ -39,7 +39,7 @@ from replication.analysis.checks.loss_causes import (
     find_loss_cause,
 )
 from replication.analysis.checks.lost_updates import find_lost_updates
-from replication.analysis.checks.lost_writes import lost_writes
+from replication.analysis.checks.lost_writes import find_lost_writes, lost_writes
 from replication.analysis.checks.sibling_choice import clients_drop_siblings
 from replication.analysis.records.data import LostConflictWrite
 from replication.checker import phrases
@@ -59,10 +59,15 @@ from replication.wording.phrases import pluralize
 def check_conflicts(view: View) -> Finding:
     gone, promises = view.cached(vanished_writes), view.history.promises
     acknowledged = sum(view.tally[kind, Outcome.OK] for kind in OperationKind if kind.is_write)
+    summary = (
+        f"{len(gone):,} of {pluralize(acknowledged, 'acknowledged write')} replaced before a "
+        "writer had read them"
+    )
+    if updates_lost := sum(write.index in view.cached(_lost_update_indexes) for write in gone):
+        summary += f" ({pluralize(updates_lost, 'lost update')})"
     finding = build_finding(
         CHECK,
-        f"{len(gone):,} of {pluralize(acknowledged, 'acknowledged write')} lost before a writer "
-        "had read them",
+        summary,
         coverage(view, reads=False, checked=acknowledged),
         (_lost_write_witness(view, write) for write in gone),
         len(gone),
@@ -294,12 +299,24 @@ def _explain_loss(view: View, write: Operation, winner: str | None, cause: LossC
     return f"{how} {winner} from {other.client}, which had not read it; {when}"
 
 
+def _lost_update_indexes(view: View) -> set[int]:
+    updates = view.cached(find_lost_updates)
+    return set() if updates is None else {write.index for write in updates.writes}
+
+
+def describe_fate(view: View, write: Operation) -> str:
+    """Return the end of "it was acknowledged and ...", which calls only a lost write lost."""
+    if write.index in view.cached(_lost_update_indexes):
+        return "became a lost update"
+    return "then lost" if write.index in view.cached(find_lost_writes).by_index else "is gone"
+
+
 def _lost_write_witness(view: View, write: Operation) -> Witness:
     loss = describe_lost_write(view, write)
     winner = view.writes.get(loss.winner or "")
     text = (
         f"{phrases.describe_client_write(view, write)} of {write.key} was "
-        f"{phrases.describe_evidence(view, write)} and then lost: {loss.why}."
+        f"{phrases.describe_evidence(view, write)} and {describe_fate(view, write)}: {loss.why}."
     )
     return phrases.build_witness(text, [write, winner] if winner else [write], write)
 

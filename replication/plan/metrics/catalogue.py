@@ -208,7 +208,7 @@ METRICS: tuple[Metric, ...] = (
                "conflicts.lww_discarded_count", counts_mechanism=True, counts_anomalies=True,
                denominator=_OF_ACKNOWLEDGED,
                absence=Absence("discarded writes", check="conflicts")),
-        Metric("vanished-writes", "acknowledged writes lost before a writer had read them",
+        Metric("vanished-writes", "acknowledged writes replaced before a writer had read them",
                "conflicts.vanished_count", operation=WRITE, counts_anomalies=True,
                counts_mechanism=True, denominator=_OF_ACKNOWLEDGED),
         Metric("stale-reads", "stale reads", "staleness.stale", is_primary=True, operation=READ,

@@ -151,12 +151,12 @@ def variant_headlines(
     return listed
 
 
-def loss_headline(runs: Sequence[RunFindings]) -> str:
+def loss_headline(runs: Sequence[RunFindings], omitted: Sequence[str] = ()) -> str:
     """Return only the sentences on lost data, for an output without the headline; "" for none."""
     sides = []
     for column in columns_of(runs):
         sides.append(replace(combine_seeds(column.sides), title=column.series.full_name))
-    return _sanitize_headline(" ".join(describe_lost_data(sides)))
+    return _sanitize_headline(" ".join(describe_lost_data(sides, omitted)))
 
 
 def _sanitize_headline(text: str) -> str:

@@ -3,8 +3,12 @@
 from collections.abc import Iterator, Sequence
 
 from replication.analysis.findings import RunFindings, SideFindings
-from replication.analysis.headline.impact import impact_sentences
+from replication.analysis.headline.comparison import compare_sides
+from replication.analysis.headline.impact import impact_sentences, state_affected, state_outage
+from replication.analysis.headline.lost_data import LOST_UPDATES
+from replication.analysis.metrics.anomalies import catalogued
 from replication.analysis.metrics.lookup import metric_value
+from replication.analysis.request_counts import requested_kinds
 from replication.history import FaultRecord
 from replication.report.charts.run_requests import requests_chart
 from replication.report.charts.series_timelines import seconds
@@ -16,11 +20,13 @@ from replication.report.labels.failover_steps import (
 )
 from replication.report.labels.fault_labels import fault_label
 from replication.report.labels.side_figures import largest_value, state_metric
+from replication.report.labels.variants import loss_headline
 from replication.report.notes.collect import collect_notes, note_paragraphs
 from replication.report.sections import fault_tables
 from replication.report.sections.detail_tables import recovery_tables
 from replication.report.sections.failover_report import steps_chart
 from replication.report.sections.fault_tables import fault_groups, group_label, injected
+from replication.report.sections.run_table import are_lost_updates_races
 from replication.wording.amounts import SECOND_NS
 from replication.wording.notes import Priority
 from replication.wording.phrases import join_names, pluralize
@@ -47,6 +53,21 @@ def severity(run: RunFindings) -> tuple[float, ...]:
     groups = fault_groups(run)
     metrics = ("split-brains", "lost-writes", "unserved-writes", "unserved-reads", "write-outage")
     return (*(largest_value(run, metric) for metric in metrics), len(groups)) if groups else ()
+
+
+def answer(run: RunFindings) -> Iterator[str]:
+    """Yield the outage and the failed requests, and then the lost data, apart from mere races."""
+    sides = [side for side in run.sides.values() if not side.problems]
+    kinds = requested_kinds(sides)
+    if kinds and not any(side.has_unreliable_timing for side in sides):
+        yield f"{state_outage(kinds[0], sides)} {state_affected(kinds[0], 'failed', sides)}"
+    yield loss_headline([run], omitted=[LOST_UPDATES] if _has_only_races(run) else [])
+
+
+def _has_only_races(run: RunFindings) -> bool:
+    """Return whether the run has lost updates, and no fault can have caused any of them."""
+    affected = [side for side in run.sides.values() if metric_value(side, LOST_UPDATES)]
+    return bool(affected) and all(map(are_lost_updates_races, affected))
 
 
 def blocks(run: RunFindings, is_own_page: bool) -> Iterator[Block]:
@@ -80,6 +101,9 @@ def _totals(run: RunFindings) -> Iterator[str]:
     if largest_value(run, "split-brains"):
         yield state_metric(run, "Split brains", "split-brains")
     yield from impact_sentences([side for side in run.sides.values() if not side.problems])
+    if _has_only_races(run):
+        counts = compare_sides(catalogued(LOST_UPDATES), [*run.sides.values()])
+        yield f"{counts} They are races between clients, which also happen without a fault."
 
 
 def _other_losses(run: RunFindings) -> Iterator[Block]:

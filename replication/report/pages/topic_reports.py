@@ -19,7 +19,7 @@ from replication.report.documents.model import (
     Span,
 )
 from replication.report.labels.shown_seed import runs_of_shown_seed
-from replication.report.labels.variants import loss_headline, split_controls
+from replication.report.labels.variants import split_controls
 from replication.report.labels.verdicts import describe_verdict, variant_name
 from replication.report.notes.collect import collect_notes, note_paragraphs
 from replication.report.pages import run_conflicts, run_failovers, summary
@@ -36,7 +36,7 @@ class _Topic:
     severity: Callable[[RunFindings], tuple[float, ...]]
     # Its second argument is false for the section, which omits what the run's report has.
     blocks: Callable[[RunFindings, bool], Iterable[Block]]
-    answer: Callable[[RunFindings], Iterable[str]] | None = None  # the sentences above the setup
+    answer: Callable[[RunFindings], Iterable[str]]  # the sentences above the setup
 
 
 _TOPICS = (
@@ -46,6 +46,7 @@ _TOPICS = (
         "What did each fault cost?",
         run_failovers.severity,
         run_failovers.blocks,
+        run_failovers.answer,
     ),
     _Topic(
         "conflicts",
@@ -63,9 +64,7 @@ def reports_of_run(run: RunFindings, run_page: str) -> Iterator[tuple[str, Docum
     for topic in _TOPICS:
         if not any(topic.severity(run)):
             continue
-        # The answer of the conflict report begins with the losses.
-        sentences = topic.answer(run) if topic.answer else [loss_headline([run])]
-        answer = [stretch_notice([run.stretch]), *sentences]
+        answer = [stretch_notice([run.stretch]), *topic.answer(run)]
         has_failed = any(side.problems or side.interrupted for side in run.sides.values())
         blocks = [
             *header_blocks(run, answer, [Span("Full report", "note", run_page)]),

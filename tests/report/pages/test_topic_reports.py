@@ -10,6 +10,7 @@ from replication.analysis.headline.impact import impact_sentences
 from replication.analysis.metrics.lookup import format_metric, metric_value
 from replication.protocol import Family
 from replication.report.charts.run_requests import requests_chart
+from replication.report.documents.html import to_html
 from replication.report.documents.markdown import to_markdown, without_details
 from replication.report.documents.model import (
     Bullets,
@@ -40,6 +41,12 @@ fault = [
   { kind = "pause", target = "leader", at = "1.2s", for = "1.5s" },
   { kind = "partition", target = "Oregon", at = "4s", for = "1s" },
 ]
+"""
+RACES = """
+run = { duration = "3s", warmup = "0s" }
+cluster.nodes = 3
+workload = { arrival = { kind = "open", rate = "60/s" }, keys.count = 1, read_before_write = true }
+fault = [{ kind = "kill", target = "leader", at = "1s" }]
 """
 LIKES = """
 run = { duration = "3s", warmup = "0s" }
@@ -165,7 +172,7 @@ def test_every_page_has_the_title_the_setup_and_no_answer_about_only_one_side(st
         above = page.blocks[: page.blocks.index(setup)]
         answer = [b for b in above if isinstance(b, Paragraph) and b.role == "conclusion"]
         assert all(re.search("Raft.*Dynamo", plain_text(part.line)) for part in answer)
-        assert answer, "every page begins with the lost updates"
+        assert answer
 
 
 @pytest.mark.long
@@ -177,9 +184,37 @@ def test_the_failover_page_begins_with_the_chart_and_the_steps_and_ends_with_the
     assert [each.data is None for each in (requests, steps)] == [True, False]
     roles = [each.role for each in page[: page.index(requests)] if isinstance(each, Paragraph)]
     assert "warning" in roles
-    assert "conclusion" not in roles
+    assert roles.count("conclusion") == 1
     [totals] = (block for block in page[page.index(table) :] if isinstance(block, Bullets))
     assert totals.lines == [*map(join_units, impact_sentences([run.sides["leader"]]))]
+
+
+@pytest.fixture(scope="module")
+def races(tmp_path_factory):
+    return simulate(tmp_path_factory.mktemp("races"), RACES)[0]
+
+
+@pytest.mark.long
+def test_the_cost_of_a_fault_is_its_outage_and_not_the_races_of_its_clients(races, stock):
+    def answer(run):
+        paragraphs = blocks(run, "failover", Paragraph)
+        return [plain_text(each.line) for each in paragraphs if each.role == "conclusion"]
+
+    [cost] = answer(races)
+    outage = format_metric("write-outage", metric_value(races.sides["leader"], "write-outage"))
+    assert cost.startswith(join_units(f"Longest write outage: Raft {outage}"))
+    assert blocks(races, "failover", Bullets)[-1].lines[-1].startswith("Lost updates")
+    assert answer(stock)[1].startswith("Lost updates"), "a fault may have caused those of Dynamo"
+
+
+@pytest.mark.long
+def test_no_page_calls_a_lost_update_a_lost_write(races, stock):
+    for run in (races, stock):
+        assert any(metric_value(side, "lost-updates") for side in run.sides.values())
+        assert not any(metric_value(side, "lost-writes") for side in run.sides.values())
+        for page in pages(run).values():
+            text = to_html(page)
+            assert not re.findall(r"\b[1-9]\d* of [\d,]+ acknowledged writes lost|then lost", text)
 
 
 @pytest.mark.long

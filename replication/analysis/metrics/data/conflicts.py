@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from replication.analysis.checks import conflicts, convergence, elements
+from replication.analysis.checks.conflicts import describe_fate
 from replication.analysis.checks.lineage import (
     Lineage,
     SiblingSet,
@@ -411,7 +412,8 @@ def _most_notable_anomaly(view: View, key: str, vanished: list[Operation]) -> tu
     for write in vanished:
         if write.key == key:
             moments_ns = [write.invoke_ns, *_first_read_after_loss_ns(view, write)]
-            return moments_ns, f"{write.write_id} was acknowledged here and then lost"
+            fate = describe_fate(view, write)
+            return moments_ns, f"{write.write_id} was acknowledged here and {fate}"
     for read, _ in view.cached(stale_reads):
         if read.key == key:
             return [read.invoke_ns], f"{read.client} made a stale read here"

@@ -242,7 +242,7 @@ def test_the_most_affected_key_is_drawn_around_its_anomaly() -> None:
     picture = conflict_report(script).space_time
     assert picture is not None
     assert (picture.key, len(picture.operations)) == ("k", KEY_OPERATIONS_MAX)
-    assert picture.why == f"{gone} was acknowledged here and then lost"
+    assert picture.why == f"{gone} was acknowledged here and is gone"
     assert at(313) < picture.end_ns
     assert [(mark.kind, mark.node, mark.versions) for mark in picture.nodes] == [
         ("dropped", "n2", [gone])

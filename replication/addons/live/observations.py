@@ -19,9 +19,9 @@ from replication.client.probes import PROBE_PREFIX
 from replication.errors import Conflict
 from replication.history import NodeEvent, Operation, OperationKind, Outcome
 from replication.plan.fault_kinds import FaultScope, fault_spec
-from replication.protocol import NodeId
+from replication.protocol import NodeId, StorageRequest, request_keys
 from replication.runner.without_probes import contents_without_probes
-from replication.v1 import control_pb2, event_pb2
+from replication.v1 import control_pb2, event_pb2, storage_pb2
 from replication.wording import phrases
 
 Fact: TypeAlias = dict[str, Any]
@@ -121,6 +121,13 @@ class FactEmitter:
             if fields.get(name) is not None:
                 fields[name] -= self.zero_ns
         self.pending.append({"f": fact, "t": time_ns - self.zero_ns, **fields})
+
+    def emit_attempt(self, time_ns: int, body: StorageRequest, **fields: Any) -> None:
+        """Emit that a client sent ``body``. A probe is only a message, since no client waits."""
+        kind = "read" if isinstance(body, storage_pb2.GetRequest) else "write"
+        key = request_keys(body)[0]
+        fact = "probed" if key.startswith(PROBE_PREFIX) else "asked"
+        self.emit(fact, time_ns, what=kind, key=key_label(key), **fields)
 
     def emit_fault(
         self,

@@ -39,10 +39,9 @@ from replication.host.timers import TimerfdClock
 from replication.plan.fault_kinds import fault_spec
 from replication.plan.model import PlannedOperation
 from replication.plan.plan import Plan
-from replication.protocol import Family, NodeId, request_keys
+from replication.protocol import Family, NodeId
 from replication.runner.load import LoadDriver, LoadWindow, workload_sessions
 from replication.system import Connection, NoAnswer
-from replication.v1 import storage_pb2
 
 POLL_INTERVAL_NS = 100_000_000  # interval between polls of the nodes
 CONTENTION_WINDOW_NS = 1_000_000_000  # window for measuring CPU contention
@@ -146,11 +145,8 @@ class RealClusterObserver:
 
     def _submit(self, client: str, sink: AttemptSink, attempt: Attempt) -> bool:
         """Send a client's request and show it on the live page; return whether it was sent."""
-        kind = "read" if isinstance(attempt.request, storage_pb2.GetRequest) else "write"
-        key = key_label(request_keys(attempt.request)[0])
-        self._facts.emit(
-            "asked", self.clock.now_ns(), source=client, to=attempt.node, what=kind, key=key
-        )
+        now_ns = self.clock.now_ns()
+        self._facts.emit_attempt(now_ns, attempt.request, source=client, to=attempt.node)
         return self.submit_for_user(self._plan.homes[client], attempt, sink)
 
     def send_request(self, request: UserRequest) -> None:

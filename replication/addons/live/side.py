@@ -17,7 +17,6 @@ from replication.addons.live.observations import (
     Fact,
     FactEmitter,
     InspectableVotingCore,
-    key_label,
 )
 from replication.addons.live.user_client import UserClients
 from replication.client.attempts import Attempt, AttemptSink
@@ -35,7 +34,7 @@ from replication.simulation.cluster import VirtualCluster
 from replication.simulation.execute import make_world
 from replication.simulation.invariants import Result
 from replication.simulation.loop import VirtualLoop
-from replication.v1 import control_pb2, storage_pb2
+from replication.v1 import control_pb2
 
 START_STEP_NS = 1_000_000
 LOG_ENTRIES_MAX = 16  # log entries reported per node; a page shows the last ones that any node has
@@ -276,10 +275,8 @@ class SimulatedClusterObserver:
             self._money.record_request(body)
         if self._carts is not None and is_workload:
             self._carts.record_request(body)
-        kind = "read" if isinstance(body, storage_pb2.GetRequest) else "write"
-        key = key_label(request_keys(body)[0])
         route = {"source": client, "to": node, "yours": is_user}
-        self._facts.emit("asked", self.world.now_ns, **route, at=at_ns, what=kind, key=key)
+        self._facts.emit_attempt(self.world.now_ns, body, **route, at=at_ns)
 
     def on_client_response(
         self, node: NodeId, client: str, result: Result, leave_ns: int, at_ns: int | None

@@ -44,7 +44,7 @@ export class Side {
     for (const fact of facts) {
       switch (fact.f) {
         case "asked": this.addRequest(fact, fact.source, "asks");  // falls through: a request is also a message
-        case "sent": case "answered": this.messages.push(fact); break;
+        case "sent": case "probed": case "answered": this.messages.push(fact); break;
         case "ended": this.addRequest(fact, fact.c, fact.answered ? "served" : "refused"); break;
         case "node": (this.nodes[fact.n] ??= []).push(fact); break;
         case "holds": (this.stored[`${fact.n}/${fact.key}`] ??= []).push(fact); break;

@@ -108,6 +108,7 @@ def raft_settings(settings: MultiLeaderSettings) -> RaftSettings:
         election_timeout_max_ns=settings.election_timeout_max_ns,
         default_read=DefaultRead.LOCAL if local else DefaultRead.LINEARIZABLE,
         follower_reads=True,
+        election_stagger_ns=settings.election_stagger_ns,
         snapshot_bytes=settings.snapshot_bytes,
         snapshot_chunk_bytes=settings.snapshot_chunk_bytes,
     )

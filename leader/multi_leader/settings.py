@@ -79,6 +79,7 @@ class MultiLeaderSettings:
     # certified: as in Raft's settings.
     snapshot_bytes: int = knob(16 * 1024 * 1024)
     snapshot_chunk_bytes: int = knob(64 * 1024)
+    election_stagger_ns: int = knob(0, least=0)
 
     def problems(self, members: int) -> Iterable[str]:
         yield from knob_problems(self)

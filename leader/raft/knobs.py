@@ -8,7 +8,7 @@ from replication.node.knobs import knob
 
 @dataclass(frozen=True, slots=True)
 class RaftKnobs:
-    """The part of ``RaftSettings`` that only the fuzzer and tests change."""
+    """The part of ``RaftSettings`` that only the fuzzer, the tests and the planner change."""
 
     # Between two steps of a compaction, to leave time for other work.
     compaction_gap_ns: int = knob(5_000_000)
@@ -29,3 +29,6 @@ class RaftKnobs:
     # A transfer keeps its snapshot and its log until the follower has been silent for this many
     # times ``election_timeout_max``.
     transfer_silence_timeouts: int = knob(20)
+    # If set, no election timeout is random. Each is at its maximum, less this much for every
+    # candidate before it.
+    election_stagger_ns: int = knob(0, least=0)

@@ -15,10 +15,18 @@ from replication.analysis.records.guarantees import (
     Guarantees,
     Reason,
 )
+from replication.analysis.tolerance import (
+    conditions_of,
+    nodes_with_write,
+    purges_deletes,
+    read_levels,
+    requested_read_levels,
+    uses_paxos,
+    write_kinds,
+)
 from replication.checker.verdicts import may_apply_write_twice, versions_identify_writes
 from replication.checker.view import NEVER, View
-from replication.history import OperationKind, Phase
-from replication.plan.fault_kinds import fault_spec
+from replication.history import OperationKind
 from replication.promises import DEFAULT_LEVEL, LOCAL_LEVELS
 
 _LEADER_LEVELS = ({"linearizable"}, {"lease"})
@@ -35,37 +43,27 @@ def _lacking(reason: Reason) -> Guarantee:
 
 def _durability(view: View) -> Guarantee:
     promises = view.history.promises
-    # A leaderless store orders its compare-and-sets by Paxos, and not by their timestamps.
-    uses_paxos = promises.ordered_cas and _write_kinds(view) == {OperationKind.COMPARE_AND_SET}
     if _may_lose_unsynced_writes(view):
         return _lacking(Reason.UNSYNCED_WRITES)
     if promises.has_leader_per_key and not promises.durable:
         return _lacking(Reason.FAILOVER)
     # These stores are durable, except that a skewed clock or a purge can undo a write.
     is_conditional = promises.last_write_wins or promises.purge_after_ns is not None
-    if not (promises.durable or uses_paxos or is_conditional):
+    if not (promises.durable or uses_paxos(view) or is_conditional):
         return UNDECLARED if promises.synced else _lacking(Reason.UNSYNCED_WRITES)
     if view.cached(may_apply_write_twice):
         return _lacking(Reason.RESENT_WRITES)
-    conditions = []
-    if promises.last_write_wins and not uses_paxos:
-        if view.cached(clock_skew_start_ns) != NEVER:
-            return _lacking(Reason.CLOCK_SKEW)
-        conditions.append(Condition.CLOCKS_AGREE)
-    if _purges_deletes(view) and not promises.durable:
-        conditions.append(Condition.TIMELY_DELETES)
-    if not promises.synced:
-        conditions.append(Condition.NO_POWER_LOSS)
-    nodes = _nodes_with_write(view, uses_paxos)
-    conditions.append(Condition.EVERY_DISK if nodes == 1 else Condition.ENOUGH_DISKS)
+    conditions, nodes = conditions_of(view, "durability"), nodes_with_write(view)
+    if Condition.CLOCKS_AGREE in conditions and view.cached(clock_skew_start_ns) != NEVER:
+        return _lacking(Reason.CLOCK_SKEW)
     if nodes is None:
-        return Guarantee(tuple(conditions))
+        return Guarantee(conditions)
     disks = min(nodes, promises.synced_copies or nodes) if promises.synced else 0
-    return Guarantee(tuple(conditions), copies=Copies(nodes, disks))
+    return Guarantee(conditions, copies=Copies(nodes, disks))
 
 
 def _updates(view: View) -> Guarantee:
-    promises, kinds = view.history.promises, _write_kinds(view)
+    promises, kinds = view.history.promises, view.cached(write_kinds)
     if not view.cached(versions_identify_writes) or prevents_lost_updates(view):
         return Guarantee()
     is_ordered = promises.one_order or promises.ordered_cas
@@ -85,7 +83,7 @@ def _updates(view: View) -> Guarantee:
 def _freshness(view: View) -> Guarantee:
     promises = view.history.promises
     # A request's own level replaces a default of local reads.
-    asks_the_leader = promises.one_order and _requested_read_levels(view) in _LEADER_LEVELS
+    asks_the_leader = promises.one_order and view.cached(requested_read_levels) in _LEADER_LEVELS
     if not (asks_the_leader or ((promises.overlap or promises.fresh) and covers_workload(view))):
         return _lacking(_reason_for_stale_reads(view))
     if not (promises.overlap or promises.durable):
@@ -95,17 +93,21 @@ def _freshness(view: View) -> Guarantee:
         return _lacking(Reason.RESENT_WRITES)
     if view.history.excess_drift:
         return _lacking(Reason.CLOCK_SKEW)
-    if promises.lease_drift_max and _read_levels(view) & {"lease", "primary"}:
-        return Guarantee((Condition.CLOCK_RATE,))
-    return Guarantee((Condition.CLOCKS_AGREE,) if promises.last_write_wins else ())
+    return guaranteed_check(view, "freshness")
+
+
+def guaranteed_check(view: View, check: str) -> Guarantee:
+    """Return the guarantee of a check other than durability, if the system gives it."""
+    conditions = conditions_of(view, check)
+    return Guarantee(tuple(each for each in conditions if each is not Condition.ENOUGH_DISKS))
 
 
 def _reason_for_stale_reads(view: View) -> Reason:
-    promises, levels = view.history.promises, _read_levels(view)
+    promises, levels = view.history.promises, read_levels(view)
     if promises.guarantees_nothing and not promises.n and promises.synced:
         return Reason.UNDECLARED
     if promises.one_order or not promises.n:
-        asks_for_weak_reads = not _requested_read_levels(view).isdisjoint(("local", "one"))
+        asks_for_weak_reads = not view.cached(requested_read_levels).isdisjoint(("local", "one"))
         if asks_for_weak_reads or DEFAULT_LEVEL in promises.follower_read_levels:
             return Reason.REPLICA_LAG
         if promises.has_leader_per_key and not promises.durable:
@@ -122,44 +124,7 @@ def _reason_for_stale_reads(view: View) -> Reason:
         return Reason.UNSYNCED_WRITES
     if promises.last_write_wins and view.cached(clock_skew_start_ns) != NEVER:
         return Reason.CLOCK_SKEW
-    return Reason.PURGED_TOMBSTONES if _purges_deletes(view) else Reason.UNDECLARED
-
-
-def _write_kinds(view: View) -> set[OperationKind]:
-    return {op.kind for op in view.operations if op.kind.is_write and not op.is_preload}
-
-
-def _requested_read_levels(view: View) -> set[str | None]:
-    reads = (op for op in view.operations if op.phase is not Phase.FINAL and not op.kind.is_write)
-    return {read.consistency for read in reads}
-
-
-def _read_levels(view: View) -> set[str]:
-    return {level or view.history.promises.read_level for level in _requested_read_levels(view)}
-
-
-def _nodes_with_write(view: View, uses_paxos: bool) -> int | None:
-    """Return the fewest nodes that have a write when it is acknowledged; None if undeclared."""
-    promises, members = view.history.promises, len(view.history.nodes)
-    if members == 1:
-        return 1
-    if promises.n and not promises.one_order:
-        if uses_paxos:
-            return promises.n // 2 + 1
-        quorum = smallest_quorums(view)[1]
-        return min(quorum, promises.write_copies or quorum) or None
-    if promises.write_copies:
-        kinds = [fault_spec(fault.kind) for fault in view.history.faults]
-        leaves = sum(kind.removes_member and not kind.adds_member for kind in kinds)
-        # A cluster that shrinks has a smaller majority.
-        majority = (members - leaves) // 2 + 1
-        return min(promises.write_copies, majority) if leaves else promises.write_copies
-    return None
-
-
-def _purges_deletes(view: View) -> bool:
-    purges = view.history.promises.purge_after_ns is not None
-    return purges and OperationKind.DELETE in _write_kinds(view)
+    return Reason.PURGED_TOMBSTONES if purges_deletes(view) else Reason.UNDECLARED
 
 
 def _may_lose_unsynced_writes(view: View) -> bool:

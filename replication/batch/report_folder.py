@@ -106,13 +106,16 @@ def write_document(
     run_directory.write_page(folder, to_html(document))
 
 
-def label_runs(folder: Path, rows: Iterable[Sequence[Any]]) -> None:
-    """Add each run's case to ``results.db``. A row has the fields of ``SuiteRun``."""
+def label_runs(
+    folder: Path, rows: Iterable[Sequence[Any]], figures: Iterable[Sequence[Any]] = ()
+) -> None:
+    """Add rows with the fields of ``SuiteRun``, and of ``PageFigure``, to ``results.db``."""
     from replication.report.storage import results_db  # slow to import
 
     path = folder / RUNS / run_directory.DATABASE
     try:
-        results_db.import_suite_runs(path, [results_db.SuiteRun(*row) for row in rows])
+        runs = [results_db.SuiteRun(*row) for row in rows]
+        results_db.import_suite_runs(path, runs, [results_db.PageFigure(*row) for row in figures])
     except (ConfigError, sqlite3.Error) as error:
         log.warning("could not add the suite's labels to %s: %s", path, error)
 

@@ -34,7 +34,6 @@ from replication.report.storage.run_directory import PAGE, RUNS, find_run, read_
 from replication.setup_report import outputs, storage
 from replication.setup_report.execute import Status
 from replication.setup_report.setup import chosen_systems
-from replication.setup_report.timing import Job
 from replication.suite import pipeline
 from replication.suite.first_pages import PAGES, page_of
 from replication.suite.report.compose import compose
@@ -165,7 +164,7 @@ def _count_again(report: SetupReport) -> None:
                 column.limits,
                 read_findings(folder),
                 read_history(folder / column.family),
-                Job(run.seed, run.steady_ns, run.is_reduced),
+                run.job,
             )
             case.runs[position].folder = run.folder
 
@@ -187,7 +186,7 @@ def _print(
     sections = report.sections if page.has_sections else None
     if output in (JSON, CSV):
         rows = [
-            *outputs.metric_rows(folder, page),
+            *outputs.metric_rows(folder, page_of(page)),
             *(pipeline.metric_rows(sections) if sections else ()),
         ]
         if output == JSON:

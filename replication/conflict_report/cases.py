@@ -16,14 +16,13 @@ from replication.plan.resolution.backend_settings import setting_names
 from replication.plan.workloads.operations import GeneratedWorkload
 from replication.protocol import Family
 from replication.setup_report import topology
-from replication.setup_report.limits import describe_limit, is_outage
 from replication.setup_report.planning import start_report
-from replication.setup_report.records import Case, Effect, Fault, Load, Method, Report, Way, Writing
+from replication.setup_report.records import Effect, Fault, Load, Method, Report, Way, Writing
 from replication.setup_report.saturation import require_servable_rate
 from replication.setup_report.setup import Setup, locate_setup, read_setups, require_used_settings
-from replication.setup_report.timing import Experiment, Target
+from replication.setup_report.timing import Experiment, Target, new_case
 from replication.wording.amounts import format_exact_duration
-from replication.wording.phrases import join_names, pluralize
+from replication.wording.phrases import pluralize
 
 _RETRIES = 10  # of a compare-and-set, unless the user has chosen them
 _KIND, _RETRIES_PATH = "workload.kind", "workload.conflict_retries"
@@ -47,7 +46,8 @@ def plan_report(options: RunOptions) -> tuple[Report, list[Experiment]]:
             raise ConfigError(["the workload only reads, so it has no conflicts to report"])
     if len(options.scenarios) == 1:
         setups = [each for setup in setups for each in _with_both_quorums(setup)]
-    unused += _drop_outage_limits(setups)
+    if any(setup.own_faults for setup in setups):
+        unused.append("Only the failover report runs the faults of your file.")
     uses_retries = any(
         _RETRIES_PATH in setup.given or method_of(setup) is Method.COMPARE_AND_SET
         for setup in setups
@@ -118,16 +118,6 @@ def _with_both_quorums(setup: Setup) -> list[Setup]:
     return [changed(setup, [f"{prefix}.w={size}", f"{prefix}.r={size}"]) for size in sizes]
 
 
-def _drop_outage_limits(setups: Sequence[Setup]) -> list[str]:
-    """Remove the limits on outages, and return a sentence that says so if there were any."""
-    dropped = [describe_limit(each) for setup in setups for each in setup.limits if is_outage(each)]
-    for setup in setups:
-        setup.limits = [limit for limit in setup.limits if not is_outage(limit)]
-    if not dropped:
-        return []
-    return [f"Only the failover report tests {join_names([*dict.fromkeys(dropped)], None)}."]
-
-
 def _variant(setup: Setup, setups: Sequence[Setup]) -> str:
     """Return the end of a case's id: ".leaderless", or ".leaderless-2" for a further column."""
     number = [id(each) for each in setups if each.family is setup.family].index(id(setup))
@@ -176,10 +166,22 @@ def _experiment(
         path.startswith("workload.update") or path.endswith(".versions") for path in setup.given
     )
     is_own = is_described and not changes
-    writing = Writing(way, load, tuple(changes), own.plan.conflict_retries, is_own, text)
+    writing = Writing(
+        way, load, tuple(changes), own.plan.conflict_retries, is_own, text, _remark(own, way)
+    )
     name = f"{way.method}{'-synchronous' * bool(way.synchronous)}-{load.name.lower()}"
-    case = Case(name.replace("_", "-"), 0, fault, target.name, writing=writing)
+    case = new_case(name.replace("_", "-"), 0, own, fault, target)
+    case.writing = writing
     return WritingExperiment(case, own, target, stress=stress)
+
+
+def _remark(setup: Setup, way: Way) -> str:
+    """Return how a leaderless store orders the writes of a way, unless its name says that."""
+    promises = setup.promises
+    if way.method is Method.COMPARE_AND_SET and promises.ordered_cas and not promises.one_order:
+        text = f"Paxos on {promises.n // 2 + 1} of {promises.n} replicas"
+        return f"{text}, across regions" if 0 < promises.n_per_region < promises.n else text
+    return "last-write-wins" if promises.last_write_wins else ""
 
 
 def _describe_stress(stress: Stress, setup: Setup, target: Target) -> str:

@@ -8,11 +8,12 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
-from replication.checker.findings import Verdict
-from replication.conflict_report.figures import MISSING_METRICS
+from replication.checker.findings import Verdict, worst_verdict
+from replication.conflict_report.figures import MISSING_METRICS, applies_to_stress
 from replication.report.documents.model import Line, Span, Style
 from replication.report.labels.write_outcomes import LOSSES, WriteOutcome
 from replication.setup_report import limits
+from replication.setup_report.certainty import settle
 from replication.setup_report.figures import GIVEN_UP, anomaly_of, harms_of
 from replication.setup_report.phrases import describe_anomaly, format_duration, marks
 from replication.setup_report.records import (
@@ -25,7 +26,7 @@ from replication.setup_report.records import (
     Writes,
     Writing,
 )
-from replication.setup_report.verdicts import unjudged, worst_judgements
+from replication.setup_report.verdicts import unjudged
 
 # The outcomes that exclude each other, with their colours in a bar. All other writes were kept.
 FATES: dict[WriteOutcome, Style] = {
@@ -76,14 +77,14 @@ class Cell:
 
     def judgement(self, limit: Limit) -> Judgement | None:
         """Return the worst judgement of all runs; None if the limit does not apply."""
-        if self.writing.load is not Load.OWN and limits.counts_requests(limit):
+        if self.writing.load is not Load.OWN and not applies_to_stress(limit):
             return None
         return self._judgements.get(limit) if self.runs else unjudged(limit, self.case)
 
     @cached_property
     def _judgements(self) -> dict[Limit, Judgement]:
         groups = (figures for run in self.runs for figures in run.groups)
-        return worst_judgements(each for figures in groups for each in figures.judgements)
+        return settle(each for figures in groups for each in figures.judgements)
 
     @property
     def bar(self) -> dict[str, int]:
@@ -109,8 +110,7 @@ class Cell:
                 judgement.verdict is not Verdict.VALID or limits.is_latency(limit)
             ):
                 texts[topic] = f"{limits.name_limit(limit)} {judgement.figure}".strip()
-            if judgement.verdict is not Verdict.VALID:
-                verdicts[topic] = judgement.verdict
+            verdicts[topic] = worst_verdict([judgement.verdict, verdicts.get(topic, Verdict.VALID)])
         return [[Span(t), *marks(verdicts.get(k, Verdict.VALID))] for k, t in texts.items()]
 
     def _describe(self, writes: Writes) -> Iterator[tuple[str, str]]:

@@ -11,9 +11,8 @@ from replication.history import History
 from replication.plan.quantity import LowerBound
 from replication.report.labels.write_outcomes import LOSSES, WriteOutcome
 from replication.setup_report import figures
-from replication.setup_report.limits import counts_requests
-from replication.setup_report.records import Case, Limit, Load, Run, Writes
-from replication.setup_report.timing import Job
+from replication.setup_report.limits import counts_requests, is_outage
+from replication.setup_report.records import Case, Job, Limit, Load, Run, Writes
 
 # These count from the final values, so they also cover the updates that the store applies.
 MISSING_METRICS = ("lost-elements", "lost-increments")
@@ -22,14 +21,18 @@ MISSING_METRICS = ("lost-elements", "lost-increments")
 def observe(
     case: Case, all_limits: Sequence[Limit], findings: RunFindings, history: History, job: Job
 ) -> Run:
-    """Return the figures of a run. In a stress test, only the limits on data apply."""
+    """Return the figures of a run. In a stress test, only the limits on data and outages apply."""
     assert case.writing is not None, "the case is one of the conflict report"
     if case.writing.load is not Load.OWN:
-        all_limits = [limit for limit in all_limits if not counts_requests(limit)]
+        all_limits = [limit for limit in all_limits if applies_to_stress(limit)]
     run = figures.observe(case, all_limits, findings, history, job)
     [side] = findings.sides.values()
     run.writes = count_writes(side)
     return run
+
+
+def applies_to_stress(limit: Limit) -> bool:
+    return not counts_requests(limit) or is_outage(limit)
 
 
 def count_writes(side: SideFindings) -> Writes:

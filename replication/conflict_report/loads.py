@@ -11,7 +11,7 @@ The last two have their own rate, so they take the same time whatever the user's
 a warm-up, because a lost update counts whenever it happens, and all counts share one total.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from math import ceil
 from typing import Any
@@ -29,9 +29,9 @@ from replication.plan.units import duration_text, rate_text, toml_value
 from replication.plan.workloads.operations import GeneratedWorkload
 from replication.protocol import MILLISECOND_NS, SECOND_NS
 from replication.setup_report.limits import limited_kind
-from replication.setup_report.records import Case, Effect, Fault, Load, Run
+from replication.setup_report.records import Effect, Fault, Job, Limit, Load, Run
 from replication.setup_report.setup import Setup
-from replication.setup_report.timing import Experiment, Job, Target, round_up
+from replication.setup_report.timing import Experiment, Target, new_case, round_up
 
 UPDATES = 250
 _UPDATES_PER_S, _LIBRARY_UPDATES_PER_S = 75, 4  # raftos commits one write per heartbeat
@@ -67,7 +67,7 @@ def partition(setups: list[Setup], target: Target, *, has_updates: bool) -> Stre
     """Return a load that lasts until every setup has replaced an isolated leader."""
     rate_per_s, duration_ns = _rate_and_duration(setups)
     nominal = Stress(rate_per_s, duration_ns, _PARTITION_KEYS if has_updates else 0)
-    case = Case("", 0, Fault(Effect.PARTITION), target.name)
+    case = new_case("", 0, setups[0], Fault(Effect.PARTITION), target)
     timings = [Experiment(case, stressed(setup, nominal), target) for setup in setups]
     start_ns = max(each.fault_start_ns(real=True) for each in timings)
     transition_ns = max(each.transition_ns(real=True) for each in timings)
@@ -142,21 +142,23 @@ class WritingExperiment(Experiment):
         has_read_limit = any(limited_kind(limit) == "reads" for limit in self.setup.limits)
         return {"writes": max(needed["writes"], UPDATES), "reads": needed["reads"] * has_read_limit}
 
-    def next_steady_ns(self, attempts: Sequence[Run], *, real: bool) -> int:
+    def next_steady_ns(
+        self, attempts: Sequence[Run], missed: Collection[Limit] = (), *, real: bool
+    ) -> int:
         if self.stress:
             return 0 if attempts else self.steady_ns(real=real)
-        return super().next_steady_ns(attempts, real=real)
+        return super().next_steady_ns(attempts, missed, real=real)
 
     def steady_ns(self, *, real: bool) -> int:
         if self.stress:
             return self.stress.duration_ns - self.stress.fault_start_ns
         return super().steady_ns(real=real)
 
-    def missing_runs(self, *, real: bool) -> Iterator[Job]:
+    def missing_runs(self, *, real: bool, missed: Collection[Limit] = ()) -> Iterator[Job]:
         for seed in () if self.case.refusal else self.seeds or [1]:
             attempts = [r for r in self.case.runs if (r.seed, r.is_simulated) == (seed, not real)]
-            if steady_ns := self.next_steady_ns(attempts, real=real):
-                yield Job(seed, steady_ns)
+            if steady_ns := self.next_steady_ns(attempts, missed, real=real):
+                yield Job(seed, steady_ns, is_longest=self.has_longest_timeouts)
 
     def turn(self, job: Job) -> tuple[int, ...]:
         assert self.case.writing is not None, "the case is one of the conflict report"

@@ -10,8 +10,8 @@ from markupsafe import Markup
 from replication.checker.findings import Verdict
 from replication.conflict_report.cases import plan_report
 from replication.conflict_report.cells import FATES, Cell
-from replication.conflict_report.figures import observe
-from replication.conflict_report.verdicts import Result, build_results, describe_column
+from replication.conflict_report.figures import applies_to_stress, observe
+from replication.conflict_report.verdicts import WHEN, Result, build_results, describe_column
 from replication.report.documents.html import template_environment
 from replication.report.documents.model import (
     Block,
@@ -27,9 +27,11 @@ from replication.report.documents.model import (
 from replication.report.documents.model import Cell as TableCell
 from replication.report.labels.write_outcomes import LOSSES, WriteOutcome
 from replication.report.sections.conflict_report import key_history_table
-from replication.setup_report import exports, limits
-from replication.setup_report.frame import STYLES, Page, limit_table
-from replication.setup_report.records import Load, Method, Way
+from replication.setup_report import exports
+from replication.setup_report.exports import PageFigure
+from replication.setup_report.frame import Page, table_of_rows
+from replication.setup_report.limit_table import summarize
+from replication.setup_report.records import Case, Clients, Load, Method, Way
 from replication.wording.phrases import join_names, pluralize, upper_first
 
 _CORNER = "Way of writing"
@@ -51,6 +53,7 @@ class ConflictPage(Page):
     """The page of the conflict report."""
 
     TITLE = "Conflict report"
+    SCOPE = "in the tests of this page"
     plan = staticmethod(plan_report)
     observe = staticmethod(observe)
 
@@ -75,15 +78,38 @@ class ConflictPage(Page):
             yield from (cell for result in results.values() for cell in result.cells.values())
 
     @property
-    def limit_verdicts(self) -> list[Verdict]:
-        return [next(iter(results.values())).verdict for results in self.columns]
+    def column_verdicts(self) -> list[Result]:
+        return [next(iter(results.values())) for results in self.columns]
+
+    def verdicts_with(self, case: Case) -> Result:
+        assert case.writing is not None, "the case is one of the conflict report"
+        return self.columns[case.column][case.writing.way]
+
+    def figures(self, case: Case) -> Iterator[PageFigure]:
+        result = self.verdicts_with(case)
+        [cell] = (each for each in result.cells.values() if each.case is case)
+        clients = Clients.MAIN.value
+        if writes := cell.writes:
+            yield PageFigure(clients, "writes", writes.total)
+            yield PageFigure(clients, "median", writes.median_ms)
+            for name, count in writes.outcomes.items():
+                yield PageFigure(clients, name.lower().replace("_", "-"), count)
+        yield from exports.limit_figures(result, cell.writing.load, clients)
+
+    def omissions(self) -> Iterator[str]:
+        all_limits = [limit for column in self.report.columns for limit in column.limits]
+        if not all(map(applies_to_stress, all_limits)):
+            yield "Latencies and failures are those of your load without a fault."
+        if Load.PARTITION in self.loads:
+            yield "The only fault here is one partition, in which isolated clients count only with"
+            yield "their lost or stale data."
+        yield "The failover report tests the other faults."
 
     def answer(self) -> Iterator[Block]:
         for results in self.columns:
             first, *_ = ordered = [*results.values()]
-            style = STYLES[first.verdict] if first.column.limits else "strong"
             text = " ".join(describe_column(ordered))
-            yield Paragraph([Span(first.column.title, style), Span(f" {text}")], "conclusion")
+            yield Paragraph([Span(first.column.title, "strong"), Span(f" {text}")], "conclusion")
         if self.report.could_have_updates:
             yield Paragraph(_NO_UPDATES)
 
@@ -99,11 +125,11 @@ class ConflictPage(Page):
     def _describe_undecided(self) -> Iterator[str]:
         """Yield the reason for each undecided limit of a way that the answer does not describe."""
         for result in (each for results in self.columns for each in [*results.values()][1:]):
-            for limit in result.column.limits:
-                for each in result.judgements(limit).values():
-                    if each.verdict is Verdict.UNKNOWN and result.all_runs():
-                        where = f"{result.column.title} with {result.phrase}"
-                        yield f"For {where}, a limit is undecided: {each.reason}."
+            for each in result.results.values():
+                if each.verdict is Verdict.UNKNOWN and result.all_runs():
+                    where = f"{result.column.title} with {result.phrase}"
+                    reason = each.deciding[0].judgement.reason
+                    yield f"For {where}, a limit is undecided: {reason}."
 
     def _tables(self) -> Iterator[Block]:
         titles = [column.title for column in self.report.columns]
@@ -166,7 +192,7 @@ class ConflictPage(Page):
                         found.append((rank, result, cell, example))
         if found:
             _, result, cell, example = max(found, key=lambda each: each[0])
-            where = f"{result.phrase} {result.when([cell.writing.load])}"
+            where = f"{result.phrase} {WHEN[cell.writing.load]}"
             yield Heading(f"One conflict: {result.column.title} with {where}", 3)
             yield Paragraph(f"{example.outcome} The key is {example.key}. {_NAMES}")
             yield key_history_table(example)
@@ -190,16 +216,8 @@ class ConflictPage(Page):
             yield "An update in the store is an atomic update, or a CRDT without a leader."
         yield '"Safe" follows from the settings, and never from the counts.'
         yield "A median is that of the writes that succeeded, with their reads and retries."
-        for results in self.columns:
-            if result := results.get(Way(Method.COMPARE_AND_SET)):
-                _, copies, w, _ = result.column.sizes
-                if copies and w and 2 * w <= copies:
-                    yield f"A compare-and-set needs a majority of the replicas, even with W={w}."
-                    break
         if Load.PARTITION in self.loads:
             yield "The partition isolates the leader if it has clients."
-        if any(limits.counts_requests(e) for column in self.report.columns for e in column.limits):
-            yield "Limits on requests apply to your load, and those on data to all runs."
         if self.report.has_closed_loop:
             yield "A client that waits sends nothing, so a slower way of writing has fewer writes."
         seeds = max(len(cell.runs) for cell in self._cells())
@@ -210,28 +228,29 @@ class ConflictPage(Page):
     def limit_tables(self) -> Iterator[Block]:
         for result in (result for results in self.columns for result in results.values()):
             title = f"{result.column.title} with {result.phrase}"
-            yield from limit_table(result, title, {load: Span(load) for load in self.loads})
+            yield from table_of_rows(result, title, {load: Span(load) for load in self.loads})
 
     def json_columns(self) -> list[dict[str, Any]]:
         columns = []
         for results in self.columns:
             ordered = [*results.values()]
-            verdicts = exports.describe_verdicts(ordered[0], describe_column(ordered))
+            sentences = describe_column(ordered)
+            if ordered[0].column.limits:
+                sentences.append(f"It {summarize(ordered[0], self.SCOPE)}.")
+            verdicts = exports.describe_verdicts(ordered[0], sentences)
             columns.append({**verdicts, "ways": [*map(_describe_way, ordered)]})
         return columns
 
     def add_test_cases(self, suite: Element, column: int) -> None:
         first, *_ = results = [*self.columns[column].values()]
+        exports.add_limits(suite, first)
         for result in results:
-            for cell in result.cells.values():
+            for load, cell in result.cells.items():
                 lines = [*map(plain_text, cell.lines)]
                 gaps = [] if cell.runs else [cell.case]
                 # Only the setup's own way of writing has to meet the limits.
-                found = map(cell.judgement, result.column.limits if result is first else ())
-                exports.add_cell(
-                    suite, cell.case.label, lines, [cell.case], gaps, filter(None, found)
-                )
-        exports.add_unjudged_limits(suite, first)
+                evidence = exports.evidence_in_row(result, load) if result is first else ()
+                exports.add_cell(suite, cell.case.label, lines, [cell.case], gaps, evidence)
 
 
 def heading_lines(result: Result | None) -> list[Line]:
@@ -240,6 +259,7 @@ def heading_lines(result: Result | None) -> list[Line]:
         return [[Span("not available", "note")]]
     lines: list[Line] = [[Span("your setup:", "strong")]] if result.writing.is_own else []
     lines += result.safety()
+    lines += [[Span(result.writing.remark)]] if result.writing.remark else []
     if result.way.method is Method.COMPARE_AND_SET:
         retries = result.writing.retries
         lines.append(
@@ -261,12 +281,11 @@ def _describe_way(result: Result) -> dict[str, Any]:
 
 def _describe_cell(cell: Cell, result: Result) -> dict[str, Any]:
     writes = cell.writes
-    judgements = filter(None, map(cell.judgement, result.column.limits))
     return {
         "load": cell.writing.load,
         "case": cell.case.id,
         "lines": [*map(plain_text, cell.lines)],
-        "limits": exports.describe_judgements(judgements),
+        "limits": exports.describe_evidence(exports.evidence_in_row(result, cell.writing.load)),
         "writes": writes and writes.total,
         "raced": writes and writes.raced,
         "outcomes": writes and {name.lower(): count for name, count in writes.outcomes.items()},

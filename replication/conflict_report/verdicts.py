@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from replication.analysis.records.guarantees import Answer, Condition, Guarantee, Reason, weakest
 from replication.checker.findings import Verdict
 from replication.conflict_report.cells import Cell
+from replication.plan.risks import Risk
 from replication.report.documents.model import Line, Span
 from replication.report.labels.write_outcomes import LOSSES, WriteOutcome
 from replication.setup_report.phrases import name_anomaly
@@ -19,10 +20,11 @@ from replication.setup_report.records import (
     Way,
     Writing,
 )
-from replication.setup_report.verdicts import LimitVerdicts
+from replication.setup_report.verdicts import Evidence, LimitVerdicts
 from replication.wording.phrases import join_names
 
-_WHEN = {Load.OWN: "on your load", Load.HOT_KEYS: "on hot keys", Load.PARTITION: "in the partition"}
+WHEN = {Load.OWN: "on your load", Load.HOT_KEYS: "on hot keys", Load.PARTITION: "in the partition"}
+_ISOLATIONS = Risk.NODE_ISOLATION, Risk.ZONE_ISOLATION, Risk.REGION_ISOLATION
 _PHRASES = {
     Method.BLIND_PUT: "blind puts",
     Method.OVERWRITE: "overwrites",
@@ -52,8 +54,12 @@ class Result(LimitVerdicts[Load]):
         found = {load: cell.judgement(limit) for load, cell in self.cells.items()}
         return {load: judgement for load, judgement in found.items() if judgement}
 
-    def when(self, places: Sequence[Load]) -> str:
-        return join_names([_WHEN[load] for load in places], None) if places else ""
+    def evidence_in(self, place: Load, judgement: Judgement) -> Evidence:
+        is_own_load = place is Load.OWN
+        circumstance = "without a fault" if is_own_load else WHEN[place]
+        is_isolation = place is Load.PARTITION
+        risks = (each for each in _ISOLATIONS if is_isolation and each in self.column.accepted)
+        return Evidence(judgement, circumstance, next(risks, None), is_without_fault=is_own_load)
 
     def all_runs(self) -> list[Run]:
         return [run for cell in self.cells.values() for run in cell.runs]
@@ -129,7 +135,7 @@ class Result(LimitVerdicts[Load]):
         """Return a clause on the first load on which updates were given up; "" if none was."""
         for load, cell in self.cells.items():
             if cell.writes and (count := cell.count(WriteOutcome.GIVEN_UP)):
-                return f"gave up {count:,} of {cell.writes.total:,} updates {_WHEN[load]}"
+                return f"gave up {count:,} of {cell.writes.total:,} updates {WHEN[load]}"
         return ""
 
     def describe_losses(self) -> Iterator[str]:
@@ -140,7 +146,7 @@ class Result(LimitVerdicts[Load]):
                 if cell.run and cell.writes and (count := cell.count(outcome)):
                     least = "at least " * (not cell.writes.is_exact)
                     noun = f"{_LOST[outcome]} " * (not parts)
-                    parts.append(f"{least}{count:,} of {cell.writes.total:,} {noun}{_WHEN[load]}")
+                    parts.append(f"{least}{count:,} of {cell.writes.total:,} {noun}{WHEN[load]}")
                     cause = cell.run.loss_cause if outcome is WriteOutcome.LOST_WRITE else ""
             if parts:
                 yield ", ".join(filter(None, [f"lost {join_names(parts, None)}", cause]))
@@ -160,18 +166,12 @@ def build_results(report: Report) -> list[dict[Way, Result]]:
 
 
 def describe_column(results: Sequence[Result]) -> list[str]:
-    """Return the answer for one column. The first sentence continues its title."""
+    """Return the losses and remedies of one column. The first sentence continues its title."""
     first, *others = results
     harms = [*first.describe_losses()]
     harms += [f"had wrong data ({first.name_wrong_data()})"] * first.has_wrong_data
     harms += filter(None, [first.describe_given_up()])
-    if first.column.limits:
-        verdict, *details = first.describe_limits()
-        lead = "However, it" if first.verdict is Verdict.VALID else "It"
-        sentences = [verdict, *details]
-        sentences += (f"{'It' if at else lead} {harm}." for at, harm in enumerate(harms))
-        sentences += first.describe_conditions()
-    elif first.has_lost:
+    if first.has_lost:
         sentences = [f"{harms[0]}.", *(f"It {harm}." for harm in harms[1:])]
     else:
         sentences = [_describe_no_loss(first, harms)]
@@ -183,8 +183,12 @@ def _describe_remedies(first: Result, others: Sequence[Result]) -> Iterator[str]
     found = [each for each in others if each.verdict is Verdict.VALID]
     if first.verdict is Verdict.VIOLATED:
         lead = "It meets the limits with"
-        if others and not found:
+        undecided = [each for each in others if each.verdict is Verdict.UNKNOWN]
+        if others and not (found or undecided):
             yield "No other way of writing meets the limits."
+        for each in () if found else undecided:
+            state = "is undecided" if each.all_runs() else "was not tested"
+            yield f"Whether it meets the limits with {each.phrase} {state}."
     else:
         found = [each for each in found if each.is_safe and first.all_runs()]
         lead = "It lost none with" if first.has_lost else "The remedy is"

@@ -126,6 +126,9 @@ def _synchronous_changes(setup: Setup) -> list[str]:
             continue
         if changes[0].startswith("cluster."):
             return changes
+        for change in changes:
+            if changed(setup, [change]).promises.durable:
+                return [change]
         # Leave out each setting that already has its value.
         others = {change: [each for each in changes if each != change] for change in changes}
         return [c for c in changes if changed(setup, others[c]).plan.backends[side] != wanted]

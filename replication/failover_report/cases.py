@@ -7,6 +7,7 @@ from dataclasses import replace
 from replication.batch.estimate import simulation_seconds
 from replication.batch.options import FAILOVER, RunOptions
 from replication.batch.runs import PlannedRun
+from replication.failover_report.own_faults import OwnFaults
 from replication.plan.faults import TargetRole
 from replication.plan.plan import Plan
 from replication.protocol import Family, NodeId
@@ -18,6 +19,7 @@ from replication.setup_report.setup import Setup, read_setups, require_used_sett
 from replication.setup_report.timing import (
     Experiment,
     Target,
+    new_case,
     rate_of,
     reduced_setup,
     sampled_rate_per_s,
@@ -35,6 +37,8 @@ def plan_report(options: RunOptions) -> tuple[Report, list[Experiment]]:
     require_servable_rate(setups, options)
     experiments: list[Experiment] = []
     numbers = Counter[str]()
+    first_seed = (options.seed_numbers or [1])[0]
+    seeds = options.seed_numbers or () if options.seed is None else ()
     for column, setup in enumerate(setups):
         reduced, first_cases = reduced_setup(setup), dict[Hashable, Case]()
         for fault, target in faults_of(setup, setups):
@@ -42,15 +46,20 @@ def plan_report(options: RunOptions) -> tuple[Report, list[Experiment]]:
             name = f"{name}.{setup.family}"
             numbers[name] += 1
             name += f"-{numbers[name]}" if numbers[name] > 1 else ""
-            case = Case(name, column, fault, target.name, sampled_rate_per_s(setup))
+            case = new_case(name, column, setup, fault, target)
             first = first_cases.setdefault(_identity(setup, fault, target), case)
             case.same_as = "" if first is case else first.id
-            seeds = options.seed_numbers or ()
-            experiments.append(Experiment(case, setup, target, seeds, reduced))
+            if fault.effect is Effect.OWN:
+                experiments.append(OwnFaults(case, setup, target, seeds, first_seed))
+                continue
+            case.sampled_rate_per_s = sampled_rate_per_s(setup)
+            case.reduced_rate_per_s = rate_of(reduced.plan) if reduced else 0
+            experiments.append(Experiment(case, setup, target, seeds, first_seed, reduced))
     report = start_report(FAILOVER, options, setups, experiments, unused)
-    rates = (rate_of(each.reduced.plan) for each in experiments if each.reduced)
-    report.reduced_rate_per_s = max(rates, default=0)
-    if report.reduced_rate_per_s and _cpu_seconds(experiments) > _CPU_S_WITHOUT_PREVIEW:
+    if (
+        any(each.reduced for each in experiments)
+        and _cpu_seconds(experiments) > _CPU_S_WITHOUT_PREVIEW
+    ):
         experiments = [replace(each, has_preview=bool(each.reduced)) for each in experiments]
     return report, experiments
 
@@ -81,7 +90,9 @@ def faults_of(setup: Setup, setups: Sequence[Setup]) -> Iterator[tuple[Fault, Ta
     places = [(s, t) for s, t in places if t in _unlike(setup, [e for k, e in places if k == s])]
     yield Fault(Effect.NONE), Target("", "", ())
     for effect in NODE_EFFECTS:
-        yield from ((Fault(effect), target) for target in nodes)
+        # The slow network is that between the nodes.
+        if effect is not Effect.SLOW or len(plan.nodes) > 1:
+            yield from ((Fault(effect), target) for target in nodes)
     yield from ((Fault(Effect.CRASH, scope), target) for scope, target in places)
     if len(plan.nodes) > 1 and any(map(_needs_isolated_node, setups)):
         yield from ((Fault(Effect.PARTITION), target) for target in nodes)
@@ -91,6 +102,8 @@ def faults_of(setup: Setup, setups: Sequence[Setup]) -> Iterator[tuple[Fault, Ta
         if {*plan.nodes} - {*target.nodes} not in splits:
             splits.append({*target.nodes})
             yield Fault(Effect.PARTITION, scope), target
+    if setup.own_faults:
+        yield Fault(Effect.OWN), Target("", "", (), setup.promises.has_leader)
 
 
 def _unlike(setup: Setup, targets: Sequence[Target]) -> list[Target]:

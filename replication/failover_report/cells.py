@@ -1,19 +1,21 @@
 """Sums up the runs of each row and column in a cell.
 
-A cell describes the target at which the fault costs most. Its lines always have the same order: the
-interruption, the steady state, and then the anomalies. A harm that only another target had follows,
-with the name of that target.
+The lines of a cell always have the same order: the interruption, the steady state, and then the
+anomalies. Each line has the worst figure of all targets. It names its target unless that is the one
+at which the fault costs most.
 """
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
+from replication.analysis.withheld import NOT_MODELLED
 from replication.checker.findings import Verdict
 from replication.report.documents.model import Span, Style
 from replication.report.labels.wrong_data import WRONG_DATA
 from replication.setup_report import limits
-from replication.setup_report.figures import GIVEN_UP, anomaly_of, harms_of
+from replication.setup_report.certainty import settle, severity, worst_judgements
+from replication.setup_report.figures import GIVEN_UP, anomaly_of, describe_rate, harms_of
 from replication.setup_report.phrases import describe_anomaly, format_duration, marks
 from replication.setup_report.records import (
     Case,
@@ -31,16 +33,14 @@ from replication.setup_report.records import (
     SteadyState,
 )
 from replication.setup_report.timing import REQUESTS_OF_KIND
-from replication.setup_report.verdicts import worst_judgements
 from replication.wording.amounts import format_percentage
 from replication.wording.phrases import pluralize
 
 _GROUP_LABELS = {Clients.ISOLATED: "isolated clients", Clients.IN_LOST_REGION: "clients there"}
 _SEVERITY = [*Verdict]
 ALL_FAIL = "all requests fail"
-# The latency at another target is a further harm if it is higher by this factor and this time.
-_HIGHER_FACTOR, _HIGHER_MS = 1.25, 10
 OUTAGE, LATENCY = "outage", "latency"  # topics of lines
+_NOTES = "gap", "cause", "reads not modelled", "stale reads not modelled"  # likewise
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,9 +54,9 @@ class Row:
         return _GROUP_LABELS.get(self.clients) or self.fault.label
 
     @property
-    def clause(self) -> str:
-        """The words that can follow "when", such as "a node crashes"."""
-        text = f"a {self.fault.scope} {self.fault.verb}"
+    def circumstance(self) -> str:
+        """The words that follow a figure, such as "if a node crashes"."""
+        text = self.fault.circumstance
         return text if self.clients is Clients.MAIN else f"{text} ({self.label})"
 
 
@@ -64,8 +64,10 @@ class Row:
 class Line:
     topic: str  # ``OUTAGE``, ``LATENCY``, "writes", "reads", or the name of a metric or check
     text: str
+    size: float = 0  # of the harm, by which the lines of several targets are ranked
     verdict: Verdict = Verdict.VALID  # of the limits on its figure
-    is_harm: bool = True
+    is_on_data: bool = False
+    rest: str = ""  # it follows the mark of the verdict
 
 
 @dataclass(frozen=True)
@@ -77,8 +79,25 @@ class Outcome:
     shown_runs: Sequence[Run]
 
     @cached_property
+    def steady_runs(self) -> list[Figures]:
+        """The last attempt of each seed that has a steady state, preferably at the user's rate."""
+        whole = [run for run in self.runs if run.steady]
+        whole = [run for run in whole if not run.other_rate_per_s] or whole
+        return [*{run.seed: run for run in whole}.values()]
+
+    @cached_property
     def steady_run(self) -> Figures | None:
-        return next((run for run in reversed(self.runs) if run.steady), None)
+        """That of them with most failures."""
+
+        def failures(run: Figures) -> int:
+            return sum(each.count for each in run.steady.failed.values()) if run.steady else 0
+
+        return max(self.steady_runs, key=failures, default=None)
+
+    @property
+    def most_failed(self) -> Figures:
+        """The run with most failures in the interruption, among those at the user's rate."""
+        return max(self.runs, key=lambda r: (not r.other_rate_per_s, r.failed_at_first.count))
 
     @property
     def steady(self) -> SteadyState | None:
@@ -144,19 +163,26 @@ class Outcome:
         return round(self.failed_fraction(), 1), self.longest_outage_ns, self.p99_ms
 
     @cached_property
+    def anomaly_runs(self) -> dict[str, Figures]:
+        """For each anomaly that occurred, the run that had most, preferably at the user's rate."""
+        found = {}
+        for metric in (*WRONG_DATA, GIVEN_UP):
+            if runs := [run for run in self.runs if metric in harms_of(run)]:
+                ranks = [(not r.other_rate_per_s, r.anomalies[metric].count) for r in runs]
+                found[metric] = runs[ranks.index(max(ranks))]
+        return found
+
+    @property
     def anomalies(self) -> dict[str, Count]:
-        """The highest count of each anomaly that occurred."""
-        found = (each for run in self.runs for each in harms_of(run).items())
-        highest = dict(sorted(found, key=lambda each: each[1].count))
-        return {metric: highest[metric] for metric in (*WRONG_DATA, GIVEN_UP) if metric in highest}
+        return {metric: run.anomalies[metric] for metric, run in self.anomaly_runs.items()}
 
     @cached_property
     def judgements(self) -> dict[Limit, Judgement]:
-        return worst_judgements(
+        return settle(
             judgement
             for run in self.runs
             for judgement in run.judgements
-            if run is self.steady_run or not limits.is_steady(judgement.limit)
+            if not limits.is_steady(judgement.limit) or any(run is r for r in self.steady_runs)
         )
 
     @property
@@ -170,6 +196,8 @@ class Cell:
     column: int
     outcomes: Sequence[Outcome]  # one for each target, the worst first
     gaps: Sequence[Case]  # the targets without a finished run
+    is_accepted: bool  # the user accepts its fault
+    is_of_model: bool
 
     @cached_property
     def judgements(self) -> dict[Limit, Judgement]:
@@ -177,28 +205,50 @@ class Cell:
 
     @cached_property
     def lines(self) -> list[Line]:
-        lines = [*_describe(self.outcomes[0])] if self.outcomes else []
-        for other in self.outcomes[1:]:
-            for line in _describe(other):
-                if _adds_harm(line, other, lines, self.outcomes[0]):
-                    text = f"{line.text.removeprefix('then ')} if {_condition(other.case)}"
-                    lines.append(replace(line, text=text))
+        worst: dict[str, tuple[Line, Outcome]] = {}
+        for outcome in self.outcomes:
+            for line in _describe(outcome):
+                if line.topic not in worst or _rank(line) > _rank(worst[line.topic][0]):
+                    worst[line.topic] = line, outcome
+        lines: list[Line] = []
+        for line, outcome in sorted(worst.values(), key=lambda each: _stage(each[0])):
+            if lines and lines[-1].topic == OUTAGE and _stage(line) == 1 and not self._is_own:
+                line = replace(line, text=f"then {line.text}")
+            if outcome is not self.outcomes[0] and line.topic not in _NOTES:
+                line = replace(line, rest=f"{line.rest} ({outcome.case.target})")
+            lines.append(line)
         for case in self.gaps:
-            text = "not available" if case.refusal else "not run"
-            if self.outcomes:
-                text += f" if {_condition(case)}"
+            text = "not run"
+            if case.refusal:
+                text = NOT_MODELLED if self.is_of_model else "not available"
+            text += f" for {case.target}" if self.outcomes and case.target else ""
             if not any(line.text == text for line in lines):
-                lines.append(Line("gap", text, is_harm=False))
-        return lines or [Line("gap", "no clients", is_harm=False)]
+                lines.append(Line("gap", text))
+        return lines or [Line("gap", "no clients")]
+
+    @property
+    def _is_own(self) -> bool:
+        return self.row.fault.effect is Effect.OWN
+
+
+def _rank(line: Line) -> tuple[int, float]:
+    return _SEVERITY.index(line.verdict), line.size
+
+
+def _stage(line: Line) -> int:
+    """Return 0 for a line of the interruption, 1 for the steady state, and 2 for any other."""
+    if line.topic == OUTAGE:
+        return 0
+    return 1 if line.topic in ("writes", "reads", "cause") or line.topic.startswith(LATENCY) else 2
 
 
 def build_cells(report: Report) -> dict[Row, list[Cell | None]]:
     """Return the cells of each row, with None for a column that does not have the row's fault."""
     effects, scopes = [*Effect], ["node", "zone", "region"]
 
-    def position(fault: Fault) -> tuple[bool, int, int]:
-        is_partition = fault.effect is Effect.PARTITION
-        return is_partition, scopes.index(fault.scope), effects.index(fault.effect)
+    def position(fault: Fault) -> tuple[bool, bool, int, int]:
+        is_own, is_partition = fault.effect is Effect.OWN, fault.effect is Effect.PARTITION
+        return is_own, is_partition, scopes.index(fault.scope), effects.index(fault.effect)
 
     table = {}
     for fault in sorted({case.fault for case in report.cases}, key=position):
@@ -221,46 +271,29 @@ def _build_cell(report: Report, row: Row, column: int) -> Cell | None:
         if not any(run.steady_ns for run in runs):
             gaps.append(case)
     outcomes.sort(key=lambda outcome: outcome.cost, reverse=True)
-    return Cell(row, column, outcomes, gaps) if cases else None
-
-
-def _condition(case: Case) -> str:
-    return f"{case.target} {case.fault.verb}" if case.target else "there is no fault"
-
-
-def _adds_harm(line: Line, other: Outcome, shown: Sequence[Line], worst: Outcome) -> bool:
-    """Return whether a line of another target says something that the ``shown`` ones don't."""
-    alike = [each for each in shown if each.topic == line.topic]
-    if _SEVERITY.index(line.verdict) > max((_SEVERITY.index(e.verdict) for e in alike), default=0):
-        return True
-    if line.topic in other.anomalies:
-        return other.anomalies[line.topic].count > worst.anomalies.get(line.topic, Count(0)).count
-    if worst.failed_fraction() == 1:
-        return False
-    if line.topic.startswith(LATENCY):
-        return other.p99_ms > _HIGHER_FACTOR * worst.p99_ms + _HIGHER_MS
-    if line.topic == OUTAGE:
-        return other.longest_outage_ns > worst.longest_outage_ns
-    return line.is_harm and not alike
+    is_accepted = row.fault.risk in report.columns[column].accepted
+    is_of_model = bool(report.columns[column].basis)
+    return Cell(row, column, outcomes, gaps, is_accepted, is_of_model) if cases else None
 
 
 def _describe(outcome: Outcome) -> Iterator[Line]:
     """Yield the lines of one target. A limit that is not met marks the line with its figure."""
-    interruption = [*_describe_interruption(outcome)]
-    steady = [*_describe_failures(outcome), *_describe_latency(outcome)]
-    if interruption and steady:
-        steady[0] = replace(steady[0], text=f"then {steady[0].text}")
-    lines = [*interruption, *steady, *_describe_anomalies(outcome)]
+    described = [
+        *_describe_interruption(outcome),
+        *_describe_failures(outcome),
+        *_describe_latency(outcome),
+        *_describe_anomalies(outcome),
+    ]
+    lines = {line.topic: line for line in described}
     for limit, judgement in outcome.judgements.items():
         topic = _topic_of(limit, outcome)
-        position = next((at for at, line in enumerate(lines) if line.topic == topic), None)
-        if position is None and judgement.verdict is not Verdict.VALID:
+        if topic not in lines and judgement.verdict is not Verdict.VALID:
             text = f"{limits.name_limit(limit)} {judgement.figure}".strip()
-            lines.append(Line(topic, text, judgement.verdict))
-        elif position is not None:
-            verdict = max(lines[position].verdict, judgement.verdict, key=_SEVERITY.index)
-            lines[position] = replace(lines[position], verdict=verdict)
-    yield from lines
+            lines[topic] = Line(topic, text, severity(judgement)[-1])
+        if line := lines.get(topic):
+            verdict = max(line.verdict, judgement.verdict, key=_SEVERITY.index)
+            lines[topic] = replace(line, verdict=verdict, is_on_data=limit.is_on_data)
+    yield from lines.values()
 
 
 def _topic_of(limit: Limit, outcome: Outcome) -> str:
@@ -268,10 +301,14 @@ def _topic_of(limit: Limit, outcome: Outcome) -> str:
     if kind and outcome.failed_fraction(kind) == 1:
         return "writes" if outcome.failed_fraction() == 1 else kind
     if limits.is_outage(limit):
-        return OUTAGE if kind == outcome.outages[0] else limit.name
+        return OUTAGE if kind == outcome.outages[0] and outcome.longest_outage_ns else limit.name
     if limits.is_latency(limit):
         return f"{LATENCY} {limit.name}"
-    return kind if limit.name == f"{kind}-acknowledged" else anomaly_of(limit)
+    # An update that was given up has not failed, but it is not acknowledged either.
+    counts_failures = kind == "reads" or GIVEN_UP not in outcome.anomalies
+    if limit.name == f"{kind}-acknowledged" and counts_failures and len(outcome.steady_runs) == 1:
+        return kind
+    return anomaly_of(limit)
 
 
 def _describe_interruption(outcome: Outcome) -> Iterator[Line]:
@@ -282,17 +319,17 @@ def _describe_interruption(outcome: Outcome) -> Iterator[Line]:
         parts.append(f"{format_outages(outages)} {noun}")
     elif outcome.is_outage_unknown:
         parts.append("outage not measured")
-    # The number of failed requests depends on the rate, so a reduced one counts only in a preview.
-    runs = [run for run in outcome.interruptions if not run.is_reduced] or outcome.interruptions
-    worst = max(runs, key=lambda run: run.failed_at_first.count, default=None)
-    failed = worst.failed_at_first if worst else Count(0)
+    worst = outcome.most_failed
+    failed = worst.failed_at_first
     # If requests go on failing as often, their number depends on the length of the transition.
-    if worst and failed.count > 2 * outcome.failed_fraction() * (failed.total or 0):
+    if failed.count > 2 * outcome.failed_fraction() * (failed.total or 0):
         span = f"within {format_duration(worst.last_failure_ns)}"
         span = span if worst.last_failure_ns else "in flight"
         parts.append(f"{failed.count:,} failed" if parts else f"{failed.count:,} failed {span}")
+        parts[-1] += describe_rate(worst.other_rate_per_s)
     if parts:
-        yield Line(OUTAGE, ", ".join(parts))
+        rest = "".join(f", {part}" for part in parts[1:])
+        yield Line(OUTAGE, parts[0], outcome.longest_outage_ns or failed.count, rest=rest)
 
 
 def format_outages(outages: Sequence[Outage]) -> str:
@@ -313,13 +350,13 @@ def _describe_failures(outcome: Outcome) -> Iterator[Line]:
     if outcome.steady is None:
         return
     if outcome.failed_fraction() == 1:
-        yield Line("writes", ALL_FAIL)
+        yield Line("writes", ALL_FAIL, 2)
         return
     for kind, failed in outcome.steady.failed.items():
         if failed.count:
-            yield Line(kind, describe_failures(kind, failed))
+            yield Line(kind, describe_failures(kind, failed), outcome.failed_fraction(kind))
     if outcome.steady.is_due_to_client:
-        yield Line("cause", "(sent to the faulty node)", is_harm=False)
+        yield Line("cause", "(sent to the faulty node)")
 
 
 def describe_failures(kind: str, failed: Count) -> str:
@@ -336,10 +373,10 @@ def _describe_latency(outcome: Outcome) -> Iterator[Line]:
     """Yield each latency that has a limit, or else the p99 of the requests that succeeded."""
     has_limit = False
     for limit, judgement in outcome.judgements.items():
-        if limits.is_latency(limit) and judgement.figure:
+        if limits.is_latency(limit) and judgement.value is not None:
             has_limit = True
             text = f"{limits.name_limit(limit)} {judgement.figure}"
-            yield Line(f"{LATENCY} {limit.name}", text, is_harm=False)
+            yield Line(f"{LATENCY} {limit.name}", text, judgement.value)
     if has_limit or not (outcome.steady and outcome.steady.successes):
         return
     served = [kind for kind in outcome.steady.failed if outcome.failed_fraction(kind) < 1]
@@ -347,14 +384,16 @@ def _describe_latency(outcome: Outcome) -> Iterator[Line]:
     text = f"{noun}p99 {format_duration(outcome.p99_ms * 1e6)}"
     if not outcome.p99_ms:
         text = f"only {pluralize(outcome.steady.successes, 'success', 'successes')}, so no p99"
-    yield Line(LATENCY, text, is_harm=False)
+    yield Line(LATENCY, text, outcome.p99_ms)
 
 
 def _describe_anomalies(outcome: Outcome) -> Iterator[Line]:
-    for metric, count in outcome.anomalies.items():
-        yield Line(metric, describe_anomaly(metric, count))
+    for metric, run in outcome.anomaly_runs.items():
+        count, rate = run.anomalies[metric], describe_rate(run.other_rate_per_s)
+        yield Line(metric, describe_anomaly(metric, count) + rate, 0 if rate else count.count)
     for label in dict.fromkeys(label for run in outcome.shown_runs for label in run.withheld):
-        yield Line("gap", f"{label.removeprefix('the ')} not modelled", is_harm=False)
+        text = f"{label.removeprefix('the ')} {NOT_MODELLED}"
+        yield Line(text, text)
 
 
 def cell_lines(cell: Cell | None) -> list[Sequence[Span]]:
@@ -363,6 +402,7 @@ def cell_lines(cell: Cell | None) -> list[Sequence[Span]]:
         return [[Span("does not apply", "note")]]
     lines: list[Sequence[Span]] = []
     for line in cell.lines:
-        style: Style = "note" if line.topic in ("gap", "cause") else ""
-        lines.append([Span(line.text, style), *marks(line.verdict)])
+        style: Style = "note" if line.topic in _NOTES else ""
+        mark = marks(line.verdict, is_accepted=cell.is_accepted and not line.is_on_data)
+        lines.append([Span(line.text, style), *mark, *([Span(line.rest)] if line.rest else [])])
     return lines

@@ -9,22 +9,20 @@ from replication.failover_report.cells import Cell, Outcome, cell_lines
 from replication.failover_report.verdicts import Answer
 from replication.report.documents.model import plain_text
 from replication.setup_report.exports import (
+    PageFigure,
     add_cell,
-    add_unjudged_limits,
-    describe_judgements,
+    add_limits,
+    describe_evidence,
     describe_verdicts,
+    evidence_in_row,
+    limit_figures,
 )
-from replication.setup_report.records import Effect, Judgement, Report
+from replication.setup_report.records import Case, Report
 
 
 def describe_column(answer: Answer) -> dict[str, Any]:
     cells = [_cell(cell, answer) for cell in answer.cells]
     return {**describe_verdicts(answer, answer.sentences()), "cells": cells}
-
-
-def _judgements(cell: Cell, answer: Answer) -> Iterator[Judgement]:
-    found = (answer.judgements(limit).get(cell.row) for limit in answer.column.limits)
-    return filter(None, found)
 
 
 def _cell(cell: Cell, answer: Answer) -> dict[str, Any]:
@@ -33,7 +31,7 @@ def _cell(cell: Cell, answer: Answer) -> dict[str, Any]:
         "scope": cell.row.fault.scope,
         "clients": cell.row.clients,
         "lines": [plain_text(line) for line in cell_lines(cell)],
-        "limits": describe_judgements(_judgements(cell, answer)),
+        "limits": describe_evidence(evidence_in_row(answer, cell.row)),
         "targets": [_target(outcome) for outcome in cell.outcomes],
     }
 
@@ -50,17 +48,36 @@ def _target(outcome: Outcome) -> dict[str, Any]:
         "case": outcome.case.id,
         "outages_of": kind,
         "outages_ms": [None if each is None else each / 1e6 for each in lengths_ns],
-        "failed_at_first": [run.failed_at_first.count for run in outcome.interruptions],
+        "failed_at_first": [
+            run.failed_at_first.count for run in outcome.runs if not run.other_rate_per_s
+        ],
         "p99_ms": outcome.p99_ms or None,
         **{name: {k: asdict(count) for k, count in own.items()} for name, own in counts.items()},
     }
 
 
+def figures(answer: Answer, case: Case) -> Iterator[PageFigure]:
+    """Yield the figures of a case's target, and the worst of its row for each limit."""
+    for cell in (cell for cell in answer.cells if cell.row.fault == case.fault):
+        clients = cell.row.clients.value
+        for outcome in (each for each in cell.outcomes if each.case is case):
+            is_known = outcome.outages[1] and not outcome.is_outage_unknown
+            yield PageFigure(
+                clients, "outage", outcome.longest_outage_ns / 1e6 if is_known else None
+            )
+            yield PageFigure(clients, "failed-at-first", outcome.most_failed.failed_at_first.count)
+            yield PageFigure(clients, "p99", outcome.p99_ms or None)
+            for kind, failed in outcome.steady.failed.items() if outcome.steady else ():
+                yield PageFigure(clients, f"steady-{kind}", failed.total)
+                yield PageFigure(clients, f"steady-{kind}-failed", failed.count)
+        yield from limit_figures(answer, cell.row, clients)
+
+
 def add_test_cases(suite: Element, answer: Answer, report: Report, column: int) -> None:
+    add_limits(suite, answer)
     for cell in answer.cells:
         row = cell.row
-        name = "no fault" if row.fault.effect is Effect.NONE else row.clause
+        name = row.circumstance.removeprefix("if ")
         cases = [case for case in report.cases if (case.column, case.fault) == (column, row.fault)]
         lines = [plain_text(line) for line in cell_lines(cell)]
-        add_cell(suite, name, lines, cases, cell.gaps, _judgements(cell, answer))
-    add_unjudged_limits(suite, answer)
+        add_cell(suite, name, lines, cases, cell.gaps, evidence_in_row(answer, row))

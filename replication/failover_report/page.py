@@ -9,7 +9,6 @@ from markupsafe import Markup
 
 from replication.analysis.headline.lost_data import LOST_DATA
 from replication.analysis.records.service import StepName
-from replication.checker.findings import Verdict
 from replication.failover_report import exports
 from replication.failover_report.cases import plan_report
 from replication.failover_report.cells import Cell, Row, build_cells, cell_lines
@@ -25,12 +24,11 @@ from replication.report.documents.model import (
 )
 from replication.report.documents.model import Cell as TableCell
 from replication.setup_report import limits
+from replication.setup_report.exports import PageFigure
 from replication.setup_report.figures import GIVEN_UP, harms_of, observe
-from replication.setup_report.frame import STYLES, Page, limit_table
+from replication.setup_report.frame import Page, table_of_rows
 from replication.setup_report.phrases import format_duration
-from replication.setup_report.records import Clients, Count, Effect, Fault
-from replication.setup_report.timing import SLOW_NODE_DELAY_NS
-from replication.wording.amounts import format_exact_duration
+from replication.setup_report.records import Case, Clients, Effect, Fault
 from replication.wording.phrases import join_names
 
 _GUARANTEES = {
@@ -45,9 +43,9 @@ _WORST_COUNTS = {
     GIVEN_UP: "Updates given up",
 }
 _ABSENT_ANOMALIES = {
-    "lost-writes": "lost a write",
-    "lost-updates": "lost an update",
-    "stale-reads": "returned a stale read",
+    "lost-writes": "a lost write",
+    "lost-updates": "a lost update",
+    "stale-reads": "a stale read",
 }
 _STEPS: Mapping[str, str] = {
     StepName.DETECTED: "detected",
@@ -73,8 +71,8 @@ class FailoverPage(Page):
         return build_answers(self.report, self.table)
 
     @property
-    def limit_verdicts(self) -> list[Verdict]:
-        return [answer.verdict for answer in self.answers]
+    def column_verdicts(self) -> list[Answer]:
+        return self.answers
 
     def results(self) -> Iterator[Block]:
         yield from self._tables()
@@ -88,23 +86,40 @@ class FailoverPage(Page):
     def add_test_cases(self, suite: Element, column: int) -> None:
         exports.add_test_cases(suite, self.answers[column], self.report, column)
 
+    def figures(self, case: Case) -> Iterator[PageFigure]:
+        return exports.figures(self.answers[case.column], case)
+
+    def omissions(self) -> Iterator[str]:
+        judged = [answer for answer in self.answers if answer.column.limits]
+        all_limits = [limit for answer in judged for limit in answer.column.limits]
+        yield "Each figure is the worst of the faults below."
+        if not any(map(limits.counts_requests, all_limits)):
+            return
+        if any(map(limits.is_steady, all_limits)):
+            yield "Latencies, rates and percentages leave out the failover itself."
+        if any(limits.is_steady(each) and not limits.is_latency(each) for each in all_limits):
+            failed = [f"{a.failed_in_failover:,} with {a.column.title}" for a in judged]
+            yield f"The requests that one failover failed were up to {join_names(failed, None)}."
+        if not all(each.is_judged for a in judged for cell in a.cells for each in cell.outcomes):
+            yield "For isolated clients, only lost or stale data counts."
+        if any(answer.column.has_health_checks for answer in judged):
+            yield "A driver without health checks is not tested."
+
     def answer(self) -> Iterator[Block]:
         for answer in self.answers:
-            if sentences := answer.sentences():
-                style = STYLES[answer.verdict] if answer.column.limits else "strong"
-                line = [Span(answer.column.title, style), Span(f" {' '.join(sentences)}")]
-                yield Paragraph(line, "conclusion")
+            if losses := " It ".join(answer.describe_losses()):
+                title = Span(answer.column.title, "strong")
+                yield Paragraph([title, Span(f" {losses}")], "conclusion")
         if not all(column.limits for column in self.report.columns):
             yield from self.side_by_side("Worst case", [*self._worst_rows()])
 
     def _worst_rows(self) -> Iterator[list[TableCell]]:
         costs = [answer.worst_costs() for answer in self.answers]
-        for label in dict.fromkeys(label for each in costs for label in each):
-            yield [label, *(each.get(label, "not run") for each in costs)]
+        for label in "Longest outage", "Steady state":
+            yield [label, *(each.get(label, "not measured") for each in costs)]
         for metric, label in _WORST_COUNTS.items():
-            counts = [answer.worst_count(metric) for answer in self.answers]
-            if metric == "lost-writes" or any(each and each.count for each in counts):
-                yield [label, *map(_format_count, counts)]
+            if metric == "lost-writes" or any(answer.has_any(metric) for answer in self.answers):
+                yield [label, *(answer.describe_worst_count(metric) for answer in self.answers)]
 
     def _tables(self) -> Iterator[Block]:
         titles = [column.title for column in self.report.columns]
@@ -121,18 +136,19 @@ class FailoverPage(Page):
     def _below_tables(self) -> Iterator[Block]:
         """Yield the anomalies that did not occur, and the reason for each figure that is absent."""
         groups = [figures for run in self.runs() for figures in run.groups]
-        absent, occurred = [], {metric for each in groups for metric in harms_of(each)}
-        for metric, phrase in _ABSENT_ANOMALIES.items():
+        occurred = {metric for each in groups for metric in harms_of(each)}
+        absent = []
+        for metric, noun in _ABSENT_ANOMALIES.items():
             found = (each.anomalies[metric] for each in groups if metric in each.anomalies)
             counts = [each.count for each in found if each.total]
             is_contradicted = metric in LOST_DATA and not occurred.isdisjoint(
                 {*LOST_DATA} - {*_GUARANTEES}
             )
             if counts and not any(counts) and not is_contradicted:
-                absent.append(phrase)
-        if absent[:2] == [*_ABSENT_ANOMALIES.values()][:2]:
-            absent[:2] = ["lost a write or an update" + "," * (len(absent) > 2)]
-        sentences = [f"No run {join_names(absent, None, 'or')}."] if absent else []
+                absent.append(noun)
+        sentences = (
+            [f"No run of this table had {join_names(absent, None, 'or')}."] if absent else []
+        )
         sentences += self.describe_refusals(lambda case: case.fault.label)
         for answer in self.answers:
             for label, reason in (each for _, run in answer.runs for each in run.withheld.items()):
@@ -175,31 +191,28 @@ class FailoverPage(Page):
         report = self.report
         has_writes = any("writes" in each.outages for run in self.runs() for each in run.groups)
         yield f"In an outage, no {'write' if has_writes else 'read'} succeeds."
-        if any(limits.is_latency(limit) for column in report.columns for limit in column.limits):
-            yield "Percentages and latencies are those of the steady state, after any failover."
+        all_limits = [limit for column in report.columns for limit in column.limits]
+        if any(map(limits.is_latency, all_limits)):
             yield "In a latency that has a limit, a timeout counts as the slowest request."
         else:
             yield "Percentages and the p99 of the requests that succeed are those of the steady"
             yield "state, after any failover."
+        if any(limit.name == "throughput" for limit in all_limits):
+            yield "The throughput of a part of the clients is scaled to the whole load."
         outcomes = [each for a in self.answers for cell in a.cells for each in cell.outcomes]
-        if any(column.limits for column in report.columns) and not all(
-            e.is_judged for e in outcomes
-        ):
-            yield "For isolated clients, only lost or stale data counts against a limit."
-        delay = format_exact_duration(SLOW_NODE_DELAY_NS)
-        yield "Each fault hits where it costs most. A restart is a planned one, and a slow node"
-        yield f"adds {delay} to its messages to and from other nodes."
+        yield "Each fault hits where it costs most. A restart is a planned one, and the slow"
+        yield "network is that between one node and the others."
         if any(GIVEN_UP in each.anomalies for each in outcomes):
             yield "An update is given up if its last compare-and-set is refused."
         seeds = max(len({run.seed for run in report.shown_runs(case)}) for case in report.cases)
         if seeds > 1:
             yield f"A range covers up to {seeds} runs, and a count is that of the worst run."
-        else:
-            yield "Each fault ran once."
+        if any(run.is_longest for run in self.runs()):
+            yield "One run of each fault has the longest election timeouts."
         if rates := sorted({case.sampled_rate_per_s for case in report.cases} - {0}):
             rate = join_names([f"{each:,g}" for each in rates], None, "or")
-            yield "The request rate is too low to show an interruption, so outages and their failed"
-            yield f"requests were sampled at {rate} operations/s."
+            yield "The request rate is too low to show the length of an outage, so that was sampled"
+            yield f"at {rate} operations/s."
         if any(run.is_reduced and not run.steady_ns for run in self.runs()):
             yield "Further runs sampled the outages with at most 100 writes/s."
         if report.has_closed_loop:
@@ -207,14 +220,10 @@ class FailoverPage(Page):
 
     def limit_tables(self) -> Iterator[Block]:
         for answer in self.answers:
-            yield from limit_table(answer, answer.column.title, {r: _label(r) for r in self.table})
+            yield from table_of_rows(
+                answer, answer.column.title, {r: _label(r) for r in self.table}
+            )
 
 
 def _label(row: Row) -> Span:
     return Span(row.label, indent=int(row.clients is not Clients.MAIN))
-
-
-def _format_count(count: Count | None) -> str:
-    if count is None:
-        return "not measured"
-    return f"{count.count:,} of {count.total:,}" if count.count else "none"

@@ -5,7 +5,6 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from replication.analysis.headline.lost_data import LOST_DATA, LOST_WRITES
-from replication.checker.findings import Verdict
 from replication.failover_report.cells import (
     ALL_FAIL,
     Cell,
@@ -14,7 +13,9 @@ from replication.failover_report.cells import (
     describe_failures,
     format_outages,
 )
-from replication.setup_report.figures import GIVEN_UP
+from replication.setup_report.certainty import worst_judgements
+from replication.setup_report.figures import GIVEN_UP, anomaly_of, describe_rate
+from replication.setup_report.limit_table import summarize
 from replication.setup_report.phrases import format_duration
 from replication.setup_report.records import (
     Count,
@@ -25,7 +26,7 @@ from replication.setup_report.records import (
     Report,
     Run,
 )
-from replication.setup_report.verdicts import LimitVerdicts, unjudged, worst_judgements
+from replication.setup_report.verdicts import Evidence, LimitVerdicts, unjudged
 from replication.wording.phrases import join_names
 
 _LOST = {
@@ -35,6 +36,8 @@ _LOST = {
     "lost-elements": "items",
     "lost-increments": "increments",
 }
+_LASTING_FRACTION = 0.05  # if more requests keep failing, those of an interruption are not apart
+_SHORT_NAMES = {Effect.SLOW: "network is slow", Effect.OWN: "your faults"}
 _CAUSES = {"lost-updates": "because clients overwrote each other"}
 
 
@@ -54,33 +57,43 @@ class Answer(LimitVerdicts[Row]):
                 found[cell.row] = worst_judgements(own)[limit]
         return found
 
-    def when(self, places: Sequence[Row]) -> str:
-        return _when(places)
+    def evidence_in(self, place: Row, judgement: Judgement) -> Evidence:
+        fault = place.fault
+        # A count of lost or stale data covers all clients.
+        circumstance = fault.circumstance if judgement.limit.is_on_data else place.circumstance
+        return Evidence(
+            judgement, circumstance, fault.risk, is_without_fault=fault.effect is Effect.NONE
+        )
 
     def all_runs(self) -> list[Run]:
-        return [run for _, run in self.runs]
+        return [run for fault, run in self.runs if fault.effect is not Effect.OWN]
 
     @cached_property
     def _judged(self) -> list[tuple[Row, Outcome]]:
         return [(c.row, each) for c in self.cells for each in c.outcomes if each.is_judged]
 
+    @property
+    def has_run_faults(self) -> bool:
+        return any(fault.effect is not Effect.NONE for fault, _ in self.runs)
+
+    @property
+    def failed_in_failover(self) -> int:
+        """The most requests that failed in the interruption of a fault, before its steady state."""
+        outcomes = (each for _, each in self._judged if each.failed_fraction() < _LASTING_FRACTION)
+        return max((each.most_failed.failed_at_first.count for each in outcomes), default=0)
+
     def sentences(self) -> list[str]:
         """Return the verdict on the limits, and the losses. The first continues the title."""
-        sentences = [*self._describe_limits()] if self.column.limits else []
-        for loss in self._describe_losses():
+        sentences = [f"{summarize(self)}."] if self.column.limits else []
+        for loss in self.describe_losses():
             sentences.append(f"It {loss}" if sentences else loss)
         return sentences
 
-    def _describe_limits(self) -> Iterator[str]:
-        yield from self.describe_limits()
-        if self._judged and self.verdict is not Verdict.VIOLATED:
-            row, outcome = max(self._judged, key=lambda each: each[1].failed_fraction())
-            if outcome.cost[0]:
-                yield f"However, {_describe_failures(outcome)} {_when([row])}."
-        yield from self.describe_conditions()
-
     def _losses(self, metric: str) -> list[tuple[Count, Fault, Run]]:
-        """Return the anomalies of all clients in each run that counted them, the most first."""
+        """Return the anomalies of all clients in each run that counted them, the most first.
+
+        The runs at another rate than the user's follow all others that had any.
+        """
         found = []
         for fault, run in self.runs:
             if counts := [
@@ -88,28 +101,40 @@ class Answer(LimitVerdicts[Row]):
             ]:
                 total = Count(sum(c.count for c in counts), sum(c.total or 0 for c in counts))
                 found.append((total, fault, run))
-        return sorted(found, key=lambda each: each[0].count, reverse=True)
 
-    def _describe_losses(self) -> Iterator[str]:
+        def rank(each: tuple[Count, Fault, Run]) -> tuple[bool, bool, int]:
+            return each[0].count > 0, not each[2].groups[0].other_rate_per_s, each[0].count
+
+        return sorted(found, key=rank, reverse=True)
+
+    def describe_losses(self) -> Iterator[str]:
+        """Yield the losses, except for those about which the table of the limits says all."""
+        limited = {*map(anomaly_of, self.column.limits)}
         for metric in LOST_DATA:
             if not (found := [each for each in self._losses(metric) if each[0].count]):
                 continue
             lost, fault, run = found[0]
+            cause = run.loss_cause if metric == LOST_WRITES else _CAUSES.get(metric)
+            if metric in limited and not cause:
+                continue
             total = f" of {lost.total:,}" if lost.total else ""
-            text = f"lost {lost.count:,}{total} {_LOST[metric]} {_when([Row(fault)])}"
-            if cause := run.loss_cause if metric == LOST_WRITES else _CAUSES.get(metric):
-                text += f", {cause}"
-            yield f"{text}."
-            if others := [*dict.fromkeys(Row(each) for _, each, _ in found if each != fault)]:
-                yield f"also lost some {_when(others)}."
+            rate = describe_rate(run.groups[0].other_rate_per_s)
+            text = f"lost {lost.count:,}{total} {_LOST[metric]}{rate} {_when(fault)}"
+            yield f"{text}, {cause}." if cause else f"{text}."
+            others = dict.fromkeys(each for _, each, _ in found if each != fault)
+            if Fault(Effect.NONE) in others and metric not in limited:
+                yield "also lost some without a fault."
+            elif others and metric not in limited:
+                yield f"also lost some {join_names([*map(_when, others)], None, 'or')}."
 
     def worst_costs(self) -> dict[str, list[str]]:
         """Return the lines for the longest outage and the worst steady state."""
-        if not self._judged:
+        if not (self._judged and self.has_run_faults):
             return {}
         stopped = [(row, each) for row, each in self._judged if each.has_lasting_outage]
         row, outcome = max(self._judged, key=lambda each: each[1].longest_outage_ns)
-        outage = ["none"]
+        has_gaps = any(cell.gaps for cell in self.cells)
+        outage = ["none in the faults that ran" if has_gaps else "none"]
         if stopped:
             outage = [f"as long as the fault ({_name(stopped[0][0])})"]
         elif outcome.longest_outage_ns:
@@ -117,18 +142,28 @@ class Answer(LimitVerdicts[Row]):
         elif any(each.is_outage_unknown for _, each in self._judged):
             outage = ["not measured"]
         steady = []
-        row, outcome = max(self._judged, key=lambda each: each[1].failed_fraction())
+        lasting = [each for each in self._judged if each[0].fault.effect is not Effect.OWN]
+        row, outcome = max(lasting or self._judged, key=lambda each: each[1].failed_fraction())
         if outcome.cost[0]:
             steady.append(f"{_describe_failures(outcome)} ({_name(row)})")
-        row, outcome = max(self._judged, key=lambda each: each[1].p99_ms)
+        row, outcome = max(lasting or self._judged, key=lambda each: each[1].p99_ms)
         if outcome.p99_ms:
             steady.append(f"p99 {format_duration(outcome.p99_ms * 1e6)} ({_name(row)})")
         return {"Longest outage": outage, "Steady state": steady or ["too few requests"]}
 
-    def worst_count(self, metric: str) -> Count | None:
-        """Return the anomalies of the run that had most; None if no run could count them."""
-        absent = Count(0) if metric == GIVEN_UP and self.runs else None  # a run records no zero
-        return next((count for count, _, _ in self._losses(metric)), absent)
+    def describe_worst_count(self, metric: str) -> str:
+        """Return the anomalies of the run that had most, such as "8 of 412" or "none"."""
+        found = self._losses(metric)
+        if found and found[0][0].count:
+            count, _, run = found[0]
+            return (
+                f"{count.count:,} of {count.total:,}{describe_rate(run.groups[0].other_rate_per_s)}"
+            )
+        is_counted = found or metric == GIVEN_UP  # a run records no zero of these
+        return "none" if is_counted and self.has_run_faults else "not measured"
+
+    def has_any(self, metric: str) -> bool:
+        return any(count.count for count, _, _ in self._losses(metric))
 
 
 def _describe_failures(outcome: Outcome) -> str:
@@ -141,15 +176,13 @@ def _describe_failures(outcome: Outcome) -> str:
 
 
 def _name(row: Row) -> str:
-    return Row(row.fault).label.lower()
+    return _SHORT_NAMES.get(row.fault.effect) or row.fault.label.lower()
 
 
-def _when(rows: Sequence[Row]) -> str:
-    """Return "when a node hangs or a zone is lost"."""
-    if any(row.fault.effect is Effect.NONE for row in rows):
-        return "even without a fault" if len(rows) > 1 else "without a fault"
-    clauses = dict.fromkeys(Row(row.fault).clause for row in rows)
-    return f"when {join_names([*clauses], None, 'or')}" if rows else ""
+def _when(fault: Fault) -> str:
+    """Return "when a node hangs"."""
+    text = fault.circumstance
+    return f"when {text.removeprefix('if ')}" if text.startswith("if ") else text
 
 
 def build_answers(report: Report, table: Mapping[Row, Sequence[Cell | None]]) -> list[Answer]:

@@ -20,6 +20,7 @@ _UNUSED_PARTS = {
     "fault": "faults",
     "expect": "expectations",
     "measures": "metrics",
+    "accept": "accepted risks",
     "answer": "answer",
     "trace": "trace",
     "variant": "variants",

@@ -5,7 +5,7 @@ the remaining measurements are left for ``--resume``, and the whole page is simu
 """
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -27,15 +27,17 @@ from replication.batch.report_folder import (
 from replication.batch.rounds import plan_rounds, seconds_left
 from replication.batch.runs import PlannedRun, format_reproduce_command, place_on_hosts
 from replication.batch.saving import Outcome, has_failed, is_evidence
+from replication.checker.findings import Verdict
 from replication.history import History
 from replication.history.files import read_history
 from replication.report.storage.run_directory import RUNS
 from replication.runner.execute import Progress
 from replication.setup_report import storage
+from replication.setup_report.examples import find_examples
 from replication.setup_report.frame import Page
 from replication.setup_report.planning import is_simulatable
-from replication.setup_report.records import Case, Report
-from replication.setup_report.timing import Experiment, Job
+from replication.setup_report.records import Case, Job, Report
+from replication.setup_report.timing import Experiment
 from replication.util.portability import interrupts_postponed, usable_cores
 
 _EARLY_PAGE_S = 60  # if the remaining runs take longer, a preliminary page is written first
@@ -83,6 +85,7 @@ class Execution:
                 report.warnings.append(self._describe_busy_machine())
                 if report.is_simulated:
                     self._run_all(on_status, real=False)
+            self._find_examples(on_status)
         finally:
             self._store()
         if not (self.errors or self.options.keep_runs):
@@ -90,9 +93,25 @@ class Execution:
 
     def _store(self) -> None:
         """Store the report with its number of missing runs, so that a killed one can be resumed."""
-        missing = (each.missing_runs(real=self._is_measuring) for each in self.experiments)
-        self.report.missing = sum(len([*runs]) for runs in missing)
+        self.report.missing = len([*self._missing_runs(real=self._is_measuring)])
         storage.write_report_file(self.folder, self.report, self.page_type.TITLE)
+
+    def _missing_runs(self, *, real: bool) -> Iterator[_Task]:
+        page = self.page_type(self.report)
+        for each in self.experiments:
+            results = page.verdicts_with(each.case).results.values()
+            missed = [result.limit for result in results if result.verdict is Verdict.VIOLATED]
+            yield from (_Task(each, job) for job in each.missing_runs(real=real, missed=missed))
+
+    def _find_examples(self, on_status: Callable[[Status], None]) -> None:
+        examples = self.report.examples = []
+        for column, verdicts in enumerate(self.page_type(self.report).column_verdicts):
+            # A column's first case has the setup without a change.
+            setup = next(each.setup for each in self.experiments if each.case.column == column)
+            results = [each for each in verdicts.results.values() if each.unshown_causes]
+            if results and is_simulatable(setup):
+                on_status(Status(self._done, self._done, START_S, "an example of a missed limit"))
+                examples += find_examples(column, setup, results)
 
     def _describe_busy_machine(self) -> str:
         result = "the whole page is simulated" if self.report.is_simulated else "some are missing"
@@ -106,9 +125,9 @@ class Execution:
     def _plan_runs(self, *, real: bool) -> dict[PlannedRun, _Task]:
         """Return the missing runs, first those with a steady state, and row by row."""
         tasks = {}
-        for experiment in self.experiments:
+        for experiment, job in self._missing_runs(real=real):
             case, sides = experiment.case, [experiment.setup.family]
-            for job in () if case.id in self._failed else experiment.missing_runs(real=real):
+            if case.id not in self._failed:
                 seed, scenario = job.seed, experiment.scenario_of(job, real=real)
                 title = f"{self.page_type.TITLE}: {self._name(case)}"
                 scenario = replace(scenario, plan=replace(scenario.plan, title=title))

@@ -1,13 +1,13 @@
 """Counts what the clients saw in one run: the interruption, the steady state and the anomalies."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import numpy as np
 
 from replication.analysis.findings import RunFindings, SideFindings
-from replication.analysis.headline.lost_data import LOST_WRITES, describe_causes
+from replication.analysis.headline.lost_data import LOST_DATA, LOST_WRITES, describe_causes
 from replication.analysis.metrics.anomalies import catalogued, shows_harm
 from replication.analysis.metrics.availability.application_requests import application_requests
 from replication.analysis.metrics.availability.latency import nearest_rank
@@ -15,6 +15,7 @@ from replication.analysis.metrics.availability.outages import Outages, find_outa
 from replication.analysis.metrics.availability.request_outcomes import count_true
 from replication.analysis.metrics.availability.served_requests import side_clients
 from replication.analysis.metrics.lookup import metric_value
+from replication.analysis.records.guarantees import Guarantee
 from replication.analysis.records.service import StepName
 from replication.analysis.request_counts import Part, anomalies_in_part
 from replication.analysis.withheld import (
@@ -32,7 +33,7 @@ from replication.report.labels.verdicts import describe_side_verdict
 from replication.report.labels.wrong_data import WRONG_DATA
 from replication.report.notes.caveats import is_client_bound, is_saturated
 from replication.report.notes.collect import printable_text, system_notes, variant_notes
-from replication.setup_report import limits
+from replication.setup_report import data_limits, limits
 from replication.setup_report.records import (
     Case,
     Clients,
@@ -41,13 +42,14 @@ from replication.setup_report.records import (
     Failover,
     Figures,
     Interval,
+    Job,
     Judgement,
     Limit,
     Outage,
     Run,
     SteadyState,
 )
-from replication.setup_report.timing import Job, splits_clients
+from replication.setup_report.timing import splits_clients
 
 GIVEN_UP = "refused-conflicts"  # the metric of the updates whose last attempt was refused
 STRIP_INTERVALS = 40
@@ -59,6 +61,7 @@ _CLIENT_BOUND = (
 )
 # These count again what lost writes and lost updates have counted, unless they are higher.
 _EFFECTS_OF_LOSSES = ("deletes-undone", "lost-elements", "lost-increments")
+_AT_ONE_TIME = ("most-siblings", "siblings-left")
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,22 +85,24 @@ def observe(
     # A run that ended with its load can show an anomaly, but cannot rule one out.
     is_read_back = steady_ns > 0 or any(op.phase is Phase.FINAL for op in history.operations)
     for group in groups:
-        figures, start_ns = _count_requests(view, group, steady_ns)
-        figures.is_reduced = job.is_reduced
+        figures, start_ns = _count_requests(view, case, group, steady_ns)
+        figures.seed, figures.other_rate_per_s = job.seed, case.other_rate_per_s(job)
         figures.anomalies = _anomalies(view, side, group, is_first=group is groups[0])
         if not is_read_back:
             figures.anomalies = harms_of(figures)
         if group.is_judged:
-            judged = limits.JudgedRequests(view, side, group.clients, start_ns)
-            applying = [each for each in all_limits if _applies(each, case, figures)]
+            judged = limits.JudgedRequests(view, side, group.clients, start_ns, case)
+            applying = [each for each in all_limits if _applies(each, figures)]
             figures.judgements += judged.judge(applying, figures)
         if steady_ns and case.sampled_rate_per_s:
             # At this rate, only an outage that lasts as long as the fault is certain.
             figures.judgements = [each for each in figures.judgements if _is_certain(each)]
         all_figures.append(figures)
+    needed = {each.name: data_limits.guarantee_for(each, view, side) for each in all_limits}
     for limit in all_limits if is_read_back else ():
         if not limits.counts_requests(limit) and (judgement := limits.judge_limit(limit, side)):
             affected = [each for each in all_figures if anomaly_of(limit) in harms_of(each)]
+            judgement = _judge_whole_run(judgement, case, needed[limit.name], all_figures)
             for figures in affected or all_figures[:1]:
                 figures.judgements.append(judgement)
     notes = [*variant_notes([findings]), *system_notes([side])]
@@ -122,7 +127,9 @@ def observe(
         leader_place=next(iter(side.leader_regions), ""),
         loss_cause=describe_causes(side, "") if metric_value(side, LOST_WRITES) else "",
         warnings=warnings,
+        needed={name: guarantee for name, guarantee in needed.items() if guarantee},
         is_reduced=job.is_reduced,
+        is_longest=job.is_longest,
         withheld={figure_label(k): v for k, v in side.withheld.items() if k in (READS, STALENESS)},
     )
 
@@ -138,7 +145,7 @@ def harms_of(figures: Figures) -> dict[str, Count]:
     return {metric: each for metric, each in figures.anomalies.items() if each.count}
 
 
-def _applies(limit: Limit, case: Case, figures: Figures) -> bool:
+def _applies(limit: Limit, figures: Figures) -> bool:
     """Return whether a limit on requests is judged in this run of a case."""
     if not limits.counts_requests(limit):
         return False
@@ -146,9 +153,39 @@ def _applies(limit: Limit, case: Case, figures: Figures) -> bool:
         return True
     if limits.is_steady(limit):
         is_rate = metric_unit(limit.name) is Unit.RATE
-        return figures.steady is not None and not (figures.is_reduced and is_rate)
-    # A number of requests needs the user's rate.
-    return not (figures.is_reduced or (figures.steady is None and case.sampled_rate_per_s))
+        return figures.steady is not None and not (figures.other_rate_per_s and is_rate)
+    return not figures.other_rate_per_s  # a number of requests needs the user's rate
+
+
+def _judge_whole_run(
+    judgement: Judgement, case: Case, guarantee: Guarantee | None, groups: Sequence[Figures]
+) -> Judgement:
+    """Return the judgement of a limit that covers all clients, such as one on lost writes."""
+    limit, value, other_rate_per_s = judgement.limit, judgement.value, groups[0].other_rate_per_s
+    is_count = metric_unit(limit.name) is Unit.COUNT
+    has_lost = any(metric in LOST_DATA for each in groups for metric in harms_of(each))
+    if guarantee is None:
+        # The siblings and conflicts of a run grow with it, unlike those that are left at its end.
+        is_total = is_count and limit.is_on_data and limit.name not in _AT_ONE_TIME
+        is_growing = is_total and bool(value) and case.fault.effect is not Effect.OWN
+        judgement = limits.judge_interruption(judgement, case, is_growing=is_growing)
+    elif judgement.verdict is Verdict.UNKNOWN and not (value or guarantee.reasons or has_lost):
+        # The run cannot rule the harm out, but it does not contradict the guarantee either.
+        judgement = Judgement(limit, Verdict.VALID)
+    counts = [each.anomalies[limit.name] for each in groups if limit.name in each.anomalies]
+    if value and (total := sum(each.total or 0 for each in counts)):
+        judgement = replace(judgement, figure=f"{judgement.figure} of {total:,}")
+    if is_count and other_rate_per_s:
+        figure = judgement.figure + (describe_rate(other_rate_per_s) if value else "")
+        # Such a run refutes a limit of zero, but its count says nothing about a higher one.
+        verdict = judgement.verdict if data_limits.is_zero(limit) else Verdict.VALID
+        judgement = replace(judgement, verdict=verdict, figure=figure, is_at_other_rate=True)
+    return judgement
+
+
+def describe_rate(other_rate_per_s: float) -> str:
+    """Return the words that follow a count unless its run had the user's rate."""
+    return f" at {other_rate_per_s:,g} operations/s" if other_rate_per_s else ""
 
 
 def _is_certain(judgement: Judgement) -> bool:
@@ -160,6 +197,7 @@ def _groups(case: Case, view: View) -> Iterator[_Group]:
     """Yield the groups that have clients, beginning with the main one."""
     history, everyone = view.history, view.columns.clients
     fault = view.faults[0].fault if view.faults else None
+    fault = None if case.fault.effect is Effect.OWN else fault
     if fault is None or not splits_clients(case.fault):
         yield _Group(Clients.MAIN, everyone, unreachable=fault.nodes if fault else ())
         return
@@ -187,7 +225,7 @@ def _requests_of(view: View, clients: Sequence[str]) -> Mask:
     return view.columns.client_mask(clients)[view.cached(application_requests).decisive]
 
 
-def _count_requests(view: View, group: _Group, steady_ns: int) -> tuple[Figures, int]:
+def _count_requests(view: View, case: Case, group: _Group, steady_ns: int) -> tuple[Figures, int]:
     """Return a group's figures without its anomalies, and when its steady state began."""
     history, requests = view.history, view.cached(application_requests)
     own = _requests_of(view, group.clients) & requests.measured
@@ -201,9 +239,11 @@ def _count_requests(view: View, group: _Group, steady_ns: int) -> tuple[Figures,
     for kind, each in found.items():
         outages[kind] = Outage(None if each.has_no_bound else each.longest_ns or 0, each.is_open)
     start_ns = view.faults[0].start_ns if view.faults else end_ns - steady_ns
+    if case.fault.effect is Effect.OWN:
+        start_ns = steady_start_ns = history.measure_start_ns
     during = own & (requests.phase_ns >= start_ns)
     at_first = during & (requests.phase_ns < steady_start_ns)
-    failures_ns = requests.phase_ns[at_first & ~requests.served] - start_ns
+    failures_ns = requests.phase_ns[at_first & requests.failed] - start_ns
     steady = None
     if steady_ns:
         steady = _steady_state(view, during & ~at_first, group, end_ns - steady_start_ns)
@@ -229,11 +269,11 @@ def _steady_start_ns(all_outages: Sequence[Outages], planned_ns: int) -> int:
 
 def _steady_state(view: View, selected: Mask, group: _Group, duration_ns: int) -> SteadyState:
     requests = view.cached(application_requests)
-    failed, counts = selected & ~requests.served, {}
+    failed, counts = selected & requests.failed, {}
     for kind, of_kind in (("writes", requests.write), ("reads", ~requests.write)):
         if total := count_true(selected & of_kind):
             counts[kind] = Count(count_true(failed & of_kind), total)
-    latencies_ns = np.sort(requests.latency_ns[selected & requests.succeeded & requests.served])
+    latencies_ns = np.sort(requests.latency_ns[selected & requests.succeeded])
     p99_ms = nearest_rank(latencies_ns, 0.99) / 1e6 if len(latencies_ns) else None
     last_nodes = {view.columns.operations[at].node for at in requests.cause[failed].tolist()}
     could_avoid = all(each.count != each.total for each in counts.values())
@@ -246,7 +286,7 @@ def _strip(view: View, selected: Mask, start_ns: int) -> list[Interval]:
     duration_ns = view.history.load_end_ns - start_ns
     interval = (requests.phase_ns - start_ns) * STRIP_INTERVALS // duration_ns
     interval = np.minimum(interval, STRIP_INTERVALS - 1)
-    outcomes = requests.served & ~requests.slow, requests.served & requests.slow, ~requests.served
+    outcomes = ~(requests.failed | requests.slow), requests.slow, requests.failed
     columns = [
         np.bincount(interval[selected & each], minlength=STRIP_INTERVALS).tolist()
         for each in outcomes

@@ -2,7 +2,7 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from datetime import UTC, datetime
 from typing import Any, ClassVar
 from xml.etree.ElementTree import Element, SubElement
@@ -19,23 +19,19 @@ from replication.report.documents.model import (
     Heading,
     Paragraph,
     Span,
-    Style,
     Table,
 )
 from replication.report.documents.model import Cell as TableCell
 from replication.report.pages.junit import format_test_suites
-from replication.setup_report import limits
-from replication.setup_report.records import Case, Limit, Report, Run
-from replication.setup_report.timing import Experiment, Job
+from replication.setup_report import limit_table, limits
+from replication.setup_report.exports import PageFigure
+from replication.setup_report.records import Case, Job, Limit, Report, Run
+from replication.setup_report.timing import Experiment
 from replication.setup_report.verdicts import LimitVerdicts, Place, doubts
 from replication.wording.phrases import join_names
 
+WHOLE_RUN = "whole run"
 _COLUMNS_MAX = 4  # of one table; a terminal divides it further if it is too narrow
-STYLES: Mapping[Verdict, Style] = {
-    Verdict.VALID: "held",
-    Verdict.VIOLATED: "failed",
-    Verdict.UNKNOWN: "unclear",
-}
 
 
 @dataclass(frozen=True)
@@ -43,6 +39,7 @@ class Page(ABC):
     """The blocks of a report. The terminal, Markdown and HTML all show these."""
 
     TITLE: ClassVar[str]
+    SCOPE: ClassVar[str] = ""  # the words that follow "meets your limits"
     report: Report
 
     @staticmethod
@@ -63,12 +60,24 @@ class Page(ABC):
 
     @property
     @abstractmethod
-    def limit_verdicts(self) -> list[Verdict]:
-        """The verdict on the limits of each column."""
+    def column_verdicts(self) -> Sequence[LimitVerdicts[Any]]:
+        """The verdicts on the limits of each column."""
+
+    def verdicts_with(self, case: Case) -> LimitVerdicts[Any]:
+        """Return the verdicts to which a case contributes."""
+        return self.column_verdicts[case.column]
+
+    @abstractmethod
+    def omissions(self) -> Iterator[str]:
+        """Yield sentences on what the table of the limits leaves out."""
 
     @abstractmethod
     def answer(self) -> Iterator[Block]:
-        """Yield the top of the page, below the list of the limits."""
+        """Yield the findings that the table of the limits lacks, or that take its place."""
+
+    @abstractmethod
+    def figures(self, case: Case) -> Iterator[PageFigure]:
+        """Yield the figures and the verdicts of the cells to which a case's runs contribute."""
 
     @abstractmethod
     def results(self) -> Iterator[Block]:
@@ -105,7 +114,7 @@ class Page(ABC):
     @property
     def verdict(self) -> Verdict:
         """The worst verdict on the user's limits and on the systems' own guarantees."""
-        report, verdicts = self.report, self.limit_verdicts
+        report, verdicts = self.report, [each.verdict for each in self.column_verdicts]
         runs = (run for case in report.cases for run in case.runs)
         verdicts += (run.verdict for run in runs if run.verdict is Verdict.VIOLATED)
         if report.missing or any(doubts(report)):
@@ -130,24 +139,29 @@ class Page(ABC):
             "source": "simulated" if self.report.is_simulated else "measured",
             "warnings": [*self.warnings()],
             "columns": self.json_columns(),
+            "examples": [*map(asdict, self.report.examples)],
         }
 
     def as_junit(self) -> str:
-        """Return a test suite for each column."""
-        root = Element("testsuites", name=self.title)
-        for position, column in enumerate(self.report.columns):
-            self.add_test_cases(SubElement(root, "testsuite", name=column.title), position)
+        """Return a test suite for each column, whose name tells it from those of other files."""
+        root, report = Element("testsuites", name=self.title), self.report
+        prefix = " ".join(filter(None, [report.name, report.source]))
+        for position, column in enumerate(report.columns):
+            suite = SubElement(root, "testsuite", name=f"{prefix}: {column.title}")
+            self.add_test_cases(suite, position)
         return format_test_suites(root)
 
     def _limits(self) -> Iterator[Block]:
-        columns = self.report.columns
-        phrases = []
-        for limit in dict.fromkeys(limit for column in columns for limit in column.limits):
-            owners = [column.title for column in columns if limit in column.limits]
-            only = f" (only {join_names(owners, None)})" if len(owners) < len(columns) else ""
-            phrases.append(limits.describe_limit(limit) + only)
-        if phrases:
-            yield Paragraph(f"Your limits: {join_names(phrases, None)}.", "conclusion")
+        columns = self.column_verdicts
+        if not any(each.column.limits for each in columns):
+            return
+        yield limit_table.headline(columns, self.SCOPE)
+        yield from self.side_by_side("Your limits", [*limit_table.limit_rows(columns)])
+        if omissions := " ".join(self.omissions()):
+            yield Paragraph(omissions)
+        yield from limit_table.describe_undecided(columns)
+        yield from limit_table.describe_examples(self.report)
+        yield from limit_table.describe_acceptance(columns)
 
     def column_parts(self) -> Iterator[slice]:
         """Yield the columns of each table, if there are too many for one."""
@@ -235,7 +249,7 @@ class Page(ABC):
         for case in (case for case in self.report.cases if case.runs):
             yield Heading(f"{self.report.columns[case.column].title}, {case.label} ({case.id})", 3)
             for run in case.runs:
-                role = "whole run" if run.steady_ns else "interruption"
+                role = describe_role(case, run)
                 source = "simulated" if run.is_simulated else "measured"
                 line = [Span(f"{role}, {source}: "), Span(run.command, "code")]
                 if page := pages.get(run.folder):
@@ -243,21 +257,34 @@ class Page(ABC):
                 yield Paragraph(line, "small")
 
 
-def limit_table(
+def describe_role(case: Case, run: Run) -> str:
+    """Return which kind of run this is. A later attempt replaces one that was too short."""
+    if not run.steady_ns:
+        return "interruption"
+    if run.is_reduced:
+        return "preview"
+    alike = (r for r in case.runs if (r.seed, r.is_simulated) == (run.seed, run.is_simulated))
+    return "too short" if any(each.steady_ns > run.steady_ns for each in alike) else WHOLE_RUN
+
+
+def table_of_rows(
     verdicts: LimitVerdicts[Place], title: str, labels: Mapping[Place, Span]
 ) -> Iterator[Table]:
     """Yield the judgement of each limit in the rows with these ``labels``, if there are limits."""
-    by_limit = [verdicts.judgements(limit) for limit in verdicts.column.limits]
-    words = {Verdict.VALID: "met", Verdict.VIOLATED: "missed", Verdict.UNKNOWN: "undecided"}
+    by_limit = [verdicts.row_evidence(limit) for limit in verdicts.column.limits]
     rows: list[list[Span]] = []
     for place in (place for place in labels if any(place in each for each in by_limit)):
         rows.append([labels[place]])
-        for judgement in (each.get(place) for each in by_limit):
-            if judgement is None:
+        for evidence in (each.get(place) for each in by_limit):
+            if evidence is None:
                 rows[-1].append(Span("does not apply", "note"))
-            else:
-                text = ", ".join(filter(None, [judgement.figure, words[judgement.verdict]]))
-                rows[-1].append(Span(text, STYLES[judgement.verdict]))
+                continue
+            status = Span(limit_table.WORDS[evidence.verdict], limit_table.STYLES[evidence.verdict])
+            status = limit_table.ACCEPTED if evidence.is_accepted else status
+            if evidence.verdict is Verdict.VALID and evidence.judgement.limit.is_on_data:
+                status = Span("" if evidence.judgement.figure else "none seen")
+            text = ", ".join(filter(None, [evidence.judgement.figure, status.text.lower()]))
+            rows[-1].append(Span(text, status.style))
     if by_limit:
         headings = map(limits.describe_limit, verdicts.column.limits)
         yield Table(["", *headings], rows, title, content="numbers")

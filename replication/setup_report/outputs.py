@@ -1,6 +1,6 @@
 """Puts a page into documents, and writes them into the report's folder."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -10,8 +10,9 @@ from replication.report.documents.model import Block, Command, Document, Heading
 from replication.report.storage import run_directory
 from replication.report.storage.run_directory import RUNS, read_findings
 from replication.setup_report import storage
-from replication.setup_report.frame import Page
-from replication.setup_report.records import Report
+from replication.setup_report.exports import PageFigure
+from replication.setup_report.frame import WHOLE_RUN, Page, describe_role
+from replication.setup_report.records import Case, Clients, Report, Run
 from replication.util.portability import shell_join
 
 _FURTHER = "Further experiments"
@@ -50,20 +51,57 @@ def write_data(folder: Path, page: Page) -> None:
     report = page.report
     storage.write_report_file(folder, report, page.TITLE)
     run_directory.write_atomically(folder / "junit.xml", page.as_junit())
-    rows: list[tuple[object, ...]] = []
+    labels, figures = list[tuple[object, ...]](), list[tuple[object, ...]]()
     for case in report.cases:
         experiment, _, variant = case.id.partition(".")
         sizes = report.columns[case.column].sizes
-        rows += ((run.folder, experiment, variant, case.label, *sizes) for run in case.runs)
-    label_runs(folder, rows)
+        for run in case.runs:
+            labels.append(
+                (run.folder, experiment, variant, case.label, *sizes, *_kind(page, case, run))
+            )
+            figures += ((run.folder, *each) for each in _figures(page, case, run))
+    label_runs(folder, labels, figures)
 
 
-def metric_rows(folder: Path, report: Report) -> Iterator[dict[str, Any]]:
-    """Yield the identity and all metrics of each run."""
-    for case in report.cases:
+def _kind(page: Page, case: Case, run: Run) -> tuple[str, str, float | None]:
+    """Return the title of a run's column, its kind, and its request rate."""
+    rate_per_s = case.other_rate_per_s(run.job) or case.rate_per_s
+    return page.report.columns[case.column].title, describe_role(case, run), rate_per_s
+
+
+def _figures(page: Page, case: Case, run: Run) -> Iterator[PageFigure]:
+    """Yield the page's figures of a case for only one of its runs, so that none counts twice."""
+    whole = [
+        each for each in page.report.shown_runs(case) if describe_role(case, each) == WHOLE_RUN
+    ]
+    if whole and run is whole[0]:
+        yield from page.figures(case)
+
+
+def metric_rows(folder: Path, page: Page) -> list[dict[str, Any]]:
+    """Return the identity, all metrics and the page's figures of each run."""
+    rows = []
+    for case in page.report.cases:
         experiment, _, variant = case.id.partition(".")
         for run in case.runs:
             [side] = read_findings(folder / RUNS / run.folder).sides.values()
             provenance = "simulated" if run.is_simulated else "measured"
-            identity = {"experiment": experiment, "variant": variant, "provenance": provenance}
-            yield {**identity, "control": case.is_control, **metrics_row(side)}
+            row: dict[str, Any] = {
+                "experiment": experiment,
+                "variant": variant,
+                "provenance": provenance,
+            }
+            row = {**row, "control": case.is_control, **metrics_row(side), "case": case.label}
+            row |= zip(("column", "run-kind", "rate"), _kind(page, case, run), strict=True)
+            rows.append(row | dict(_as_columns(_figures(page, case, run))))
+    names = dict.fromkeys(name for row in rows for name in row)
+    return [names | row for row in rows]
+
+
+def _as_columns(figures: Iterable[PageFigure]) -> Iterator[tuple[str, object]]:
+    for each in figures:
+        prefix = "page" if each.clients == Clients.MAIN else f"page ({each.clients})"
+        yield f"{prefix}: {each.name}", each.value
+        if each.limit:
+            yield f"{prefix}: {each.limit}", each.verdict
+            yield f"column: {each.limit}", each.column_verdict

@@ -5,14 +5,11 @@ from replication.report.documents.model import Span
 from replication.report.labels.wrong_data import WRONG_DATA
 from replication.setup_report import limits
 from replication.setup_report.figures import GIVEN_UP
+from replication.setup_report.limit_table import ACCEPTED, STYLES, WORDS
 from replication.setup_report.records import Count
 from replication.wording.amounts import format_duration_ns
 from replication.wording.phrases import lower_first
 
-_MARKS = {
-    Verdict.VIOLATED: Span(" MISSED", "failed"),
-    Verdict.UNKNOWN: Span(" UNDECIDED", "unclear"),
-}
 _ANOMALIES = {
     "lost-writes": "writes lost",
     "lost-updates": "updates lost",
@@ -37,6 +34,8 @@ def format_duration(duration_ns: float) -> str:
     return format_duration_ns(duration_ns, limits.duration_digits(duration_ns))
 
 
-def marks(verdict: Verdict) -> list[Span]:
+def marks(verdict: Verdict, *, is_accepted: bool = False) -> list[Span]:
     """Return what follows a figure with this verdict on its limits."""
-    return [_MARKS[verdict]] if verdict in _MARKS else []
+    if verdict is Verdict.VALID:
+        return []
+    return [Span(" "), ACCEPTED if is_accepted else Span(WORDS[verdict], STYLES[verdict])]

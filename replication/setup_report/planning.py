@@ -3,14 +3,16 @@
 import time
 from collections.abc import Sequence
 from contextlib import suppress
+from pathlib import Path
 
 from replication.batch.digests import digest_with_software
 from replication.batch.options import FAILOVER, RunOptions
 from replication.batch.without_models import Locate, find_alternatives
 from replication.errors import ConfigError
+from replication.plan.setup_tables import split_sources
 from replication.plan.validation.model_limits import model_refusal, replaceable_models
 from replication.setup_report import storage
-from replication.setup_report.records import Report
+from replication.setup_report.records import Effect, Report
 from replication.setup_report.setup import Setup, describe_column, locate_setup
 from replication.setup_report.timing import Experiment
 from replication.simulation.execute import require_simulatable
@@ -50,6 +52,7 @@ def start_report(
         has_one_setup=len({(s.family, *s.choices[0].values()) for s in setups})
         == len({s.family for s in setups}),
         warnings=warnings,
+        source=Path(split_sources(options.scenarios)[1]).name,
         alternatives=_alternatives(options, experiments, locate),
     )
 
@@ -96,7 +99,8 @@ def is_simulatable(setup: Setup) -> bool:
 
 def _refusal(experiment: Experiment, *, real: bool) -> str:
     """Return why a case cannot run on real processes, or in the simulator; "" if it can."""
-    steady_ns, family = experiment.steady_ns(real=real), experiment.setup.family
+    is_own, family = experiment.case.fault.effect is Effect.OWN, experiment.setup.family
+    steady_ns = 0 if is_own else experiment.steady_ns(real=real)  # its error is the user's
     try:
         plan = experiment.scenario(steady_ns, real=real).plan
         if refusal := model_refusal(plan, family, on_processes=real):

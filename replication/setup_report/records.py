@@ -8,12 +8,16 @@ from enum import StrEnum
 from typing import Any, Literal, NamedTuple
 
 from replication.analysis.records.data import KeyHistory
-from replication.analysis.records.guarantees import Guarantees
+from replication.analysis.records.guarantees import Condition, Guarantee, Guarantees, Reason
 from replication.checker.findings import Verdict
-from replication.protocol import Family
+from replication.plan.risks import Risk
+from replication.protocol import MILLISECOND_NS, Family
+from replication.wording.amounts import format_exact_duration
 from replication.wording.phrases import lower_first
 
-FORMAT = 1
+FORMAT = 2
+SLOW_NETWORK_NS = 120 * MILLISECOND_NS
+Cause = Condition | Reason  # why a guarantee cannot meet a limit
 Scope = Literal["node", "zone", "region"]
 
 
@@ -26,14 +30,36 @@ class Effect(StrEnum):
     SLOW = "slow"
     RESTART = "restart"
     PARTITION = "isolation"
+    OWN = "own"  # the faults of the user's file
 
 
 _VERBS = {
     Effect.CRASH: "crashes",
     Effect.HANG: "hangs",
-    Effect.SLOW: "is slow",
+    Effect.SLOW: "has a slow network",
     Effect.RESTART: "restarts",
     Effect.PARTITION: "is isolated",
+}
+_LABELS = {
+    Effect.NONE: "No fault",
+    Effect.SLOW: f"Network is slow by {format_exact_duration(SLOW_NETWORK_NS)}",
+    Effect.OWN: "Your faults (whole run)",
+}
+_CIRCUMSTANCES = {
+    Effect.NONE: "without a fault",
+    Effect.SLOW: "if the network is slow",
+    Effect.OWN: "with your faults",
+}
+_RISKS = {
+    (Effect.CRASH, "node"): Risk.NODE_CRASH,
+    (Effect.HANG, "node"): Risk.NODE_HANG,
+    (Effect.SLOW, "node"): Risk.SLOW_NETWORK,
+    (Effect.RESTART, "node"): Risk.NODE_RESTART,
+    (Effect.PARTITION, "node"): Risk.NODE_ISOLATION,
+    (Effect.CRASH, "zone"): Risk.ZONE_LOSS,
+    (Effect.PARTITION, "zone"): Risk.ZONE_ISOLATION,
+    (Effect.CRASH, "region"): Risk.REGION_LOSS,
+    (Effect.PARTITION, "region"): Risk.REGION_ISOLATION,
 }
 
 
@@ -52,7 +78,17 @@ class Fault:
     @property
     def label(self) -> str:
         """Its name, such as "Zone is lost"."""
-        return "No fault" if self.effect is Effect.NONE else f"{self.scope.title()} {self.verb}"
+        return _LABELS.get(self.effect) or f"{self.scope.title()} {self.verb}"
+
+    @property
+    def circumstance(self) -> str:
+        """The words that follow a figure, such as "if a zone is lost"."""
+        return _CIRCUMSTANCES.get(self.effect) or f"if a {self.scope} {self.verb}"
+
+    @property
+    def risk(self) -> Risk | None:
+        """The name under which a file accepts it; None unless it is a standard fault."""
+        return _RISKS.get((self.effect, self.scope))
 
 
 class Method(StrEnum):
@@ -110,6 +146,7 @@ class Writing:
     retries: int  # of an update that is refused because of a conflict
     is_own: bool  # the user's setup writes like this
     load_text: str  # the rate and the keys, and any partition
+    remark: str = ""  # on what the way of writing changes without a setting
 
 
 class Clients(StrEnum):
@@ -127,6 +164,20 @@ class Limit:
     name: str
     comparison: Literal["holds", "below", "above", "equals"]
     bound: float = 0  # in the unit of the metric
+    is_on_data: bool = False  # it is a check, or about what clients store and read
+
+    @property
+    def is_lower(self) -> bool:
+        """Whether a lower figure is the worse one."""
+        return self.comparison == "above" or (self.comparison == "equals" and self.bound > 0)
+
+
+class Sample(NamedTuple):
+    """The requests on which a percentile or a fraction rests."""
+
+    beyond: int  # those that are slower than the limit, or that it counts as failed
+    total: int
+    allowed: float  # the fraction that may be beyond the limit
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,6 +189,8 @@ class Judgement:
     value: float | None = None  # of the metric
     figure: str = ""  # that value as text
     reason: str = ""  # why the verdict is unknown
+    sample: Sample | None = None  # see ``certainty``, which may withdraw the verdict
+    is_at_other_rate: bool = False  # it is a count of a run that did not have the user's rate
 
 
 class Outage(NamedTuple):
@@ -183,7 +236,8 @@ class Figures:
     strip: list[Interval]
     anomalies: dict[str, Count] = field(default_factory=dict)  # by metric, in the whole run
     judgements: list[Judgement] = field(default_factory=list)
-    is_reduced: bool = False  # as in its ``Run``
+    seed: int = 0
+    other_rate_per_s: float = 0  # of its run, unless that had the user's rate
 
 
 @dataclass(frozen=True, slots=True)
@@ -207,6 +261,15 @@ class Writes:
     example: KeyHistory | None
 
 
+class Job(NamedTuple):
+    """A run that a case needs."""
+
+    seed: int
+    steady_ns: int  # 0: it samples only the interruption
+    is_reduced: bool = False  # it has only the few requests per second that sample a timer
+    is_longest: bool = False  # every election timeout is at its maximum
+
+
 @dataclass(slots=True)
 class Run:
     """A finished run of a case."""
@@ -225,8 +288,26 @@ class Run:
     loss_cause: str  # why it lost writes, as a clause that begins with "because"
     warnings: list[str]
     withheld: dict[str, str]  # why a model cannot give "the reads" or "stale reads"
-    is_reduced: bool = False  # it had only the few requests per second that sample a timer
+    needed: dict[str, Guarantee]  # for each limit that only a guarantee can meet, by its name
+    is_reduced: bool = False  # as in its ``Job``
+    is_longest: bool = False  # likewise
     writes: Writes | None = None  # only in the conflict report
+
+    @property
+    def job(self) -> Job:
+        return Job(self.seed, self.steady_ns, self.is_reduced, self.is_longest)
+
+
+@dataclass(frozen=True, slots=True)
+class Example:
+    """A simulation that shows the harm which a setup does not rule out."""
+
+    column: int
+    cause: str  # a ``Cause``
+    harms: list[str]  # "31 lost writes"
+    keys: int
+    circumstance: str  # "when one clock was off by 100 ms"
+    command: str
 
 
 @dataclass(slots=True)
@@ -243,6 +324,11 @@ class Column:
     basis: str  # what a model rests on
     sizes: list[int | None]  # the nodes, N, W and R
     limits: list[Limit]
+    accepted: list[Risk]
+    unused: list[str]  # the expectations that limit no harm
+    # Our protocols and models state all that they guarantee, whereas another system may omit some.
+    origin: Literal["built-in", "database", "user"]
+    has_health_checks: bool  # its clients route around a node that hangs or is slow
 
 
 @dataclass(slots=True)
@@ -253,6 +339,9 @@ class Case:
     column: int
     fault: Fault
     target: str  # as a reader knows it: "the leader", "n2", "Tokyo"
+    rate_per_s: float | None  # of its whole runs; None in a closed loop
+    margin: float  # the factor by which its interruption must stay below a limit
+    reduced_rate_per_s: float = 0  # of its runs that have a reduced rate
     sampled_rate_per_s: float = 0  # at which the interruption is sampled; 0: the setup's own
     refusal: str = ""  # why it cannot run, as a clause that can follow "because"
     runs: list[Run] = field(default_factory=list)
@@ -265,6 +354,12 @@ class Case:
         if self.writing:
             return f"{lower_first(self.writing.way.label)}: {self.writing.load}"
         return ": ".join(filter(None, [self.fault.label.lower(), self.target]))
+
+    def other_rate_per_s(self, job: Job) -> float:
+        """Return the rate of a run, or 0 if it has that of the user."""
+        if job.is_reduced:
+            return self.reduced_rate_per_s
+        return 0 if job.steady_ns else self.sampled_rate_per_s
 
     @property
     def is_control(self) -> bool:
@@ -292,7 +387,8 @@ class Report:
     warnings: list[str] = field(default_factory=list)  # on the execution
     missing: int = 0  # runs that failed, have not finished, or found the machine too busy
     was_too_busy: bool = False
-    reduced_rate_per_s: float = 0  # the highest of the runs that have a reduced rate
+    examples: list[Example] = field(default_factory=list)
+    source: str = ""  # the name of the setup file, without its folder
     could_have_updates: bool = False  # it has none, but would with ``read_before_write``
     # For the rows that a model refuses: each command that runs them on our protocol, and its label.
     alternatives: dict[str, str] = field(default_factory=dict)

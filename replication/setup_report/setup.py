@@ -9,11 +9,12 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import product
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from replication.backends.registry import add_side_to_program_name, load_backend
 from replication.batch.options import RunOptions
 from replication.batch.runs import load_scenario, swept_values
+from replication.batch.source_files import PROJECT_PACKAGES
 from replication.batch.sweeps import plan_for_side, with_plain_client
 from replication.errors import ConfigError
 from replication.plan.configuration import setup_phrases
@@ -25,11 +26,13 @@ from replication.plan.load import (
     overrides_any,
     scenario_tables,
 )
+from replication.plan.model import Route
 from replication.plan.outline import describe_routing, describe_write, outline_setup
 from replication.plan.plan import Plan
 from replication.plan.problems import Problems
 from replication.plan.resolution.model_settings import subtable, system_name
 from replication.plan.resolution.plan_parts import UPDATE_BY_WORKLOAD
+from replication.plan.risks import Risk
 from replication.plan.scenario import Scenario
 from replication.plan.schema.parsing import read_document
 from replication.plan.setup_tables import flatten_settings, split_setup, split_sources
@@ -52,6 +55,9 @@ from replication.wording.phrases import join_names, pluralize
 BASE = "single-fault:leader-crash"
 SETUPS_MAX = 16
 _RESET = ("expect=[]", "workload={}", "run.stretch=false")
+_READ_SEPARATELY = ("run.duration", "run.side", "accept")
+_CHOSEN_BY_REPORT = ("fault", "run.warmup", "run.control", "run.stretch", "run.election_timeouts")
+_CLIENTS, _CLIENT_COUNT = "workload.initial_clients", 30
 _NODES, _LAST_WRITE_WINS = "cluster.nodes", "leaderless.dynamo.versions"
 # These two defaults give way if they make the user's settings invalid.
 _OMISSIONS = ((), (_NODES,), (_LAST_WRITE_WINS,), (_NODES, _LAST_WRITE_WINS))
@@ -73,6 +79,10 @@ class Setup:
     duration_ns: int  # of a run, if the user has set it; otherwise 0
     given: Collection[str]  # the paths of the settings that the user gave
     unused: list[str] = field(default_factory=list)  # its expectations that limit no harm
+    accepted: list[Risk] = field(default_factory=list)
+    own_faults: Sequence[str] = ()  # the overrides for the file's faults and timing, if it has any
+    source: str = ""  # the user's file, with the variant
+    of_source: Collection[str] = ()  # the overrides that only repeat that file
 
     @property
     def plan(self) -> Plan:
@@ -95,6 +105,18 @@ class Setup:
         """Return the scenario with further overrides; raise ConfigError if it is invalid."""
         return load_scenario(BASE, [*self.scenario.overrides, *overrides], [self.family])
 
+    def compile_file(self, overrides: Sequence[str]) -> Scenario:
+        """Like ``compile``, but on top of the user's file, which makes its command much shorter."""
+        if not self.source:
+            return self.compile(overrides)
+        kept = [
+            each
+            for each in self.scenario.overrides
+            if each not in (*_RESET, *self.of_source, "cluster={}", f"{_CLIENTS}={_CLIENT_COUNT}")
+            and not any(each.startswith(f"{own.partition('=')[0]}.") for own in overrides)
+        ]
+        return load_scenario(self.source, [*kept, *overrides], [self.family])
+
 
 def read_setups(
     options: RunOptions, preferred: Preferred = lambda *_: {}
@@ -105,9 +127,9 @@ def read_setups(
     """
     source, values = split_sources(options.scenarios)[1], swept_values(options)
     for path in values:
-        if overrides_any([f"{path}=0"], ["fault", "run.warmup", "run.control", "run.stretch"]):
+        if overrides_any([f"{path}=0"], _CHOSEN_BY_REPORT):
             problem = f"--set {path}: the first page of this report chooses its own faults"
-            raise ConfigError([f"{problem} and times; use a scenario, or add --section"])
+            raise ConfigError([f"{problem} and times; write yours into a file, or add --section"])
     files = _read_variants(source)
     combinations = [*product(files, *values.values())][: SETUPS_MAX + 1]
     if len(combinations) > SETUPS_MAX:
@@ -127,6 +149,7 @@ def read_setups(
                 setup = _compile(tables, overrides, family, options.sides, systems, preferred)
             except ConfigError as error:
                 raise _renamed(error, source) from None
+            setup.source = ":".join(filter(None, [source, choice[""]]))
             _add(setups, replace(setup, choices=[choice]))
     return setups, [*_describe_unused(source, files, setups)]
 
@@ -146,7 +169,7 @@ def _read_variants(source: str) -> dict[str, dict[str, Any]]:
     document = read_document(tables, problems)
     problems.raise_if_any()
     names = [variant.name for variant in document.variant if not variant.apart]
-    if not (names or document.expect or any(split_setup(tables)[0].values())):
+    if not (names or document.expect or document.fault or any(split_setup(tables)[0].values())):
         expected = "expected [cluster], [workload], [[expect]] or a system's settings"
         raise ConfigError([f"{source} has no setup for a report, {expected}"])
     return {name: scenario_tables(f"{source}:{name}") for name in names} or {"": tables}
@@ -163,6 +186,7 @@ class _Draft(NamedTuple):
     tables: dict[str, Any]  # of the file, with the command line's overrides
     given: dict[str, Any]  # the user's settings by their paths
     overrides: list[str]  # those settings, for ``BASE``
+    of_file: list[str]  # those that the command line did not add
     defaults: dict[str, Any]
 
     def without(self, omitted: Collection[str]) -> tuple[list[str], list[str]]:
@@ -185,13 +209,14 @@ def _draft(
     if problems:
         raise ConfigError(problems)
     given = dict(flatten_settings(split_setup(changed)[0], ""))
-    users = [*_as_overrides(settings)]
-    users += (each for each in overrides if not overrides_any([each], ["run.duration", "run.side"]))
+    of_file = [*_as_overrides(settings)]
+    users = [*of_file]
+    users += (each for each in overrides if not overrides_any([each], _READ_SEPARATELY))
     backends = [load_backend(name) for name in sorted(systems)]
     defaults = _defaults(given, backends, family, preferred(given, tables))
     if system_name(changed, Family.LEADERLESS) != "dynamo":
         defaults.pop(_LAST_WRITE_WINS, None)
-    return _Draft(changed, given, users, defaults)
+    return _Draft(changed, given, users, of_file, defaults)
 
 
 def locate_setup(
@@ -226,17 +251,26 @@ def _compile(
     """Return one side of a setup. ``systems`` are those of all columns, which share a workload."""
     draft = _draft(tables, overrides, family, systems, preferred)
     changed, given = draft.tables, draft.given
+    own_faults = _own_faults(changed, family)
     for omitted in _OMISSIONS:
         added, of_base = draft.without(omitted)
         try:
             # Both sides get the same number of nodes, so it has to suit the other side too.
             for side in (*({*sides} - {family} if _NODES not in omitted else ()), family):
                 scenario = load_scenario(BASE, of_base, [side])
+            # A fault that a model or a database refuses leaves a gap in the page instead.
+            backend = load_backend(scenario.plan.backends[family].path)
+            if own_faults and not (backend.model or backend.engine):
+                load_scenario(BASE, [*of_base, *own_faults], [family])
             break
         except ConfigError:
             if len(omitted) == 2:
                 raise
     setup = Setup(family, scenario, [], [], added, duration_ns=0, given=given.keys())
+    setup.own_faults, setup.of_source = own_faults, draft.of_file
+    if accepted := changed.get("accept"):
+        validated = setup.compile([f"accept={toml_value(accepted)}"]).plan.scenario["accept"]
+        setup.accepted = [*dict.fromkeys(map(Risk, validated))]
     if lacks_health_checks(systems):
         setup.scenario = with_plain_client(setup.scenario, [family])
     further = []
@@ -252,6 +286,15 @@ def _compile(
     if durations := [each for each in overrides if overrides_any([each], ["run.duration"])]:
         setup.duration_ns = setup.compile(["fault=[]", *durations]).plan.timing.duration_ns
     return setup
+
+
+def _own_faults(tables: Mapping[str, Any], family: Family) -> list[str]:
+    """Return the overrides that run the faults of a file with its timing; none if it has none."""
+    faults = tables.get("fault", ())
+    if not any(fault.get("side") in (None, family) for fault in faults):
+        return []
+    run = {k: v for k, v in subtable(tables, "run").items() if k not in ("side", "seed", "control")}
+    return [f"run={toml_value(run)}", f"fault={toml_value(faults)}"]
 
 
 def _defaults(
@@ -270,7 +313,7 @@ def _defaults(
             rate = _LIBRARY_RATE if any(each.hosted for each in backends) else rate
             defaults |= {"workload.arrival.rate": rate, "workload.arrival.spacing": "constant"}
     if "workload.clients" not in given:
-        defaults["workload.initial_clients"] = 30
+        defaults[_CLIENTS] = _CLIENT_COUNT
     if kind == "register":
         defaults["workload.mix"] = {"get": 0.4, "put": 0.6}
     if not kind.startswith("ycsb"):
@@ -312,6 +355,7 @@ def _add(setups: list[Setup], new: Setup) -> None:
     """Add a setup, unless an earlier one has the same cluster and workload."""
     for setup in setups:
         is_alike = (setup.family, setup.duration_ns) == (new.family, new.duration_ns)
+        is_alike &= (setup.own_faults, setup.accepted) == (new.own_faults, new.accepted)
         if is_alike and plan_for_side(setup.plan, new.family) == plan_for_side(
             new.plan, new.family
         ):
@@ -397,7 +441,24 @@ def describe_column(setup: Setup, setups: Sequence[Setup], *, with_load: bool = 
         basis=backend.model.basis if backend.model else "",
         sizes=sizes,
         limits=setup.limits,
+        accepted=setup.accepted,
+        unused=setup.unused,
+        origin=_origin(setup),
+        has_health_checks=_has_health_checks(setup),
     )
+
+
+def _origin(setup: Setup) -> Literal["built-in", "database", "user"]:
+    backend, path = setup.backend, setup.plan.backends[setup.family].path
+    if backend.engine or backend.hosted:
+        return "database"
+    return "built-in" if backend.model or path.partition(".")[0] in PROJECT_PACKAGES else "user"
+
+
+def _has_health_checks(setup: Setup) -> bool:
+    if driver := setup.plan.drivers.get(setup.family):
+        return driver.has_health_checks
+    return setup.plan.clients[0].route not in (Route.PLAIN, Route.PINNED)
 
 
 def _distinctions(setup: Setup, setups: Sequence[Setup]) -> Iterator[str]:

@@ -4,44 +4,72 @@
                        ▲ the fault begins          ▲ the load and the fault end
 
 The *transition* lasts until the timeouts of the system and of its clients have had their effect.
-The *steady state* is as long as its requests need. The first seed runs all of this, and further
-seeds end soon after the transition, because they only sample the interruption. In a simulation
-they also skip the wait for convergence and the final reads, unless a loss depends on the timers.
+The *steady state* is as long as its requests need. The first seed runs all of this, with every
+election timeout at its maximum. Further seeds have random timeouts, and end soon after the
+transition, because they only sample the interruption. In a simulation they also skip the wait for
+convergence and the final reads, unless a loss depends on the timers.
 
 Those seeds need only about 100 writes and 100 reads per second, so a much higher rate is *reduced*
 for them. If the runs at the user's rate would take many minutes, one whole run at the reduced rate
 comes first, as a preview.
 
 The rate of a closed loop is known only afterwards. A run whose steady state had too few requests is
-therefore repeated with a longer one, as is a run whose outage lasted into it.
+therefore repeated with a longer one, as is a run whose outage lasted into it, or whose sample
+cannot resolve a limit (see ``certainty``).
 """
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from math import ceil, sqrt
-from typing import NamedTuple, get_args
+from typing import get_args
 from zlib import crc32
 
 from replication.batch.runs import CONTROL_OVERRIDE
+from replication.checker.findings import Verdict
 from replication.errors import ConfigError
 from replication.plan.guarantees import effective_guarantees
 from replication.plan.load import overrides_any
+from replication.plan.metrics import unit_ns
 from replication.plan.plan import Plan
 from replication.plan.regions import ROUND_TRIPS_PER_OPERATION_MAX
+from replication.plan.resolution.longest_timeouts import can_set_longest_timeouts
 from replication.plan.resolution.model_settings import subtable
 from replication.plan.scenario import Scenario
 from replication.plan.units import duration_text, rate_text, toml_value
 from replication.plan.workloads.operations import GeneratedWorkload, OpenArrival
 from replication.protocol import MILLISECOND_NS, SECOND_NS, NodeId
+from replication.setup_report.certainty import (
+    DATABASE_MARGIN,
+    MARGIN,
+    requests_to_meet,
+    settle,
+    worst_judgements,
+)
 from replication.setup_report.failover_time import failover_allowance_ns
-from replication.setup_report.limits import counts_requests, limited_kind, requests_min
-from replication.setup_report.records import Case, Effect, Fault, Run, Scope
+from replication.setup_report.limits import (
+    allowed_fraction,
+    counts_requests,
+    is_latency,
+    is_outage,
+    limited_kind,
+)
+from replication.setup_report.records import (
+    SLOW_NETWORK_NS,
+    Case,
+    Effect,
+    Fault,
+    Figures,
+    Job,
+    Limit,
+    Run,
+    Sample,
+    Scope,
+)
 from replication.setup_report.setup import Setup
 
-SLOW_NODE_DELAY_NS = 120 * MILLISECOND_NS
+LONGEST_TIMEOUTS = "run.election_timeouts=longest"
 REQUESTS, REQUESTS_OF_KIND = 300, 100  # in the steady state
-ABOVE_PERCENTILE = 3  # requests above a percentile that has a limit, so 300 for a p99
 MEASURED_NS_MAX, SIMULATED_NS_MAX = 8 * SECOND_NS, 300 * SECOND_NS  # of the steady state
 # Below this rate, an outage can end long before the next write shows it.
 WRITES_PER_S_MIN, _SAMPLED_RATE_PER_S_MAX = 20, 1000
@@ -51,15 +79,17 @@ _CLOSED_LOOP_LATENCY_NS = 2 * MILLISECOND_NS
 _STEP_NS, _TAIL_NS = 100 * MILLISECOND_NS, 500 * MILLISECOND_NS
 _TRANSITION_NS_MAX, _SETTLE_NS_MAX = 600 * SECOND_NS, 120 * SECOND_NS
 _ATTEMPTS_MAX = 3  # at a steady state with enough requests
-# The seeds of a fault that causes an election, whose timeouts are random, and of any other fault.
-_SIMULATED_SEEDS, _MEASURED_SEEDS = (5, 2), (2, 1)
+# A steady state that cannot resolve a limit grows by this factor, up to these requests and times.
+_GROWTH, _RESOLVING_REQUESTS_MAX, _RESOLVING_MEASURED_NS_MAX = 4, 60_000, 60 * SECOND_NS
+# The seeds of a fault that causes an election, if its longest timeouts are not its worst case.
+_SAMPLING_SEEDS, _SAMPLING_SEEDS_NEAR_LIMIT = 5, 15
 _TIMER_SEEDS = 9_999
 _DURABILITY_LIMITS = ("durability", "lost-writes")
 _FAULT_TABLES: Mapping[Effect, Mapping[str, str]] = {
     Effect.NONE: {"kind": "pause"},  # a control run omits it
     Effect.CRASH: {"kind": "kill"},
     Effect.HANG: {"kind": "pause"},
-    Effect.SLOW: {"kind": "delay", "delay": duration_text(SLOW_NODE_DELAY_NS)},
+    Effect.SLOW: {"kind": "delay", "delay": duration_text(SLOW_NETWORK_NS)},
     Effect.RESTART: {"kind": "restart"},
     Effect.PARTITION: {"kind": "partition", "shape": "isolate"},
 }
@@ -75,14 +105,6 @@ class Target:
     has_leader: bool = False
 
 
-class Job(NamedTuple):
-    """A run that a case needs."""
-
-    seed: int
-    steady_ns: int  # 0: it samples only the interruption
-    is_reduced: bool = False
-
-
 @dataclass(frozen=True, eq=False)
 class Experiment:
     """A case, with what is needed to plan its runs."""
@@ -90,9 +112,11 @@ class Experiment:
     case: Case
     setup: Setup
     target: Target
-    seeds: Sequence[int] = ()  # those that the user chose
+    seeds: Sequence[int] = ()  # those that the user chose, instead of the usual ones
+    first_seed: int = 1  # of the usual ones
     reduced: Setup | None = None  # see ``reduced_setup``
     has_preview: bool = False
+    ignored: Collection[Limit] = ()  # no run is longer for their sake
 
     @property
     def needs_idle_machine(self) -> bool:
@@ -113,6 +137,13 @@ class Experiment:
         if promises.has_leader_per_key and not promises.durable:
             return True
         return not all(counts_requests(e) or e.name in _DURABILITY_LIMITS for e in setup.limits)
+
+    @property
+    def has_longest_timeouts(self) -> bool:
+        """Whether one of its runs has every election timeout at its maximum."""
+        setup = self.setup
+        can_elect = self.case.fault.effect not in (Effect.NONE, Effect.SLOW)
+        return can_elect and can_set_longest_timeouts(setup.plan, setup.family)
 
     def transition_ns(self, *, real: bool) -> int:
         plan, family, effect = self.setup.plan, self.setup.family, self.case.fault.effect
@@ -145,8 +176,9 @@ class Experiment:
         """Return the least number of writes and of reads in the steady state."""
         needed = {"writes": REQUESTS_OF_KIND, "reads": REQUESTS_OF_KIND}
         for limit in self.setup.limits:
-            if kind := limited_kind(limit):
-                needed[kind] = max(needed[kind], ABOVE_PERCENTILE * requests_min(limit))
+            # A limit on a fraction may need thousands, which are spared if a short run misses it.
+            if (kind := limited_kind(limit)) and is_latency(limit) and allowed_fraction(limit):
+                needed[kind] = max(needed[kind], requests_to_meet(allowed_fraction(limit)))
         return needed
 
     def _client_fractions(self) -> list[tuple[float, bool]]:
@@ -175,7 +207,7 @@ class Experiment:
                 problem += f", which begins at {duration_text(before_ns)}"
                 raise ConfigError([f"{problem}; leave it out, and the report sizes its runs"])
             return self.setup.duration_ns - before_ns
-        writes = _write_fraction(plan)
+        writes = write_fraction(plan)
         shares = {"writes": writes, "reads": 1 - writes}
         of_kinds = (
             _with_margin(n) / shares[k] for k, n in self.needed_requests().items() if shares[k]
@@ -205,32 +237,104 @@ class Experiment:
                     missing_ns = max(missing_ns, (wanted - count) * per_request_ns)
         return min(run.steady_ns + round_up(missing_ns), longest_ns) if missing_ns else 0
 
-    def next_steady_ns(self, attempts: Sequence[Run], *, real: bool) -> int:
+    def unresolved(
+        self, groups: Sequence[Figures], missed: Collection[Limit], growth: float
+    ) -> Iterator[Sample]:
+        """Yield each sample that resolves no limit yet, but may if it grows by this factor.
+
+        It need not if the user accepts the fault, or if the limit is among the ``missed`` ones. The
+        thousands of requests that meet a limit such as 99.9 % are spared in each fault too, for as
+        long as the column misses any other limit.
+        """
+        if self.case.fault.risk in self.setup.accepted:
+            return
+        is_deferred = bool(missed) and self.case.fault.effect is not Effect.NONE
+        for limit, each in settle(j for figures in groups for j in figures.judgements).items():
+            sample = each.sample
+            if (
+                each.verdict is not Verdict.UNKNOWN
+                or not sample
+                or limit in (*missed, *self.ignored)
+            ):
+                continue
+            reachable = sample.total * (min(growth, _GROWTH) if is_deferred else growth)
+            seems_missed = sample.beyond > sample.allowed * sample.total
+            if seems_missed or reachable >= requests_to_meet(sample.allowed):
+                yield sample
+
+    def _resolving_steady_ns(self, run: Run, missed: Collection[Limit], *, real: bool) -> int:
+        """Return the steady state that may resolve the limits that a run has not; else 0."""
+        longest_ns = _RESOLVING_REQUESTS_MAX * SECOND_NS / rate_of(self.setup.plan)
+        longest_ns = min(longest_ns, _RESOLVING_MEASURED_NS_MAX if real else SIMULATED_NS_MAX)
+        growth_max, growth = longest_ns / run.steady_ns, 0.0
+        if self.setup.duration_ns or growth_max < 1.1:
+            return 0
+        for figures in run.groups:
+            for sample in self.unresolved([figures], missed, growth_max):
+                wanted = 0 if sample.beyond else _with_margin(requests_to_meet(sample.allowed))
+                growth = max(growth, _GROWTH, wanted / max(sample.total, 1))
+        return round_up(run.steady_ns * min(growth, growth_max))
+
+    def next_steady_ns(
+        self, attempts: Sequence[Run], missed: Collection[Limit] = (), *, real: bool
+    ) -> int:
         """Return the steady state of a seed's next attempt; 0 if it needs none."""
         if not attempts:
             return self.steady_ns(real=real)
         if len(attempts) == _ATTEMPTS_MAX:
             return 0
-        return self._longer_steady_ns(attempts[-1], real=real)
+        resolving_ns = self._resolving_steady_ns(attempts[-1], missed, real=real)
+        return max(self._longer_steady_ns(attempts[-1], real=real), resolving_ns)
 
-    def missing_runs(self, *, real: bool) -> Iterator[Job]:
-        """Yield each run that is still needed."""
+    def missing_runs(self, *, real: bool, missed: Collection[Limit] = ()) -> Iterator[Job]:
+        """Yield each run that is still needed, given the limits that other runs have missed."""
         case = self.case
         if case.refusal or case.same_as:
             return
         done = [run for run in case.runs if run.is_simulated != real]
-        first, *further = self.seeds or range(1, 1 + self._seed_count(real=real))
+        first, *further = self.usual_seeds(real=real)
+        is_longest = self.has_longest_timeouts
         attempts = [run for run in done if run.steady_ns and not run.is_reduced]
         if self.has_preview and not real:
             seed = further.pop(0) if further else first
             if not any(run.steady_ns and run.is_reduced for run in done):
                 yield Job(seed, self._at_reduced_rate().steady_ns(real=real), is_reduced=True)
-        if steady_ns := self.next_steady_ns(attempts, real=real):
-            yield Job(first, steady_ns)
-        sampled = {run.seed for run in done if not run.steady_ns}
+        if steady_ns := self.next_steady_ns(attempts, missed, real=real):
+            yield Job(first, steady_ns, is_longest=is_longest)
         if case.fault.effect is not Effect.NONE:
-            seeds = [first, *further] if case.sampled_rate_per_s else further
-            yield from (Job(s, 0, self.reduced is not None) for s in seeds if s not in sampled)
+            sampled = {run.seed for run in done if not run.steady_ns}
+            if case.sampled_rate_per_s and first not in sampled:
+                yield Job(first, 0, is_longest=is_longest)
+            yield from (Job(s, 0, self.reduced is not None) for s in further if s not in sampled)
+
+    def usual_seeds(self, *, real: bool) -> Sequence[int]:
+        return self.seeds or range(self.first_seed, self.first_seed + self._seed_count(real=real))
+
+    def _seed_count(self, *, real: bool) -> int:
+        promises, effect = self.setup.promises, self.case.fault.effect
+        may_hit_leader = self.target.has_leader or (promises.election and not promises.has_leader)
+        if not may_hit_leader or effect in (Effect.SLOW, Effect.RESTART):
+            return 1
+        if self.setup.backend.engine:  # a database is too slow to repeat
+            return 1
+        has_regions = len({*self.setup.plan.member_placement.regions.values()}) > 1
+        if real or (self.has_longest_timeouts and not has_regions):
+            return 2
+        is_near = has_regions and self._could_miss_after_split_vote()
+        return _SAMPLING_SEEDS_NEAR_LIMIT if is_near else _SAMPLING_SEEDS
+
+    def _could_miss_after_split_vote(self) -> bool:
+        """Return whether a limit on the outage is met, but only by less than another election."""
+        election = self.setup.promises.election
+        if not election or self.case.fault.risk in self.setup.accepted:
+            return False
+        groups = (figures for run in self.case.runs for figures in run.groups)
+        margins_ns = [
+            (limit.bound - each.value) * unit_ns(limit.name)
+            for limit, each in worst_judgements(j for g in groups for j in g.judgements).items()
+            if is_outage(limit) and each.value
+        ]
+        return any(0 < margin_ns < election.timeout_max_ns for margin_ns in margins_ns)
 
     def _at_reduced_rate(self) -> "Experiment":
         assert self.reduced is not None, "the setup's rate is high"
@@ -238,7 +342,7 @@ class Experiment:
 
     def turn(self, job: Job) -> tuple[int, ...]:
         """Return the place of a run in the order. Those with the same are measured together."""
-        fault, first = self.case.fault, (self.seeds or [1])[0]
+        fault, first = self.case.fault, (self.seeds or [self.first_seed])[0]
         if not job.steady_ns:
             return (1, job.seed, len(Effect)) if job.seed == first else (2, job.seed)
         row = [*Effect].index(fault.effect), get_args(Scope).index(fault.scope)
@@ -246,16 +350,9 @@ class Experiment:
 
     def scenario_of(self, job: Job, *, real: bool) -> Scenario:
         experiment = self._at_reduced_rate() if job.is_reduced else self
-        return experiment.scenario(job.steady_ns, real=real)
+        return experiment.scenario(job.steady_ns, real=real, is_longest=job.is_longest)
 
-    def _seed_count(self, *, real: bool) -> int:
-        effect = self.case.fault.effect
-        if effect is Effect.SLOW or self.setup.backend.engine:  # a database is too slow to repeat
-            return 1
-        with_election, without = _MEASURED_SEEDS if real else _SIMULATED_SEEDS
-        return with_election if self.target.has_leader and effect is not Effect.RESTART else without
-
-    def scenario(self, steady_ns: int, *, real: bool) -> Scenario:
+    def scenario(self, steady_ns: int, *, real: bool, is_longest: bool = False) -> Scenario:
         """Return the scenario of a run; without a steady state, it samples the interruption."""
         setup, fault = self.setup, self.case.fault
         start_ns, transition_ns = self.fault_start_ns(real=real), self.transition_ns(real=real)
@@ -275,6 +372,8 @@ class Experiment:
             # With the same timers, all faults would draw the same election timeouts.
             name = f"{fault.effect}/{fault.scope}".encode()
             overrides.append(f"run.timer_seed={1 + crc32(name) % _TIMER_SEEDS}")
+        if is_longest:
+            overrides.append(LONGEST_TIMEOUTS)
         if not steady_ns and self.case.sampled_rate_per_s:
             overrides.append(f"workload.arrival.rate={rate_text(self.case.sampled_rate_per_s)}")
         if setup.backend.engine and not overrides_any(setup.scenario.overrides, ["run.settle"]):
@@ -283,6 +382,12 @@ class Experiment:
             overrides.append(f"run.settle={duration_text(settle_ns)}")
         scenario = setup.compile(overrides)
         return replace(scenario, plan=replace(scenario.plan, question=""))
+
+
+def new_case(name: str, column: int, setup: Setup, fault: Fault, target: Target) -> Case:
+    rate_per_s = None if setup.plan.closed_loop else rate_of(setup.plan)
+    margin = DATABASE_MARGIN if setup.backend.engine else MARGIN
+    return Case(name, column, fault, target.name, rate_per_s, margin)
 
 
 def splits_clients(fault: Fault) -> bool:
@@ -298,13 +403,13 @@ def sampled_rate_per_s(setup: Setup) -> float:
     plan = setup.plan
     if plan.closed_loop or setup.backend.hosted:
         return 0
-    needed = min(ceil(WRITES_PER_S_MIN / (_write_fraction(plan) or 1)), _SAMPLED_RATE_PER_S_MAX)
+    needed = min(ceil(WRITES_PER_S_MIN / (write_fraction(plan) or 1)), _SAMPLED_RATE_PER_S_MAX)
     return needed if needed > rate_of(plan) else 0
 
 
 def reduced_setup(setup: Setup) -> Setup | None:
     """Return the setup with at most 100 writes/s and 100 reads/s; None if that saves little."""
-    plan, writes = setup.plan, _write_fraction(setup.plan)
+    plan, writes = setup.plan, write_fraction(setup.plan)
     if plan.closed_loop or not isinstance(plan.workload, GeneratedWorkload):
         return None
     rate_per_s, mix = rate_of(plan), subtable(plan.scenario, "workload").get("mix")
@@ -334,12 +439,12 @@ def rate_of(plan: Plan) -> float:
     return len(plan.clients) * SECOND_NS / (plan.clients[0].think_ns + latency_ns)
 
 
-def _write_fraction(plan: Plan) -> float:
+def write_fraction(plan: Plan) -> float:
     workload = plan.workload
     return workload.write_fraction if isinstance(workload, GeneratedWorkload) else 0.5
 
 
-def _with_margin(requests: int) -> float:
+def _with_margin(requests: float) -> float:
     """Return a mean that leaves at least so many ``requests`` if their number is random."""
     return requests + 3 * sqrt(requests)
 

@@ -1,43 +1,70 @@
-"""Combines the judgements of single runs into a verdict on the limits, and puts it into words."""
+"""Combines the judgements of single runs and the guarantees into a verdict on each limit."""
 
 from abc import ABC, abstractmethod
-from collections.abc import Hashable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
-from math import inf
+from collections.abc import Hashable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
 from typing import Generic, TypeVar
 
-from replication.analysis.records.guarantees import Answer as GuaranteeAnswer
-from replication.analysis.records.guarantees import Guarantee, weakest
+from replication.analysis.records.guarantees import UNDECLARED, Guarantee, Reason, weakest
 from replication.checker.findings import Verdict, worst_verdict
-from replication.setup_report import limits
-from replication.setup_report.figures import anomaly_of
-from replication.setup_report.records import Case, Column, Judgement, Limit, Report, Run
-from replication.wording.phrases import join_names, pluralize
+from replication.plan.risks import Risk
+from replication.setup_report import data_limits
+from replication.setup_report.certainty import severity
+from replication.setup_report.records import Case, Cause, Column, Judgement, Limit, Report, Run
+from replication.wording.phrases import pluralize
 
 Place = TypeVar("Place", bound=Hashable)  # a row of a report's table
-_SEVERITY = [*Verdict]
-
-
-def worst_judgements(judgements: Iterable[Judgement]) -> dict[Limit, Judgement]:
-    """Return the judgement of each limit with the worst verdict, and then the worst figure."""
-
-    def severity(judgement: Judgement) -> tuple[int, float]:
-        limit, value = judgement.limit, judgement.value
-        is_lower_limit = limit.comparison == "above" or (
-            limit.comparison == "equals" and limit.bound
-        )
-        harm = inf if value is None else -value if is_lower_limit else value
-        return _SEVERITY.index(judgement.verdict), harm
-
-    worst: dict[Limit, Judgement] = {}
-    for each in judgements:
-        worst[each.limit] = max(worst.get(each.limit, each), each, key=severity)
-    return worst
+GUARANTEED, NOT_GUARANTEED = "guaranteed", "not guaranteed"
+_WORKLOAD_REASONS = {Reason.UNCONDITIONAL_PUTS, Reason.UNCONDITIONAL_DELETES}
 
 
 def unjudged(limit: Limit, case: Case) -> Judgement:
     """Return the judgement of a case that has no run."""
     return Judgement(limit, Verdict.UNKNOWN, reason=case.refusal or "the run has not finished")
+
+
+@dataclass(frozen=True, slots=True)
+class Evidence:
+    """What one row, or one gap in a guarantee, says about a limit."""
+
+    judgement: Judgement
+    circumstance: str = ""  # "if a node hangs", "because R + W ≤ N"
+    risk: Risk | None = None  # under this name, a file can accept it
+    is_accepted: bool = False
+    cause: Cause | None = None  # of a guarantee that is absent or has a condition
+    is_without_fault: bool = False
+
+    @property
+    def verdict(self) -> Verdict:
+        return self.judgement.verdict
+
+
+@dataclass(frozen=True)
+class LimitResult:
+    """The evidence on one limit in one column, the worst first."""
+
+    limit: Limit
+    evidence: Sequence[Evidence]
+
+    @property
+    def deciding(self) -> list[Evidence]:
+        return [each for each in self.evidence if not each.is_accepted]
+
+    @property
+    def accepted(self) -> list[Evidence]:
+        return [each for each in self.evidence if each.is_accepted]
+
+    @property
+    def verdict(self) -> Verdict:
+        return worst_verdict([Verdict.VALID, *(each.verdict for each in self.deciding)])
+
+    @property
+    def unshown_causes(self) -> list[Cause]:
+        """The causes of a miss, if no run has counted its harm."""
+        misses = [each for each in self.deciding if each.verdict is Verdict.VIOLATED]
+        causes = [each.cause for each in misses if each.cause]
+        return causes if len(causes) == len(misses) else []
 
 
 @dataclass(frozen=True)
@@ -51,63 +78,87 @@ class LimitVerdicts(ABC, Generic[Place]):
         """Return the judgement of a limit in each row to which it applies."""
 
     @abstractmethod
-    def when(self, places: Sequence[Place]) -> str:
-        """Return a phrase such as "when a node hangs or a zone is lost"; "" without places."""
+    def evidence_in(self, place: Place, judgement: Judgement) -> Evidence:
+        """Return a judgement with the description of its row, and with the row's risk."""
 
     @abstractmethod
     def all_runs(self) -> list[Run]:
-        """Return the runs of these rows."""
+        """Return the runs of these rows whose guarantees are those of the setup."""
 
-    def verdict_on(self, limit: Limit) -> Verdict:
-        verdicts = [each.verdict for each in self.judgements(limit).values()]
-        return worst_verdict(verdicts) if verdicts else Verdict.UNKNOWN
+    @cached_property
+    def results(self) -> dict[Limit, LimitResult]:
+        return {limit: self._result(limit) for limit in self.column.limits}
 
     @property
     def verdict(self) -> Verdict:
-        return worst_verdict([Verdict.VALID, *map(self.verdict_on, self.column.limits)])
+        return worst_verdict([Verdict.VALID, *(each.verdict for each in self.results.values())])
 
     def guarantee(self, metric: str) -> Guarantee | None:
         """Return the guarantee that rules out an anomaly; None if there is none, or no run."""
         found = [*filter(None, (run.guarantees.against(metric) for run in self.all_runs()))]
-        return weakest(found) if found else None
+        return self._as_declared(weakest(found)) if found else None
 
-    def describe_limits(self) -> Iterator[str]:
-        """Yield the verdict on the limits. The first sentence lacks its subject."""
-        missed: dict[str, list[str]] = {}
-        undecided: dict[tuple[str, str], dict[Place, None]] = {}  # by limit and reason
-        for limit in self.column.limits:
-            judgements, name = self.judgements(limit), limits.name_limit(limit)
-            misses = {row: j for row, j in judgements.items() if j.verdict is Verdict.VIOLATED}
-            if misses:
-                figure = worst_judgements(misses.values())[limit].figure
-                worst = f" ({'worst: ' * (len(misses) > 1)}{figure})" if figure else ""
-                missed.setdefault(self.when([*misses]), []).append(name + worst)
-            elif not judgements:
-                undecided[name, "no run has a result for it"] = {}
-            for row, judgement in () if misses else judgements.items():
-                if judgement.verdict is Verdict.UNKNOWN:
-                    undecided.setdefault((name, judgement.reason), {})[row] = None
-        for position, (when, names) in enumerate(missed.items()):
-            text = f"misses the limit{'s' * (len(names) > 1)} on {join_names(names, None)} {when}."
-            yield f"It {text}" if position else text
-        if not missed:
-            yield "misses none, but not all can be decided." if undecided else "meets them."
-        # The groups of clients in one fault can have reasons that differ only in a figure.
-        reasons: dict[str, str] = {}
-        for (name, reason), rows in undecided.items():
-            subject = f"The limit on {name} is undecided {self.when([*rows])}".strip()
-            reasons.setdefault(subject, reason)
-        yield from (f"{subject}: {reason}." for subject, reason in reasons.items())
+    def _as_declared(self, guarantee: Guarantee) -> Guarantee:
+        """Return a guarantee without the reasons that we only infer from a protocol's silence."""
+        if self.column.origin == "user" and {*guarantee.reasons} - _WORKLOAD_REASONS:
+            return UNDECLARED
+        if self.column.origin == "database" and guarantee.reasons == (Reason.WEAKER_MODEL,):
+            return UNDECLARED
+        return guarantee
 
-    def describe_conditions(self) -> Iterator[str]:
-        """Yield the conditions of the limits on data that were met, because a run proves little."""
-        met = (limit for limit in self.column.limits if self.verdict_on(limit) is Verdict.VALID)
-        for metric in dict.fromkeys(map(anomaly_of, met)):
-            guarantee, name = self.guarantee(metric), metric.replace("-", " ")
-            if guarantee and guarantee.answer is GuaranteeAnswer.ONLY_IF:
-                yield f"It rules out {name} only if {guarantee.condition}."
-            elif guarantee and guarantee.answer is GuaranteeAnswer.NO:
-                yield f"It does not rule out {', '.join(filter(None, [name, guarantee.detail]))}."
+    def row_evidence(self, limit: Limit) -> dict[Place, Evidence]:
+        """Return the evidence of each row. No accepted fault excuses lost or stale data."""
+        found = {}
+        for place, judgement in self.judgements(limit).items():
+            evidence = self.evidence_in(place, judgement)
+            if limit.is_on_data:
+                evidence = replace(evidence, risk=None)
+            found[place] = self._with_acceptance(evidence)
+        return found
+
+    def _with_acceptance(self, evidence: Evidence) -> Evidence:
+        is_accepted = evidence.risk in self.column.accepted
+        return replace(evidence, is_accepted=is_accepted and evidence.verdict is not Verdict.VALID)
+
+    def _result(self, limit: Limit) -> LimitResult:
+        rows = [*self.row_evidence(limit).values()]
+        if not rows:
+            reason = "no run has a result for it"
+            return LimitResult(limit, [Evidence(Judgement(limit, Verdict.UNKNOWN, reason=reason))])
+        rows.sort(key=lambda each: severity(each.judgement), reverse=True)
+        of_guarantee = [*map(self._with_acceptance, self._guarantee_evidence(limit, rows))]
+        # A counted harm is the better evidence, whereas a count of zero says less than a guarantee.
+        harms = [each for each in rows if each.judgement.value]
+        evidence = [*harms, *of_guarantee, *(each for each in rows if each not in harms)]
+        evidence = evidence if of_guarantee else rows
+        evidence.sort(key=lambda each: severity(each.judgement)[0], reverse=True)
+        return LimitResult(limit, evidence)
+
+    def _guarantee_evidence(self, limit: Limit, rows: Sequence[Evidence]) -> Iterator[Evidence]:
+        runs = self.all_runs()
+        found = [run.needed[limit.name] for run in runs if limit.name in run.needed]
+        if not found:
+            return
+        guarantee = self._as_declared(weakest(found))
+        is_zero = data_limits.is_zero(limit)
+        for cause in data_limits.causes_of(guarantee):
+            verdict, reason = Verdict.VIOLATED, ""
+            if cause is Reason.UNDECLARED and self.column.origin != "built-in":
+                verdict, reason = Verdict.UNKNOWN, "a short run cannot replace a guarantee"
+            elif not is_zero:
+                verdict, reason = Verdict.UNKNOWN, "without a guarantee, nothing bounds the harm"
+            judgement = Judgement(limit, verdict, figure=NOT_GUARANTEED, reason=reason)
+            circumstance = data_limits.describe_cause(cause)
+            yield Evidence(judgement, circumstance, data_limits.RISKS.get(cause), cause=cause)
+        if guarantee.reasons:
+            yield Evidence(Judgement(limit, Verdict.VALID, figure="none counted"))
+        elif not is_zero and any(each.judgement.value for each in rows):
+            reason = "a run had some, and without a guarantee nothing bounds the harm"
+            worst = next(each for each in rows if each.judgement.value)
+            judgement = replace(worst.judgement, verdict=Verdict.UNKNOWN, reason=reason)
+            yield replace(worst, judgement=judgement)
+        else:
+            yield Evidence(Judgement(limit, Verdict.VALID, figure=GUARANTEED))
 
 
 def doubts(report: Report) -> Iterator[str]:
@@ -116,7 +167,7 @@ def doubts(report: Report) -> Iterator[str]:
         text = f"This page is preliminary, because it lacks {pluralize(report.missing, 'run')}."
         whole_runs = ([r for r in report.shown_runs(case) if r.steady_ns] for case in report.cases)
         if any(runs and runs[-1].is_reduced for runs in whole_runs):
-            rate = f"{report.reduced_rate_per_s:,g} operations/s"
+            rate = f"{max(case.reduced_rate_per_s for case in report.cases):,g} operations/s"
             text += f" Its steady states have not all run at your rate yet, but only at {rate}."
         yield text
     elif report.missing and not report.was_too_busy:

@@ -123,12 +123,12 @@ def test_both_reports_give_one_file_the_same_latency(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("update", "code", "failures"), [("put", 1, 3), ("compare-and-set", 0, 0)], ids=str
+    ("update", "code", "failures"), [("put", 1, 4), ("compare-and-set", 0, 0)], ids=str
 )
 def test_the_limits_judge_only_the_own_way(tmp_path, monkeypatch, update, code, failures):
     monkeypatch.chdir(tmp_path)
     text = f'{LEADER}{UPDATES}keys.count = 5\nupdate = "{update}"'
-    text += limit("lost-updates", equals=0) + limit("write-outage", below="1ms")
+    text += limit("lost-updates", equals=0) + limit("write-outage", below="1s")
     Path("mine.toml").write_text(text, encoding="utf-8")
     command = "simulate", "conflicts", "mine.toml", "--workers", "1"
     printed = CliRunner().invoke(main, command, catch_exceptions=False)
@@ -140,9 +140,39 @@ def test_the_limits_judge_only_the_own_way(tmp_path, monkeypatch, update, code, 
     ]
     verdicts = {way["method"]: way["verdict"] for way in column["ways"]}
     assert verdicts == {"overwrite": "violated", "compare-and-set": "valid"}
-    assert [*column["limits"]] == ["no lost updates"]
+    assert [*column["limits"]] == ["no lost updates", "write outage below 1 s"]
     assert ("It meets the limits with compare-and-set" in column["answer"]) == bool(code)
     assert int(parse("runs/latest/junit.xml").getroot().attrib["failures"]) == failures
+
+
+def test_the_partition_tests_a_limit_on_the_outage(tmp_path):
+    page = simulate(
+        tmp_path, LEADER + UPDATES + limit("write-outage", below="300ms"), ["overwrite-p"]
+    )
+    assert failover_page.limit_lines(page)[0].endswith("ms in the partition")
+    assert page.verdict == "violated"
+
+
+def test_a_way_that_was_not_tested_is_not_ruled_out(tmp_path):
+    text = LEADER + UPDATES + limit("lost-updates", equals=0)
+    page = simulate(tmp_path, text, ["overwrite-own", "compare-and-set-own"])
+    untested = result(page, "Compare-and-set").cells[Load.OWN].case
+    untested.runs, untested.refusal = [], "the model lacks it"
+    assert answer(ConflictPage(page.report)).endswith("with compare-and-set was not tested.")
+
+
+def test_a_way_names_how_a_leaderless_store_orders_its_writes(tmp_path):
+    text = LEADERLESS + 'cluster = { nodes = 6, regions = ["Dublin", "Virginia"] }' + UPDATES
+    text += 'consistency.leaderless = { get = "local-quorum", put = "local-quorum" }'
+    page = ConflictPage(plan(tmp_path, text)[1])
+    assert "Paxos on 4 of 6 replicas, across regions" in heading(page, "Compare-and-set")
+    assert "last-write-wins" in heading(page, "Overwrite")
+
+
+def test_a_remedy_changes_no_setting_that_is_already_safe(tmp_path):
+    text = ASYNC.replace('"async"', '"sync"') + "leader.primary_backup.fencing = false"
+    page = ConflictPage(plan(tmp_path, text + "\nworkload.mix.put = 1.0")[1])
+    assert [way.synchronous for way in page.ways] == [(), ("fencing=true",)]
 
 
 @pytest.mark.needs("chromium")

@@ -47,7 +47,7 @@ def invoke(*arguments):
 
 def simulate(expectations="", *options):
     Path("mine.toml").write_text(SETUP + expectations, encoding="utf-8")
-    return invoke("simulate", "failover", "mine.toml", "--seed", "1", "--workers", "1", *options)
+    return invoke("simulate", "failover", "mine.toml", "--seeds", "1", "--workers", "1", *options)
 
 
 @pytest.mark.long
@@ -55,7 +55,7 @@ def simulate(expectations="", *options):
     ("expectations", "code", "verdict", "failures", "errors"),
     [
         (limit("write-outage", below="1s"), 0, "valid", 0, 0),
-        (limit("write-outage", below="100ms"), 1, "violated", 1, 0),
+        (limit("write-outage", below="100ms"), 1, "violated", 2, 0),
         (limit("write-outage", "leaderless", below="1ms"), 0, "valid", 0, 0),
         (limit("handoff-time", below="1s"), 3, "unknown", 0, 1),
     ],
@@ -169,7 +169,7 @@ def test_sections_follow_the_first_page_in_the_same_folder():
 
 @pytest.mark.long
 def test_python_returns_the_page_and_a_row_for_each_run():
-    report = replication.simulate("failover", seed=1, families=["leader"])
+    report = replication.simulate("failover", seeds=range(1, 2), families=["leader"])
     assert (report.verdict, report.errors) == ("valid", [])
     assert [row["experiment"] for row in report.rows] == ["control", "crash"]
     assert "Node crashes" in str(report)
@@ -194,7 +194,7 @@ def test_a_machine_that_becomes_too_busy_gives_a_wholly_simulated_page(tmp_path,
             yield run, findings
 
     monkeypatch.setattr(Batch, "attempt", busy_after_one)
-    options, report, experiments = plan(tmp_path, SETUP, command="compare", seed=1)
+    options, report, experiments = plan(tmp_path, SETUP, command="compare", seeds=range(1, 2))
     Execution(Page, report, experiments, options, tmp_path).run(lambda status: None)
     assert [[run.is_simulated for run in case.runs] for case in report.cases] == [
         [False, True],

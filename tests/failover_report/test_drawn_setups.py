@@ -89,7 +89,10 @@ def test_no_anomaly_is_missing_and_all_formats_agree(tmp_path, seed):
     assert "<b>Rome" not in as_html
     # A command is never wrapped, so that it can be pasted.
     long_lines = {line.strip() for line in terminal.splitlines() if len(line) > 80}
-    assert long_lines <= {*page.report.alternatives}
+    assert long_lines <= {
+        *page.report.alternatives,
+        *(each.command for each in page.report.examples),
+    }
     assert not re.search(r"≤ ?\d|partial|normal", terminal)
     visible = html.unescape(re.sub(r"<[^>]+>", "", as_html))
     exported, suites = page.as_json(), fromstring(page.as_junit())
@@ -104,6 +107,6 @@ def test_no_anomaly_is_missing_and_all_formats_agree(tmp_path, seed):
                 assert line in outputs_of_cases
                 assert {*words(line)} <= {*words(terminal)}
             is_missed = any(each["verdict"] == "violated" for each in stored["limits"].values())
-            assert is_missed == any(line.endswith("MISSED") for line in lines)
+            assert is_missed == any(" MISSED" in line for line in lines)
         assert (suite.get("failures") != "0") == (answer.verdict == "violated")
     assert Page(storage.read_report(tmp_path)).blocks() == page.blocks()

@@ -63,7 +63,7 @@ def test_a_timer_is_sampled_with_at_most_100_writes_per_second(tmp_path, rate, w
     whole, *samples = (
         crash.scenario_of(job, real=False).plan for job in crash.missing_runs(real=False)
     )
-    assert (rate_of(whole), len(samples)) == (rate, 4)
+    assert (rate_of(whole), len(samples)) == (rate, 1)
     for each in samples:
         writes_per_s = rate_of(each) * each.workload.write_fraction
         assert (writes_per_s, rate_of(each) - writes_per_s) == pytest.approx(expected)
@@ -74,9 +74,9 @@ def test_only_the_users_rate_gives_the_number_of_failed_requests(tmp_path):
     found = cell(simulate(tmp_path, text, ["pause"], seeds=range(1, 3)), "Node hangs")
     [outcome] = found.outcomes
     whole, sample = outcome.runs
-    assert (whole.is_reduced, sample.is_reduced) == (False, True)
+    assert (whole.other_rate_per_s, sample.other_rate_per_s) == (0, 200)
     assert len(outcome.outages[1]) == 2
-    assert f"{whole.failed_at_first.count} failed" in found.lines[0].text
+    assert f"{whole.failed_at_first.count} failed" in found.lines[0].rest
     assert (len(whole.judgements), len(sample.judgements)) == (1, 0)
 
 
@@ -114,7 +114,11 @@ def test_a_long_report_first_writes_a_preliminary_page_that_ctrl_c_keeps(tmp_pat
     assert CliRunner().invoke(main, ["simulate", "--resume", "--workers", "1"]).exit_code == 0
     page = FailoverPage(storage.read_report(Path("runs/latest")))
     [outcome] = cell(page, "Node crashes").outcomes
-    assert ([*page.warnings()], outcome.steady_run.is_reduced, len(outcome.runs)) == ([], False, 2)
+    assert ([*page.warnings()], outcome.steady_run.other_rate_per_s, len(outcome.runs)) == (
+        [],
+        0,
+        2,
+    )
 
 
 @pytest.mark.parametrize("planner", [plan, conflict_report.plan], ids=["failover", "conflicts"])

@@ -8,7 +8,7 @@ from replication.checker.findings import Verdict
 from replication.protocol import Family
 from replication.report.documents.model import Table
 from replication.report.documents.terminal import blocks_to_text
-from tests.support.harness.failover_page import cell, limit, lines, simulate
+from tests.support.harness.failover_page import cell, limit, limit_lines, lines, simulate
 
 pytestmark = pytest.mark.long
 RAFT, DYNAMO = [Family.LEADER], [Family.LEADERLESS]
@@ -41,14 +41,14 @@ def test_a_hang_fails_a_third_of_a_plain_clients_requests_in_both_designs(tmp_pa
 def test_a_slow_leader_is_no_outage_and_a_crash_leaves_no_slow_steady_state(tmp_path):
     text = LOAD + limit("write-p99", below="50ms") + limit("write-outage", below="1s")
     page = simulate(tmp_path, text, ["crash", "slow"], sides=RAFT)
-    crash, slow = cell(page, "Node crashes"), cell(page, "Node is slow")
+    crash, slow = cell(page, "Node crashes"), cell(page, "Network is slow by 120 ms")
     assert 250e6 < crash.outcomes[0].longest_outage_ns < 700e6
     assert lines(page, "Node crashes")[0].startswith([*crash.judgements.values()][1].figure)
     assert slow.outcomes[0].longest_outage_ns == 0
     assert [each.verdict for each in crash.judgements.values()] == ["valid", "valid"]
     assert [each.verdict for each in slow.judgements.values()] == ["violated", "valid"]
     assert 240 < next(iter(slow.judgements.values())).value < 500
-    assert [line.endswith("MISSED") for line in lines(page, "Node is slow")] == [True]
+    assert [line.endswith("MISSED") for line in lines(page, "Network is slow by 120 ms")] == [True]
     assert page.verdict is Verdict.VIOLATED
 
 
@@ -95,15 +95,8 @@ def test_the_losses_of_isolated_clients_count_and_lead_the_page(tmp_path):
         for line in lines(page, "Node is isolated", clients="isolated")
     )
     assert f"lost {lost} of " in page.answers[0].sentences()[-1]
+    assert limit_lines(page)[0].startswith(f"MISSED: {lost} of ")
     assert page.verdict is Verdict.VIOLATED
-
-
-def test_a_limit_on_data_that_is_met_comes_with_the_condition_of_its_guarantee(tmp_path):
-    text = f"{LOAD}read_before_write = true" + limit("lost-writes", equals=0)
-    page = simulate(tmp_path, text, ["control"], sides=DYNAMO, overrides=["w=1,2"])
-    one, two = (answer.sentences() for answer in page.answers)
-    assert one == ["meets them.", "It rules out lost writes only if no disk is lost."]
-    assert two == ["meets them."]
 
 
 def test_the_loss_of_a_region_is_split_by_where_the_clients_are(tmp_path):
@@ -124,12 +117,18 @@ def test_a_low_rate_samples_the_interruption_at_a_higher_one_and_says_so(tmp_pat
     assert outcome.interruptions[0].failed_at_first.total > 100
     assert 250e6 < outcome.longest_outage_ns < 700e6
     assert page.verdict is Verdict.VALID
+    # The count is that of the user's rate, at which a hang can fail only a few requests.
+    [hang] = cell(simulate(tmp_path, text, ["pause"], sides=RAFT), "Node hangs").outcomes
+    assert hang.most_failed is hang.steady_run
+    assert hang.most_failed.failed_at_first.count < hang.interruptions[0].failed_at_first.count
     assert "sampled at 34 operations/s" in " ".join(blocks_to_text(page.blocks()).split())
 
 
 def test_a_closed_loop_runs_until_it_has_its_requests(tmp_path):
     text = '[workload]\nclients = 3\narrival = { kind = "closed", think = "20ms" }'
-    [outcome] = cell(simulate(tmp_path, text, ["slow"], sides=RAFT), "Node is slow").outcomes
+    [outcome] = cell(
+        simulate(tmp_path, text, ["slow"], sides=RAFT), "Network is slow by 120 ms"
+    ).outcomes
     first, last = (
         sum(each.total for each in run.steady.failed.values())
         for run in (outcome.runs[0], outcome.runs[-1])
@@ -147,14 +146,16 @@ def test_too_few_requests_give_their_number_and_decide_no_limit(tmp_path):
     text = LOAD + limit("write-p99", below="50ms")
     page = simulate(tmp_path, text, ["crash"], sides=RAFT, overrides=["run.duration=3s"])
     [outcome] = cell(page, "Node crashes").outcomes
-    assert f"only {outcome.steady.successes} successes, so no p99" in lines(page, "Node crashes")[1]
+    [judgement] = outcome.judgements.values()
+    assert judgement.sample == (0, outcome.steady.failed["writes"].total, 0.01)
+    assert lines(page, "Node crashes")[1].endswith("UNDECIDED")
     assert page.verdict is Verdict.UNKNOWN
 
 
 def test_a_fault_that_a_model_cannot_show_leaves_the_limits_undecided(tmp_path):
     text = LOAD + limit("write-outage", below="1min")
     page = simulate(tmp_path, text, ["control", "restart"], sides=RAFT, leader="like:spanner")
-    assert lines(page, "Node restarts") == ["not available"]
+    assert lines(page, "Node restarts") == ["not modelled"]
     assert page.report.cases[1].refusal in " ".join(blocks_to_text(page.blocks()).split())
     assert page.verdict is Verdict.UNKNOWN
 

@@ -3,19 +3,27 @@
 The workload has only gets and blind puts, so each operation is one request.
 """
 
+import csv
 import json
 import re
+import sqlite3
+from contextlib import closing
 from itertools import pairwise
 from math import ceil
+from xml.etree.ElementTree import fromstring
 
 import pytest
 
 from replication.failover_report.cells import cell_lines
 from replication.history.files import read_history
+from replication.plan.metrics import unit_ns
 from replication.report.documents.model import plain_text
+from replication.report.pages.spreadsheet import rows_as_csv
+from replication.setup_report import outputs
+from replication.setup_report.limits import describe_limit
 from replication.setup_report.phrases import format_duration
 from replication.setup_report.records import Clients, Effect, Fault
-from tests.support.harness.failover_page import limit, simulate
+from tests.support.harness.failover_page import limit, limit_lines, simulate
 
 pytestmark = pytest.mark.long
 LOAD = '[workload]\narrival = { kind = "open", rate = "120/s" }\nkeys = { count = 40 }\n'
@@ -24,6 +32,12 @@ SETUPS = {
     "default": (LOAD, None),
     "plain": (f'{LOAD}route = "plain"' + limit("write-p99", below="50ms"), ["pause", "isolation"]),
     "weak": (f"{ASYNCHRONOUS}[leaderless.dynamo]\nw = 1\nr = 1\n{LOAD}", ["isolation"]),
+    "3 per second": (
+        LOAD.replace("120/s", "3/s")
+        + limit("write-p90", below="50ms")
+        + limit("write-outage", below="500ms"),
+        ["control", "pause"],
+    ),
     "regions": (
         f'[cluster]\nregions = ["Paris", "Dublin", "London"]\n{LOAD}',
         ["region-crash", "region-isolation"],
@@ -94,7 +108,7 @@ def check_run(history, row, run, figures):
         late = [w for w in writes if w.node in history.faults[0].nodes and w.complete_ns > start_ns]
         assert abs(lost.count - len(late) * bool(run.loss_cause)) <= 1
     outage = figures.outages["writes"]
-    if outage.duration_ns and not outage.is_open:
+    if outage.duration_ns and not outage.is_open and len(writes) > 20 * end_ns / 1e9 / 3:
         times_ns = sorted([start_ns, *(w.complete_ns for w in writes if w.complete_ns > start_ns)])
         gap_ns = max(later - earlier for earlier, later in pairwise(times_ns))
         assert outage.duration_ns == pytest.approx(gap_ns, abs=30e6)
@@ -103,19 +117,23 @@ def check_run(history, row, run, figures):
     assert sum(each.failed for each in figures.strip) == sum(each.kind == "put" for each in failed)
     for judgement in figures.judgements:
         timely = [each for each in successes if each.kind == "put"]
-        if len(timely) == figures.steady.failed["writes"].total:
+        if (
+            judgement.limit.name == "write-p99"
+            and len(timely) == figures.steady.failed["writes"].total
+        ):
             assert judgement.value == p99_ms(timely)
 
 
 def check_text(cell):
     """Compare the numbers in the lines of a cell with the figures of its worst target."""
+    others = tuple(f"({each.case.target})" for each in cell.outcomes[1:])
     text = "\n".join(
-        plain_text(line) for line in cell_lines(cell) if " if " not in plain_text(line)
+        each for each in map(plain_text, cell_lines(cell)) if not each.endswith(others)
     )
-    [figures] = cell.outcomes[0].runs
+    figures, interruption = cell.outcomes[0].runs[0], cell.outcomes[0].runs[-1]
     steady = figures.steady
     if match := re.search(r"^(.+) outage", text, re.MULTILINE):
-        assert match[1] == format_duration(figures.outages["writes"].duration_ns)
+        assert match[1] == format_duration(interruption.outages["writes"].duration_ns)
     if match := re.search(r"(\d+) failed", text):
         assert int(match[1]) == figures.failed_at_first.count
     if match := re.search(r"^(?:then )?p99 (.+)", text, re.MULTILINE):
@@ -124,7 +142,7 @@ def check_text(cell):
         failed = steady.failed[kind]
         assert float(percent) == pytest.approx(100 * failed.count / failed.total, abs=0.5)
     has_failures = any(each.count for each in steady.failed.values())
-    assert bool(re.search(r" fails?\b", text)) == has_failures
+    assert bool(re.search(r" fails?\b", text)) == has_failures or len(cell.outcomes) > 1
     for count, total, noun in re.findall(r"(\d+) of ([\d,]+) (writes lost|reads stale)", text):
         anomaly = figures.anomalies["lost-writes" if noun == "writes lost" else "stale-reads"]
         assert (int(count), int(total.replace(",", ""))) == (anomaly.count, anomaly.total)
@@ -138,11 +156,77 @@ def test_every_figure_equals_a_count_in_the_histories(tmp_path, setup):
             check_text(cell)
             family = page.report.columns[cell.column].family
             for outcome in cell.outcomes:
-                [run], [figures] = outcome.case.runs, outcome.runs
+                run, figures = outcome.case.runs[0], outcome.runs[0]
                 history = read_history(tmp_path / "runs" / run.folder / family)
                 check_run(history, row, run, figures)
                 if row.fault == Fault(Effect.CRASH) and family == "leader":
                     check_failover(tmp_path / "runs" / run.folder, history, run.failover)
+    check_limits(tmp_path, page)
+
+
+def recount(history, row, run, name):
+    """Return the figure of a limit in one run, in milliseconds."""
+    clients = clients_of(history, row)
+    writes = [e for e in history.operations if e.kind == "put" and e.client in clients]
+    if name == "write-outage":
+        start_ns = history.faults[0].injected_ns
+        ends_ns = [w.complete_ns for w in writes if w.outcome == "ok" and w.complete_ns > start_ns]
+        return max(b - a for a, b in pairwise(sorted([start_ns, *ends_ns]))) / 1e6
+    steady = [
+        e
+        for e in writes
+        if e.phase == "load" and e.intended_ns >= history.load_end_ns - run.steady_ns
+    ]
+    ascending = sorted(each.complete_ns - each.intended_ns for each in steady)
+    return ascending[ceil(int(name[-2:]) / 100 * len(ascending)) - 1] / 1e6
+
+
+def check_limits(folder, page):
+    """Compare the table of the limits, the CSV, results.db and JUnit with the histories."""
+    outputs.write_data(folder, page)
+    rows = [*csv.DictReader(rows_as_csv(outputs.metric_rows(folder, page)).splitlines())]
+    suites = fromstring((folder / "junit.xml").read_text(encoding="utf-8"))
+    with closing(sqlite3.connect(folder / "runs/results.db")) as database:
+        query = (
+            "SELECT column_title, limit_text, max(figure_value), column_verdict FROM page_figures"
+        )
+        query += " JOIN comparison USING (run) WHERE limit_text NOT NULL GROUP BY 1, 2"
+        stored = {(title, text): rest for title, text, *rest in database.execute(query)}
+    for position, (answer, suite) in enumerate(zip(page.answers, suites, strict=True)):
+        own_rows = [row for row in rows if row["column"] == answer.column.title]
+        runs = [(c, run) for c in page.report.cases if c.column == position for run in c.runs]
+        for row, (case, run) in zip(own_rows, runs, strict=True):
+            history = read_history(folder / "runs" / run.folder / answer.column.family)
+            load = [each for each in history.operations if each.phase == "load"]
+            seconds = (history.load_end_ns - history.measure_start_ns) / 1e9
+            assert float(row["rate"]) == pytest.approx(len(load) / seconds, rel=0.35)
+            assert (row["run-kind"], row["case"]) == (
+                "whole run" if run.steady_ns else "interruption",
+                case.label,
+            )
+        for (own, result), text in zip(
+            answer.results.items(), limit_lines(page, position), strict=True
+        ):
+            counted = {}
+            for cell in answer.cells:
+                for outcome in (each for each in cell.outcomes if each.is_judged):
+                    is_outage = own.name == "write-outage"
+                    run = outcome.case.runs[-1 if is_outage else 0]
+                    history = read_history(folder / "runs" / run.folder / answer.column.family)
+                    if outcome.longest_outage_ns or not is_outage:
+                        counted[recount(history, cell.row, run, own.name)] = cell.row
+            worst_ms, name = max(counted, default=0), describe_limit(own)
+            is_missed = worst_ms >= own.bound * unit_ns(own.name) / 1e6
+            verdict = "violated" if is_missed else "valid"
+            assert text.startswith("MISSED" if is_missed else "met")
+            assert not worst_ms or text.endswith(counted[worst_ms].circumstance)
+            figure = pytest.approx(worst_ms, abs=60 * (own.name == "write-outage"))
+            assert stored[answer.column.title, name] == [figure, verdict]
+            assert max(float(row[f"page: {own.name}"] or 0) for row in own_rows) == figure
+            assert {row[f"column: {name}"] for row in own_rows} - {""} == {verdict}
+            assert result.deciding[0].judgement.figure in text
+            test = suite.find(f"testcase[@name='{name}']")
+            assert (test.find("failure") is not None) == is_missed
 
 
 def check_failover(folder, history, failover):

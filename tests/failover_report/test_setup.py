@@ -7,11 +7,11 @@ from replication.errors import ConfigError
 from replication.failover_report.cells import Row
 from replication.plan.faults import parse_target
 from replication.protocol import SECOND_NS, Family
-from replication.setup_report.records import Effect, Fault, Limit
+from replication.setup_report.records import Effect, Fault, Job, Limit
 from replication.setup_report.timing import MEASURED_NS_MAX
 from tests.support.harness.failover_page import limit, plan
 
-NODE_ROWS = ["No fault", "Node crashes", "Node hangs", "Node is slow", "Node restarts"]
+NODE_ROWS = ["No fault", "Node crashes", "Node hangs", "Network is slow by 120 ms", "Node restarts"]
 
 
 def titles(report):
@@ -118,8 +118,8 @@ def test_only_expectations_that_limit_harm_are_limits_of_their_side(tmp_path):
     text += '[[expect]]\ncheck = "durability"\n'
     text += '[[expect]]\ncheck = "linearizability"\nverdict = "violated"\n'
     _, report, _ = plan(tmp_path, text)
-    p99, durability = Limit("write-p99", "below", 50), Limit("durability", "holds")
-    assert report.columns[0].limits == [p99, Limit("lost-writes", "equals", 0), durability]
+    p99, durability = Limit("write-p99", "below", 50), Limit("durability", "holds", 0, True)
+    assert report.columns[0].limits == [p99, Limit("lost-writes", "equals", 0, True), durability]
     assert report.columns[1].limits == [
         p99,
         Limit("writes-acknowledged", "above", 0.99),
@@ -138,6 +138,8 @@ def test_only_expectations_that_limit_harm_are_limits_of_their_side(tmp_path):
         ("", {"overrides": ["leaderless.dynamo.w=1"], "leaderless": "epaxos"}, "has no effect"),
         ("", {"overrides": ["w=1,2,3"], "nodes": "3,4,5,6,7,8"}, "more than 16 setups"),
         ('title = "Nothing"', {}, "has no setup"),
+        ('accept = ["slow-node"]\n[cluster]\nnodes = 3', {}, "slow-network"),
+        ('[[fault]]\nkind = "kill"\ntarget = "n9"\nat = "1s"', {}, "mine.toml: fault[1].target"),
         (limit("write-p98", below=1), {}, "mine.toml: expect[1].measure"),
     ],
 )
@@ -177,8 +179,48 @@ def test_further_seeds_sample_only_the_interruption(tmp_path):
     _, _, (control, crash, *_) = plan(tmp_path, seeds=range(4, 7))
     assert [job.seed for job in control.missing_runs(real=False)] == [4]
     first, *further = crash.missing_runs(real=False)
-    assert (first.seed, further) == (4, [(5, 0, False), (6, 0, False)])
+    assert (first.seed, further) == (4, [Job(5, 0), Job(6, 0)])
     assert first.steady_ns > 0
+
+
+@pytest.mark.parametrize(
+    ("cluster", "seeds", "is_longest"),
+    [
+        ("zones = 3", [7, 8], True),
+        ('regions = ["Paris", "Tokyo", "Sydney"]', [7, 8, 9, 10, 11], True),
+        ('leader = "primary_backup"', [7, 8, 9, 10, 11], False),
+    ],
+    ids=["one region", "split votes", "fixed timeouts"],
+)
+def test_a_seed_is_the_first_of_the_usual_ones(tmp_path, cluster, seeds, is_longest):
+    _, _, (_, crash, *_) = plan(tmp_path, f"[cluster]\n{cluster}", seed=7)
+    first, *further = jobs = [*crash.missing_runs(real=False)]
+    assert [job.seed for job in jobs] == seeds
+    assert (first.is_longest, any(job.is_longest for job in further)) == (is_longest, False)
+
+
+def test_a_single_node_has_no_slow_network(tmp_path):
+    _, report, _ = plan(tmp_path, "[cluster]\nnodes = 1", sides=[Family.LEADER])
+    assert Effect.SLOW not in {case.fault.effect for case in report.cases}
+
+
+def test_the_other_bound_of_a_range_is_named_as_unused(tmp_path):
+    text = '[[expect]]\nmeasure = "read-p50"\nabove = "10ms"\nbelow = "20ms"'
+    _, report, _ = plan(tmp_path, text, sides=[Family.LEADER])
+    assert report.columns[0].limits == [Limit("read-p50", "below", 20)]
+    assert [each.endswith("is above 10ms") for each in report.columns[0].unused] == [True]
+
+
+def test_the_files_faults_keep_its_timing_and_get_the_nodes_that_they_need(tmp_path):
+    text = '[run]\nduration = "7s"\n[[fault]]\nkind = "kill"\ntarget = "n5"\nat = "600ms"\n'
+    text += load(30)
+    _, _, (*_, own) = plan(tmp_path, text, sides=[Family.LEADER])
+    planned, alone = own.scenario(0, real=False).plan, load_scenario(tmp_path / "mine.toml").plan
+    assert (planned.timing, planned.faults, planned.nodes) == (
+        alone.timing,
+        alone.faults,
+        alone.nodes,
+    )
 
 
 def test_a_run_can_be_repeated_without_the_file(tmp_path):

@@ -31,7 +31,8 @@ def storm():
 @pytest.mark.parametrize("system", SYSTEMS)
 def test_storm_draws_every_knob_and_the_reference_has_none(system, storm):
     kind = load_backend(system).settings_type
-    assert knob_names(kind) <= storm["swarm"]["knobs"].get(system, {}).keys()
+    # The planner sets the stagger, which would take the randomness out of the elections.
+    assert knob_names(kind) - {"election_stagger"} <= storm["swarm"]["knobs"].get(system, {}).keys()
     assert not knob_names(kind) & {key.name for key in setting_keys(kind)}
 
 

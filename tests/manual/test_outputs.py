@@ -63,7 +63,8 @@ def test_a_published_report_has_the_current_rows_of_its_suite(name: str) -> None
     printed = " ".join(" ".join(read_stored()["reports"][name]).split())
     advice = f"publish the report again, on an idle machine: {PUBLISH.format(name)}"
     if name == "failover":
-        rows = [*(Row(Fault(effect)).label for effect in Effect), "3 nodes, measured"]
+        faults = (Fault(effect) for effect in Effect if effect is not Effect.OWN)
+        rows = [*(Row(fault).label.partition(" by ")[0] for fault in faults), "3 nodes, measured"]
     else:
         rows = [Method.OVERWRITE.label, Method.SIBLINGS.label, Load.HOT_KEYS, "3 nodes, measured"]
     assert all(row in printed for row in rows), advice

@@ -105,7 +105,7 @@ def test_a_fault_with_an_earlier_end_keeps_its_duration(trigger):
     assert fault.healing_ns - fault.injected_ns == 499_000_000
 
 
-@pytest.mark.parametrize("number", [3, 4, 5, 6, 7])
+@pytest.mark.parametrize("number", [3, 4, 5, 6, 7, 8])
 def test_a_stored_plan_of_any_format_runs_by_todays_rule(number):
     plan = read_plan(TESTS / f"earlier/plan-{number}.json")
     history = run(replace(plan, faults=make_plan(MAJORITY_KILLED, 1).faults))

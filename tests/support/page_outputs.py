@@ -18,7 +18,7 @@ from tests.support.paths import ROOT
 OUTPUT = re.compile(r"(<!-- output ?(\d*): (replication .*?) -->\n).*?(<!-- end -->)", re.DOTALL)
 SAVED_FILE = re.compile(r" as `([\w-]+\.toml)`:\n\n```toml\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 RUN_DATE = re.compile(r"(with replication \S+ on) \d+ [A-Z][a-z]+ \d{4}")
-MISSED_LIMIT = re.compile(r"misses\s+the\s+limit")
+MISSED_LIMIT = re.compile(r"\bMISSED:")
 ENVIRONMENT = {**os.environ, "PYTHONPATH": str(ROOT), "COLUMNS": "80"}
 PASSED, FAILED, UNKNOWN = 0, 1, 3
 

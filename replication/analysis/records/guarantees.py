@@ -44,6 +44,7 @@ class Reason(StrEnum):
     REGIONAL_QUORUMS = "regional-quorums"
     SLOPPY_QUORUM = "sloppy-quorum"
     PURGED_TOMBSTONES = "purged-tombstones"
+    WEAKER_MODEL = "weaker-model"
     UNDECLARED = "undeclared"
     UNRECORDED = "unrecorded"
 
@@ -73,6 +74,7 @@ _REASONS = {
     Reason.REGIONAL_QUORUMS: "quorums count only one region",
     Reason.SLOPPY_QUORUM: "the quorum is sloppy",
     Reason.PURGED_TOMBSTONES: "tombstones are purged",
+    Reason.WEAKER_MODEL: "its consistency model is weaker",
     Reason.UNDECLARED: "this setup does not declare it",
 }
 

@@ -21,12 +21,13 @@ def as_csv(runs: Sequence[RunFindings]) -> str:
 
 
 def rows_as_csv(rows: Sequence[Mapping[str, object]]) -> str:
-    """Return rows that all have the same keys as a CSV table, with those keys as its header."""
+    """Return a CSV table with a column for each key of any row."""
+    names = [*dict.fromkeys(name for row in rows for name in row)]
     text = io.StringIO()
     table = csv.writer(text, lineterminator="\n")
-    table.writerows(
-        [*rows[:1], *([_escape_formula(value) for value in record.values()] for record in rows)]
-    )
+    if rows:
+        table.writerow(map(_escape_formula, names))
+    table.writerows([_escape_formula(row.get(name)) for name in names] for row in rows)
     return text.getvalue()
 
 

@@ -6,6 +6,7 @@ from itertools import zip_longest
 
 from replication.analysis.findings import SideFindings
 from replication.analysis.metrics.availability.latency import BUCKET_NS
+from replication.analysis.metrics.data.version_labels import TIMESTAMP
 from replication.analysis.records.data import KeyEvent, KeyHistory
 from replication.report.charts import series_timelines
 from replication.report.charts.metric_charts import LOSS_METRICS, bar_chart
@@ -63,6 +64,10 @@ _BLIND_NOTE = (
     "Concurrent writes overlapped in time, were separated by a partition, or followed a stale "
     "read. A blind write came after the other siblings, and its client did not read the key first. "
     "To overwrite instead, set workload.read_before_write, or use last-write-wins."
+)
+_TIMESTAMPS = (
+    "The time of a write is when its client sent it. A node takes the timestamp only when it "
+    "coordinates the write, so the two can be in a different order."
 )
 _READS_AT_THEIR_END = (
     "This run recorded only when each read ended, so a read may have begun before the events above "
@@ -142,6 +147,8 @@ def key_history_table(history: KeyHistory, side: SideFindings | None = None) -> 
     rows = [row for event in history.events for row in _event_rows(event, start_ns)]
     # Findings have listed the start of each read for as long as they have counted races.
     note = _READS_AT_THEIR_END if side and side.conflicts.raced_count is None else ""
+    if history.version_kind == TIMESTAMP:
+        note = f"{note} {_TIMESTAMPS}".strip()
     return Table(["Time", "Event", "Value", history.version_kind], rows, note=note)
 
 

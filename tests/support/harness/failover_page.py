@@ -7,6 +7,7 @@ from replication.failover_report.cells import cell_lines
 from replication.failover_report.page import FailoverPage
 from replication.report.documents.model import plain_text
 from replication.setup_report.execute import Execution
+from replication.setup_report.limit_table import result_lines
 
 
 def plan(folder, text="", *, command="simulate", **choices):
@@ -20,8 +21,8 @@ def plan(folder, text="", *, command="simulate", **choices):
 
 
 def simulate(folder, text="", only=None, **choices):
-    """Return the page. ``only`` has the names of the faults to run, such as "crash"."""
-    choices = choices if "seeds" in choices else {"seed": 1, **choices}
+    """Return the page, by default with one seed. ``only`` has the faults to run, such as "crash"."""
+    choices = choices if {"seed", "seeds"} & {*choices} else {"seeds": range(1, 2), **choices}
     options, report, experiments = plan(folder, text, **choices)
     kept = [each for each in experiments if not only or each.case.id.partition(".")[0] in only]
     # A case may share the runs of another one, as a zone with one node does.
@@ -44,6 +45,12 @@ def cell(page, label, column=0, clients="main"):
 
 def lines(page, label, column=0, clients="main"):
     return [plain_text(line) for line in cell_lines(cell(page, label, column, clients))]
+
+
+def limit_lines(page, column=0):
+    """Return the cells of the table of the limits, each as one text."""
+    results = page.column_verdicts[column].results.values()
+    return [" ".join(filter(None, map(plain_text, result_lines(each)))) for each in results]
 
 
 def limit(measure, side="both", **bound):

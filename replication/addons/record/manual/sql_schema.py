@@ -47,6 +47,7 @@ ROWS = {
     "staleness_worst": "read among the ten stalest",
     "standbys": "standby status that a primary reported",
     "suite_runs": "run of a suite, with its experiment, its label, its nodes, and N, W and R",
+    "page_figures": "figure in a cell of the failover or conflict report, with its verdicts",
     "windows": "client group and time window (before, during or after a fault)",
     "comparison": "side, with the main metrics as columns",
     "conflict_report": "side, with the metrics of conflicts and data loss",

@@ -31,6 +31,7 @@ class RunOptions:
     seed: int | None = None
     seeds: range | tuple[str] | None = None  # the tuple has a variation of a seed, for the fuzzer
     control: bool = False
+    faults: Sequence[str] = ()  # the only ones that the failover report runs
     sections: Sequence[str] = ()  # titles
     full: bool = False  # a built-in report also runs the sections after its first page
     resume: str | None = None  # the name of a stored suite
@@ -87,6 +88,7 @@ class RunOptions:
         words += (word for override in overrides for word in ("--set", override))
         words += ["--seeds", f"{self.seeds[0]}-{self.seeds[-1]}"] if self.seeds else []
         words += ["--seed", str(self.seed)] if self.seed is not None else []
+        words += (word for name in self.faults for word in ("--fault", name))
         words += (word for title in self.sections for word in ("--section", title))
         words += ["--control"] if self.control else []
         words += ["--hosts", self.hosts] if self.hosts else []

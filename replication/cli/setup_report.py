@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from threading import Event, Thread
 from typing import NoReturn
 
 from rich.console import Console
@@ -39,6 +40,8 @@ from replication.suite.first_pages import PAGES, page_of
 from replication.suite.report.compose import compose
 from replication.suite.report.terminal import AnswerPrinter
 from replication.suite.setup_report import SetupReport
+
+_PIPE_INTERVAL_S = 15
 
 
 def run_setup_report(options: CommandOptions) -> NoReturn:
@@ -97,22 +100,35 @@ def _resumed_options(options: CommandOptions, report: SetupReport) -> CommandOpt
 
 @contextmanager
 def _progress(quiet: bool) -> Iterator[Callable[[Status], None]]:
-    """Yield the callback that shows the progress. Outside of a terminal, it prints one line."""
-    area, is_announced = StatusArea(quiet), quiet
+    """Yield the callback that shows the progress. Outside of a terminal, it prints a few lines."""
+    area, latest, has_ended = StatusArea(quiet), list[str](), Event()
+
+    def repeat() -> None:
+        while not has_ended.wait(_PIPE_INTERVAL_S):
+            echo(latest[0], err=True)
+
+    # One run can take a minute, so the lines of a pipe cannot wait for the next status.
+    printer = Thread(target=repeat, daemon=True)
 
     def show(status: Status) -> None:
-        nonlocal is_announced
-        text = f"{status.done} of {status.total} runs, about {format_estimate(status.seconds_left)}"
-        text += f" left: {status.activity}"
+        if status.is_finding:
+            area.erase()
+            if not quiet:
+                echo(status.activity, err=True)
+            return
+        left = f", about {format_estimate(status.seconds_left)} left" if status.seconds_left else ""
+        is_first = not latest
+        latest[:] = [f"{status.done} of {status.total} runs{left}: {status.activity}"]
         if area.is_due:
-            area.show([[Span(text, "note")], *cluster_lines(status.clusters)])
-        elif not (area.is_visible or is_announced):
-            echo(text, err=True)
-            is_announced = True
+            area.show([[Span(latest[0], "note")], *cluster_lines(status.clusters)])
+        elif is_first and not (area.is_visible or quiet):
+            echo(latest[0], err=True)
+            printer.start()
 
     try:
         yield show
     finally:
+        has_ended.set()
         area.erase()
 
 

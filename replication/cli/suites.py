@@ -19,6 +19,7 @@ from replication.analysis.withheld import NOT_MODELLED
 from replication.backends.registry import load_addon
 from replication.batch.dask_cluster import dask_client
 from replication.batch.digests import changed_inputs
+from replication.batch.options import FAILOVER
 from replication.batch.runs import split_values
 from replication.cli.arguments import CommandOptions, refuse_databases, require_installed
 from replication.cli.browser import open_if_requested
@@ -31,6 +32,7 @@ from replication.cli.resuming import is_resumable, naming_directory, with_curren
 from replication.cli.suite_progress import SuiteDisplay
 from replication.errors import ConfigError
 from replication.plan.load import find_suite, is_shipped
+from replication.plan.units import parse_rate, rate_text
 from replication.report.documents.formats import sanitize_prose
 from replication.report.documents.markdown import compose_markdown
 from replication.report.documents.model import plain_text
@@ -91,7 +93,26 @@ def _start(request: Request, options: CommandOptions) -> tuple[Path, Results, li
                 subject = f'{len(labels)} variants, such as "{labels[0]}", are'
             echo(f"warning: {subject} skipped: {reason}", err=True)
     _offer_protocols(options, cases)
+    _offer_rates(options, request)
     return folder, results, cases
+
+
+def _offer_rates(options: CommandOptions, request: Request) -> None:
+    """Print the command that finds the load within a file's limits, which ``capacity`` ignores."""
+    setup = request.setup
+    if not (setup and "expectations" in setup.unused and "capacity" in options.scenarios):
+        return
+    rate_per_s = parse_rate(setup.settings.get("workload.arrival.rate", "250/s"))
+    rates = ",".join(rate_text(factor * rate_per_s) for factor in (1, 2, 4))
+    overrides = [*options.overrides, f"workload.arrival.rate={rates}"]
+    failover = replace(
+        options, scenarios=[FAILOVER, setup.source], overrides=overrides, sections=()
+    )
+    echo(
+        f"capacity does not test the limits of {setup.source}. To see at which rate they hold:",
+        err=True,
+    )
+    echo(f"  {failover.command_line}", err=True)
 
 
 def _offer_protocols(options: CommandOptions, cases: Sequence[Case]) -> None:

@@ -4,10 +4,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from replication.batch.options import CONFLICTS, RunOptions
+from replication.batch.options import CONFLICTS, FAILOVER, RunOptions
 from replication.conflict_report import loads
 from replication.conflict_report.loads import Stress, WritingExperiment
-from replication.conflict_report.ways import changed, could_have_updates, method_of, ways_of
 from replication.errors import ConfigError
 from replication.plan.faults import TargetRole
 from replication.plan.load import overrides_any
@@ -19,8 +18,16 @@ from replication.setup_report import topology
 from replication.setup_report.planning import start_report
 from replication.setup_report.records import Effect, Fault, Load, Method, Report, Way, Writing
 from replication.setup_report.saturation import require_servable_rate
-from replication.setup_report.setup import Setup, locate_setup, read_setups, require_used_settings
+from replication.setup_report.setup import (
+    Setup,
+    changed,
+    column_options,
+    locate_setup,
+    read_setups,
+    require_used_settings,
+)
 from replication.setup_report.timing import Experiment, Target, new_case
+from replication.setup_report.ways import could_have_updates, method_of, ways_of
 from replication.wording.amounts import format_exact_duration
 from replication.wording.phrases import pluralize
 
@@ -65,6 +72,10 @@ def plan_report(options: RunOptions) -> tuple[Report, list[Experiment]]:
     require_used_settings(setups, options, (each.setup.plan for each in experiments))
     require_servable_rate(setups, options)
     report = start_report(CONFLICTS, options, setups, experiments, unused, locate_conflicts)
+    for described, setup in zip(report.columns, setups, strict=True):
+        if _is_users_workload(setup):  # which the failover report tests in every fault
+            own = column_options(options, setup)
+            described.command = replace(own, scenarios=[FAILOVER, *own.scenarios[1:]]).command_line
     report.could_have_updates = all(map(could_have_updates, setups))
     return report, experiments
 
@@ -115,7 +126,8 @@ def _with_both_quorums(setup: Setup) -> list[Setup]:
         return [setup]
     prefix = f"{setup.family}.{backend.name}"
     sizes = promises.n // 2 + 1, 1
-    return [changed(setup, [f"{prefix}.w={size}", f"{prefix}.r={size}"]) for size in sizes]
+    both = ([f"{prefix}.w={size}", f"{prefix}.r={size}"] for size in sizes)
+    return [replace(changed(setup, each), implied=[*setup.implied, *each]) for each in both]
 
 
 def _variant(setup: Setup, setups: Sequence[Setup]) -> str:

@@ -10,6 +10,7 @@ from markupsafe import Markup
 from replication.checker.findings import Verdict
 from replication.conflict_report.cases import plan_report
 from replication.conflict_report.cells import FATES, Cell
+from replication.conflict_report.cheapest import find_help
 from replication.conflict_report.figures import applies_to_stress, observe
 from replication.conflict_report.verdicts import WHEN, Result, build_results, describe_column
 from replication.report.documents.html import template_environment
@@ -31,7 +32,7 @@ from replication.setup_report import exports
 from replication.setup_report.exports import PageFigure
 from replication.setup_report.frame import Page, table_of_rows
 from replication.setup_report.limit_table import summarize
-from replication.setup_report.records import Case, Clients, Load, Method, Way
+from replication.setup_report.records import Case, Clients, Help, Load, Method, Way
 from replication.wording.phrases import join_names, pluralize, upper_first
 
 _CORNER = "Way of writing"
@@ -53,7 +54,6 @@ class ConflictPage(Page):
     """The page of the conflict report."""
 
     TITLE = "Conflict report"
-    SCOPE = "in the tests of this page"
     plan = staticmethod(plan_report)
     observe = staticmethod(observe)
 
@@ -81,6 +81,15 @@ class ConflictPage(Page):
     def column_verdicts(self) -> list[Result]:
         return [next(iter(results.values())) for results in self.columns]
 
+    @property
+    def scope(self) -> str:
+        return "in the tests of this page"
+
+    @cached_property
+    def help(self) -> list[Help]:
+        found = (find_help(at, [*each.values()]) for at, each in enumerate(self.columns))
+        return [each for own in found for each in own]
+
     def verdicts_with(self, case: Case) -> Result:
         assert case.writing is not None, "the case is one of the conflict report"
         return self.columns[case.column][case.writing.way]
@@ -106,9 +115,8 @@ class ConflictPage(Page):
         yield "The failover report tests the other faults."
 
     def answer(self) -> Iterator[Block]:
-        for results in self.columns:
-            first, *_ = ordered = [*results.values()]
-            text = " ".join(describe_column(ordered))
+        for first in self.column_verdicts:
+            text = " ".join(describe_column(first))
             yield Paragraph([Span(first.column.title, "strong"), Span(f" {text}")], "conclusion")
         if self.report.could_have_updates:
             yield Paragraph(_NO_UPDATES)
@@ -234,9 +242,9 @@ class ConflictPage(Page):
         columns = []
         for results in self.columns:
             ordered = [*results.values()]
-            sentences = describe_column(ordered)
+            sentences = describe_column(ordered[0])
             if ordered[0].column.limits:
-                sentences.append(f"It {summarize(ordered[0], self.SCOPE)}.")
+                sentences.append(f"It {summarize(ordered[0], self.scope)}.")
             verdicts = exports.describe_verdicts(ordered[0], sentences)
             columns.append({**verdicts, "ways": [*map(_describe_way, ordered)]})
         return columns

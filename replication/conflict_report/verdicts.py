@@ -4,7 +4,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from replication.analysis.records.guarantees import Answer, Condition, Guarantee, Reason, weakest
-from replication.checker.findings import Verdict
 from replication.conflict_report.cells import Cell
 from replication.plan.risks import Risk
 from replication.report.documents.model import Line, Span
@@ -165,9 +164,8 @@ def build_results(report: Report) -> list[dict[Way, Result]]:
     ]
 
 
-def describe_column(results: Sequence[Result]) -> list[str]:
-    """Return the losses and remedies of one column. The first sentence continues its title."""
-    first, *others = results
+def describe_column(first: Result) -> list[str]:
+    """Return the losses of a column's own way. The first sentence continues its title."""
     harms = [*first.describe_losses()]
     harms += [f"had wrong data ({first.name_wrong_data()})"] * first.has_wrong_data
     harms += filter(None, [first.describe_given_up()])
@@ -176,32 +174,7 @@ def describe_column(results: Sequence[Result]) -> list[str]:
     else:
         sentences = [_describe_no_loss(first, harms)]
     sentences[0] = f"with {first.phrase} {sentences[0]}"
-    return [*sentences, *_describe_remedies(first, others)]
-
-
-def _describe_remedies(first: Result, others: Sequence[Result]) -> Iterator[str]:
-    found = [each for each in others if each.verdict is Verdict.VALID]
-    if first.verdict is Verdict.VIOLATED:
-        lead = "It meets the limits with"
-        undecided = [each for each in others if each.verdict is Verdict.UNKNOWN]
-        if others and not (found or undecided):
-            yield "No other way of writing meets the limits."
-        for each in () if found else undecided:
-            state = "is undecided" if each.all_runs() else "was not tested"
-            yield f"Whether it meets the limits with {each.phrase} {state}."
-    else:
-        found = [each for each in found if each.is_safe and first.all_runs()]
-        lead = "It lost none with" if first.has_lost else "The remedy is"
-        if first.is_safe:
-            lead = "It gave up none with"
-            found = [each for each in found if first.has_given_up and not each.has_given_up]
-    names = []
-    for each in found:
-        is_same_method = each.way.method is first.way.method
-        names.append(join_names(each.way.synchronous, None) if is_same_method else each.phrase)
-        names[-1] += " (which gave up some updates)" * each.has_given_up
-    if names:
-        yield f"{lead} {join_names(names, None, 'or')}."
+    return sentences
 
 
 def _describe_no_loss(result: Result, harms: Sequence[str]) -> str:

@@ -7,6 +7,7 @@ from dataclasses import replace
 from replication.batch.estimate import simulation_seconds
 from replication.batch.options import FAILOVER, RunOptions
 from replication.batch.runs import PlannedRun
+from replication.errors import ConfigError
 from replication.failover_report.own_faults import OwnFaults
 from replication.plan.faults import TargetRole
 from replication.plan.plan import Plan
@@ -25,9 +26,11 @@ from replication.setup_report.timing import (
     sampled_rate_per_s,
     splits_clients,
 )
+from replication.wording.phrases import join_names
 
 NODE_EFFECTS = Effect.CRASH, Effect.HANG, Effect.SLOW, Effect.RESTART
 _CPU_S_WITHOUT_PREVIEW = 300
+_NONE, _OWN = "none", "yours"
 
 
 def plan_report(options: RunOptions) -> tuple[Report, list[Experiment]]:
@@ -36,12 +39,16 @@ def plan_report(options: RunOptions) -> tuple[Report, list[Experiment]]:
     require_used_settings(setups, options)
     require_servable_rate(setups, options)
     experiments: list[Experiment] = []
-    numbers = Counter[str]()
+    numbers, offered = Counter[str](), dict[str, None]()
+    chosen = [name.strip().lower() for each in options.faults for name in each.split(",")]
     first_seed = (options.seed_numbers or [1])[0]
     seeds = options.seed_numbers or () if options.seed is None else ()
     for column, setup in enumerate(setups):
         reduced, first_cases = reduced_setup(setup), dict[Hashable, Case]()
         for fault, target in faults_of(setup, setups):
+            offered[fault_name(fault)] = None
+            if chosen and fault_name(fault) not in (_NONE, *chosen):
+                continue
             name = fault.effect if fault.scope == "node" else f"{fault.scope}-{fault.effect}"
             name = f"{name}.{setup.family}"
             numbers[name] += 1
@@ -55,6 +62,9 @@ def plan_report(options: RunOptions) -> tuple[Report, list[Experiment]]:
             case.sampled_rate_per_s = sampled_rate_per_s(setup)
             case.reduced_rate_per_s = rate_of(reduced.plan) if reduced else 0
             experiments.append(Experiment(case, setup, target, seeds, first_seed, reduced))
+    if unknown := [name for name in chosen if name not in offered]:
+        expected = join_names([*offered], None, "or")
+        raise ConfigError([f'--fault: this setup has no fault "{unknown[0]}", expected {expected}'])
     report = start_report(FAILOVER, options, setups, experiments, unused)
     if (
         any(each.reduced for each in experiments)
@@ -62,6 +72,11 @@ def plan_report(options: RunOptions) -> tuple[Report, list[Experiment]]:
     ):
         experiments = [replace(each, has_preview=bool(each.reduced)) for each in experiments]
     return report, experiments
+
+
+def fault_name(fault: Fault) -> str:
+    """Return the name by which ``--fault`` chooses a row."""
+    return fault.risk or (_NONE if fault.effect is Effect.NONE else _OWN)
 
 
 def _identity(setup: Setup, fault: Fault, target: Target) -> Hashable:

@@ -20,9 +20,9 @@ from replication.setup_report.exports import (
 from replication.setup_report.records import Case, Report
 
 
-def describe_column(answer: Answer) -> dict[str, Any]:
+def describe_column(answer: Answer, scope: str) -> dict[str, Any]:
     cells = [_cell(cell, answer) for cell in answer.cells]
-    return {**describe_verdicts(answer, answer.sentences()), "cells": cells}
+    return {**describe_verdicts(answer, answer.sentences(scope)), "cells": cells}
 
 
 def _cell(cell: Cell, answer: Answer) -> dict[str, Any]:

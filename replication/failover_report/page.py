@@ -12,6 +12,7 @@ from replication.analysis.records.service import StepName
 from replication.failover_report import exports
 from replication.failover_report.cases import plan_report
 from replication.failover_report.cells import Cell, Row, build_cells, cell_lines
+from replication.failover_report.trials import find_help
 from replication.failover_report.verdicts import Answer, build_answers
 from replication.report.documents.html import template_environment
 from replication.report.documents.model import (
@@ -61,6 +62,7 @@ class FailoverPage(Page):
     TITLE = "Failover report"
     plan = staticmethod(plan_report)
     observe = staticmethod(observe)
+    find_help = staticmethod(find_help)
 
     @cached_property
     def table(self) -> dict[Row, list[Cell | None]]:
@@ -81,7 +83,7 @@ class FailoverPage(Page):
         yield from self._failovers()
 
     def json_columns(self) -> list[dict[str, Any]]:
-        return [*map(exports.describe_column, self.answers)]
+        return [exports.describe_column(answer, self.scope) for answer in self.answers]
 
     def add_test_cases(self, suite: Element, column: int) -> None:
         exports.add_test_cases(suite, self.answers[column], self.report, column)
@@ -93,6 +95,8 @@ class FailoverPage(Page):
         judged = [answer for answer in self.answers if answer.column.limits]
         all_limits = [limit for answer in judged for limit in answer.column.limits]
         yield "Each figure is the worst of the faults below."
+        if not self.report.has_all_faults:
+            yield "The faults that --fault does not name were not tested."
         if not any(map(limits.counts_requests, all_limits)):
             return
         if any(map(limits.is_steady, all_limits)):

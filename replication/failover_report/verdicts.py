@@ -77,14 +77,20 @@ class Answer(LimitVerdicts[Row]):
         return any(fault.effect is not Effect.NONE for fault, _ in self.runs)
 
     @property
+    def medians_ms(self) -> dict[str, float]:
+        """The median latency of the "writes" and of the "reads" without a fault."""
+        controls = (each for row, each in self._judged if row.fault.effect is Effect.NONE)
+        return next((each.steady.medians_ms for each in controls if each.steady), {})
+
+    @property
     def failed_in_failover(self) -> int:
         """The most requests that failed in the interruption of a fault, before its steady state."""
         outcomes = (each for _, each in self._judged if each.failed_fraction() < _LASTING_FRACTION)
         return max((each.most_failed.failed_at_first.count for each in outcomes), default=0)
 
-    def sentences(self) -> list[str]:
+    def sentences(self, scope: str = "") -> list[str]:
         """Return the verdict on the limits, and the losses. The first continues the title."""
-        sentences = [f"{summarize(self)}."] if self.column.limits else []
+        sentences = [f"{summarize(self, scope)}."] if self.column.limits else []
         for loss in self.describe_losses():
             sentences.append(f"It {loss}" if sentences else loss)
         return sentences

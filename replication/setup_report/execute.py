@@ -35,8 +35,9 @@ from replication.runner.execute import Progress
 from replication.setup_report import storage
 from replication.setup_report.examples import find_examples
 from replication.setup_report.frame import Page
+from replication.setup_report.limits import describe_limit
 from replication.setup_report.planning import is_simulatable
-from replication.setup_report.records import Case, Job, Report
+from replication.setup_report.records import Case, Job, Limit, Report
 from replication.setup_report.timing import Experiment
 from replication.util.portability import interrupts_postponed, usable_cores
 
@@ -51,11 +52,35 @@ class Status(NamedTuple):
     seconds_left: float
     activity: str
     clusters: Sequence[tuple[str, Progress]] = ()  # those that run, with their titles
+    is_finding: bool = False  # it has only a sentence as its ``activity``, which stays on screen
 
 
 class _Task(NamedTuple):
     experiment: Experiment
     job: Job
+
+
+def planned_run(experiment: Experiment, job: Job, title: str = "", *, real: bool) -> PlannedRun:
+    scenario, sides = experiment.scenario_of(job, real=real), [experiment.setup.family]
+    scenario = replace(scenario, plan=replace(scenario.plan, title=title))
+    command = format_reproduce_command(
+        "run" if real else "simulate", scenario, sides, str(job.seed)
+    )
+    is_whole = real or job.steady_ns > 0 or experiment.reads_back_every_seed
+    return PlannedRun(
+        scenario,
+        job.seed,
+        sides,
+        command,
+        real,
+        load_only=not is_whole,
+        detailed=is_whole,
+        key=object(),
+        turn=experiment.turn(job),
+        needs_idle_machine=experiment.needs_idle_machine,
+        needs_steady_disk=True,
+        wanted=[limit.name for limit in experiment.setup.limits],
+    )
 
 
 @dataclass
@@ -69,6 +94,7 @@ class Execution:
     folder: Path
     errors: list[str] = field(default_factory=list)
     on_preliminary: Callable[[], None] | None = None  # called once, if the rest takes long
+    _announced: set[tuple[int, Limit]] = field(default_factory=set)
     _failed: set[str] = field(default_factory=set)  # the ids of the cases with a failed run
     _done: int = 0
     _is_measuring: bool = False  # also after a busy machine has made the page a simulated one
@@ -103,6 +129,19 @@ class Execution:
             missed = [result.limit for result in results if result.verdict is Verdict.VIOLATED]
             yield from (_Task(each, job) for job in each.missing_runs(real=real, missed=missed))
 
+    def find_help(self, on_status: Callable[[Status], None]) -> None:
+        """Try the remedies for the limits that a complete report has missed."""
+
+        def on_trial(activity: str) -> None:
+            on_status(Status(self._done, self._done, 0, activity))
+
+        self.report.help = []
+        if not (self.errors or self.report.missing):
+            for each in self.page_type.find_help(
+                self.report, self.experiments, self.options, on_trial
+            ):
+                self.report.help.append(each)
+
     def _find_examples(self, on_status: Callable[[Status], None]) -> None:
         examples = self.report.examples = []
         for column, verdicts in enumerate(self.page_type(self.report).column_verdicts):
@@ -110,7 +149,7 @@ class Execution:
             setup = next(each.setup for each in self.experiments if each.case.column == column)
             results = [each for each in verdicts.results.values() if each.unshown_causes]
             if results and is_simulatable(setup):
-                on_status(Status(self._done, self._done, START_S, "an example of a missed limit"))
+                on_status(Status(self._done, self._done, 0, "an example of a missed limit"))
                 examples += find_examples(column, setup, results)
 
     def _describe_busy_machine(self) -> str:
@@ -126,20 +165,9 @@ class Execution:
         """Return the missing runs, first those with a steady state, and row by row."""
         tasks = {}
         for experiment, job in self._missing_runs(real=real):
-            case, sides = experiment.case, [experiment.setup.family]
-            if case.id not in self._failed:
-                seed, scenario = job.seed, experiment.scenario_of(job, real=real)
-                title = f"{self.page_type.TITLE}: {self._name(case)}"
-                scenario = replace(scenario, plan=replace(scenario.plan, title=title))
-                verb = "run" if real else "simulate"
-                command = format_reproduce_command(verb, scenario, sides, str(seed))
-                turn = experiment.turn(job)
-                run = PlannedRun(scenario, seed, sides, command, real, key=object(), turn=turn)
-                run = replace(run, wanted=[limit.name for limit in experiment.setup.limits])
-                if not (real or job.steady_ns or experiment.reads_back_every_seed):
-                    run = replace(run, load_only=True, detailed=False)
-                run = replace(run, needs_idle_machine=experiment.needs_idle_machine)
-                tasks[replace(run, needs_steady_disk=True)] = _Task(experiment, job)
+            if experiment.case.id not in self._failed:
+                title = f"{self.page_type.TITLE}: {self._name(experiment.case)}"
+                tasks[planned_run(experiment, job, title, real=real)] = _Task(experiment, job)
         if real and tasks and (scheduler := self.options.hosts):
             plans = [(run.scenario.plan, run.families) for run in tasks]
             workers = load_addon("hosts.discovery:find_hosts")(scheduler, plans)
@@ -198,6 +226,8 @@ class Execution:
                     if run.real and self.report.was_too_busy:
                         waiting.clear()
                     self._store()
+                for text in self._new_misses(tasks[run].experiment.case):
+                    on_status(Status(0, 0, 0, text, is_finding=True))
                 before_s, left_s = left_s, planned_s()
                 if left_s < before_s:
                     pace.record(before_s - left_s, time.monotonic() - since_s)
@@ -230,13 +260,21 @@ class Execution:
         history = history or read_history(folder / side.family)
         limits = self.report.columns[case.column].limits
         run = self.page_type.observe(case, limits, outcome, history, task.job)
-        case.runs.append(run)
-        # Runs finish in any order.
-        case.runs.sort(key=lambda r: (r.is_simulated, not r.steady_ns, not r.is_reduced, r.seed))
+        case.add(run)
         if not self.options.keep_runs:
             if not has_failed(outcome):
                 delete_node_data(folder)
             compress_run(folder)
+
+    def _new_misses(self, case: Case) -> Iterator[str]:
+        """Yield a sentence for each limit that a run of this case was the first to miss."""
+        verdicts = self.page_type(self.report).column_verdicts[case.column]
+        for limit, result in verdicts.results.items():
+            if result.verdict is Verdict.VIOLATED and (case.column, limit) not in self._announced:
+                self._announced.add((case.column, limit))
+                worst = result.deciding[0]
+                name = f'{verdicts.column.title} misses "{describe_limit(limit)}"'
+                yield f"{name}: {worst.judgement.figure} {worst.circumstance}."
 
     def _fail(self, case: Case, error: str) -> None:
         self._failed.add(case.id)

@@ -269,16 +269,18 @@ def _steady_start_ns(all_outages: Sequence[Outages], planned_ns: int) -> int:
 
 def _steady_state(view: View, selected: Mask, group: _Group, duration_ns: int) -> SteadyState:
     requests = view.cached(application_requests)
-    failed, counts = selected & requests.failed, {}
+    failed, counts, medians_ms = selected & requests.failed, {}, {}
     for kind, of_kind in (("writes", requests.write), ("reads", ~requests.write)):
         if total := count_true(selected & of_kind):
             counts[kind] = Count(count_true(failed & of_kind), total)
+        if len(own_ns := np.sort(requests.latency_ns[selected & of_kind & requests.succeeded])):
+            medians_ms[kind] = nearest_rank(own_ns, 0.5) / 1e6
     latencies_ns = np.sort(requests.latency_ns[selected & requests.succeeded])
     p99_ms = nearest_rank(latencies_ns, 0.99) / 1e6 if len(latencies_ns) else None
     last_nodes = {view.columns.operations[at].node for at in requests.cause[failed].tolist()}
     could_avoid = all(each.count != each.total for each in counts.values())
     is_due_to_client = bool(last_nodes) and could_avoid and last_nodes <= {*group.unreachable}
-    return SteadyState(duration_ns, counts, len(latencies_ns), p99_ms, is_due_to_client)
+    return SteadyState(duration_ns, counts, len(latencies_ns), p99_ms, medians_ms, is_due_to_client)
 
 
 def _strip(view: View, selected: Mask, start_ns: int) -> list[Interval]:

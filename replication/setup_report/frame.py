@@ -25,7 +25,8 @@ from replication.report.documents.model import Cell as TableCell
 from replication.report.pages.junit import format_test_suites
 from replication.setup_report import limit_table, limits
 from replication.setup_report.exports import PageFigure
-from replication.setup_report.records import Case, Job, Limit, Report, Run
+from replication.setup_report.help_section import describe_remedy, help_blocks
+from replication.setup_report.records import Case, Help, Job, Limit, Report, Run
 from replication.setup_report.timing import Experiment
 from replication.setup_report.verdicts import LimitVerdicts, Place, doubts
 from replication.wording.phrases import join_names
@@ -39,7 +40,6 @@ class Page(ABC):
     """The blocks of a report. The terminal, Markdown and HTML all show these."""
 
     TITLE: ClassVar[str]
-    SCOPE: ClassVar[str] = ""  # the words that follow "meets your limits"
     report: Report
 
     @staticmethod
@@ -62,6 +62,25 @@ class Page(ABC):
     @abstractmethod
     def column_verdicts(self) -> Sequence[LimitVerdicts[Any]]:
         """The verdicts on the limits of each column."""
+
+    @staticmethod
+    def find_help(
+        report: Report,
+        experiments: Sequence[Experiment],
+        options: RunOptions,
+        on_trial: Callable[[str], None],
+    ) -> Iterator[Help]:
+        """Yield the remedies that need runs of their own."""
+        yield from ()
+
+    @property
+    def help(self) -> Sequence[Help]:
+        return self.report.help
+
+    @property
+    def scope(self) -> str:
+        """The words that follow "meets your limits", unless the page tests every standard fault."""
+        return "" if self.report.has_all_faults else "in the chosen faults"
 
     def verdicts_with(self, case: Case) -> LimitVerdicts[Any]:
         """Return the verdicts to which a case contributes."""
@@ -127,10 +146,16 @@ class Page(ABC):
             *self._limits(),
             *self.answer(),
             *(Paragraph(text, "warning") for text in self.warnings()),
+            *help_blocks(self.help, self.report.columns, is_measured=self._has_simulated_help),
+            *limit_table.describe_acceptance(self.column_verdicts),
             *self.results(),
             Facts([(Span(label), text) for label, text in self.setup()]),
             Paragraph([Span(" ".join([*self.method(), *self.report.unused]), "note")], "small"),
         ]
+
+    @property
+    def _has_simulated_help(self) -> bool:
+        return bool(self.report.help) and not self.report.is_simulated
 
     def as_json(self) -> dict[str, Any]:
         return {
@@ -139,6 +164,11 @@ class Page(ABC):
             "source": "simulated" if self.report.is_simulated else "measured",
             "warnings": [*self.warnings()],
             "columns": self.json_columns(),
+            "remedies": [
+                {"column": each.column, "text": describe_remedy(remedy), "command": remedy.command}
+                for each in self.help
+                for remedy in each.remedies
+            ],
             "examples": [*map(asdict, self.report.examples)],
         }
 
@@ -155,13 +185,12 @@ class Page(ABC):
         columns = self.column_verdicts
         if not any(each.column.limits for each in columns):
             return
-        yield limit_table.headline(columns, self.SCOPE)
+        yield limit_table.headline(columns, self.scope)
         yield from self.side_by_side("Your limits", [*limit_table.limit_rows(columns)])
         if omissions := " ".join(self.omissions()):
             yield Paragraph(omissions)
         yield from limit_table.describe_undecided(columns)
         yield from limit_table.describe_examples(self.report)
-        yield from limit_table.describe_acceptance(columns)
 
     def column_parts(self) -> Iterator[slice]:
         """Yield the columns of each table, if there are too many for one."""

@@ -48,9 +48,18 @@ from replication.plan.metrics import (
 from replication.plan.model import Expectation
 from replication.plan.quantity import LowerBound, with_refused_share
 from replication.protocol import Family
+from replication.setup_report.affected import count_affected
 from replication.setup_report.certainty import DATABASE_MARGIN
 from replication.setup_report.data_limits import subject_of
-from replication.setup_report.records import Case, Effect, Figures, Judgement, Limit, Sample
+from replication.setup_report.records import (
+    Affected,
+    Case,
+    Effect,
+    Figures,
+    Judgement,
+    Limit,
+    Sample,
+)
 from replication.wording.amounts import format_exact_duration
 
 # The fraction of the requests that is above each percentile.
@@ -213,6 +222,27 @@ class JudgedRequests:
 
     def judge(self, limits: Sequence[Limit], figures: Figures) -> Iterator[Judgement]:
         """Yield the judgement of each of the ``limits`` on requests that applies to this run."""
+        for each in self._judge(limits, figures):
+            is_missed = each.verdict is Verdict.VIOLATED
+            yield replace(each, affected=self._affected(each.limit)) if is_missed else each
+
+    def _affected(self, limit: Limit) -> Affected | None:
+        view, kind = (
+            self._steady_state if is_steady(limit) else self._whole_run,
+            limited_kind(limit),
+        )
+        requests = view.cached(application_requests)
+        selected = requests.measured & (requests.write == (kind == "writes") if kind else True)
+        hit = ~requests.succeeded
+        if is_latency(limit):
+            hit = self._too_slow(limit, requests)
+        return count_affected(view, kind, selected, hit)
+
+    def _too_slow(self, limit: Limit, requests: ApplicationRequests) -> Mask:
+        is_slow = requests.latency_ns >= limit.bound * unit_ns(limit.name)
+        return ~requests.given_up & (is_slow | requests.timed_out)
+
+    def _judge(self, limits: Sequence[Limit], figures: Figures) -> Iterator[Judgement]:
         for limit in limits:
             steady, kind = figures.steady, limited_kind(limit)
             if kind and kind not in figures.outages:  # there are none, or a model withholds them
@@ -278,8 +308,7 @@ class JudgedRequests:
         if not is_latency(limit):
             total = count_true(selected)
             return Sample(round(total * (1 - value if limit.is_lower else value)), total, allowed)
-        is_slow = requests.latency_ns >= limit.bound * unit_ns(limit.name)
-        beyond = selected & ~requests.given_up & (is_slow | requests.timed_out)
+        beyond = selected & self._too_slow(limit, requests)
         counted = beyond | (selected & requests.succeeded)
         parts = [counted]
         if _path(limit)[0] == "regions":

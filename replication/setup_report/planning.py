@@ -42,7 +42,7 @@ def start_report(
         digest_with_software(inputs, {s.plan.backends[s.family].path: None for s in setups}),
         VERSION,
         time.time_ns(),
-        [describe_column(setup, setups, with_load=name == FAILOVER) for setup in setups],
+        [describe_column(setup, setups, options, with_load=name == FAILOVER) for setup in setups],
         [experiment.case for experiment in experiments],
         is_simulated=not is_measured,
         unused=unused,
@@ -52,6 +52,7 @@ def start_report(
         has_one_setup=len({(s.family, *s.choices[0].values()) for s in setups})
         == len({s.family for s in setups}),
         warnings=warnings,
+        has_all_faults=not options.faults,
         source=Path(split_sources(options.scenarios)[1]).name,
         alternatives=_alternatives(options, experiments, locate),
     )

@@ -105,7 +105,17 @@ class Method(StrEnum):
     def label(self) -> str:
         return _METHOD_LABELS[self]
 
+    @property
+    def action(self) -> str:
+        """The advice to write like this."""
+        return _METHOD_ACTIONS.get(self) or self.label
 
+
+_METHOD_ACTIONS = {
+    Method.COMPARE_AND_SET: "Use compare-and-set",
+    Method.SIBLINGS: "Keep siblings, and merge them in the client",
+    Method.IN_STORE: "Let the store apply each update",
+}
 _METHOD_LABELS = {
     Method.BLIND_PUT: "Blind put",
     Method.OVERWRITE: "Overwrite",
@@ -180,6 +190,18 @@ class Sample(NamedTuple):
     allowed: float  # the fraction that may be beyond the limit
 
 
+class Affected(NamedTuple):
+    """The requests that made a run miss a limit."""
+
+    kind: str  # "writes", "reads" or "requests"
+    count: int
+    total: int
+    region: str  # whose clients were hit far more often than the others, if there is one
+    in_region: int
+    error: str  # the most common one
+    retried: int  # the updates among them that were repeated after a conflict
+
+
 @dataclass(frozen=True, slots=True)
 class Judgement:
     """Whether a run met a limit."""
@@ -190,6 +212,7 @@ class Judgement:
     figure: str = ""  # that value as text
     reason: str = ""  # why the verdict is unknown
     sample: Sample | None = None  # see ``certainty``, which may withdraw the verdict
+    affected: Affected | None = None  # if a limit on requests was missed
     is_at_other_rate: bool = False  # it is a count of a run that did not have the user's rate
 
 
@@ -220,6 +243,7 @@ class SteadyState:
     failed: dict[str, Count]  # for "writes" and "reads", if there were any
     successes: int
     p99_ms: float | None  # of the successes
+    medians_ms: dict[str, float]  # of the "writes" and the "reads" that succeeded
     is_due_to_client: bool  # only requests to a failed, slow or unreachable node failed
 
 
@@ -310,6 +334,33 @@ class Example:
     command: str
 
 
+@dataclass(frozen=True, slots=True)
+class Remedy:
+    """A change that was tried, with its results."""
+
+    action: str  # "Use lease reads"
+    judgements: list[Judgement]  # of the missed limits that it meets, or else comes closest to
+    costs: list[str]  # sentences
+    command: str
+    tests_all_faults: bool = True  # its command is that of a failover report
+
+    @property
+    def is_sufficient(self) -> bool:
+        return all(each.verdict is Verdict.VALID for each in self.judgements)
+
+
+@dataclass(frozen=True, slots=True)
+class Help:
+    """The limits that one column misses in one row, and their remedies."""
+
+    column: int
+    circumstance: str  # "if the network is slow"
+    misses: list[Judgement]
+    remedies: list[Remedy]
+    tried: int  # the number of changes
+    remark: str = ""  # a sentence in the place of a remedy
+
+
 @dataclass(slots=True)
 class Column:
     """One design with one combination of settings."""
@@ -328,6 +379,7 @@ class Column:
     unused: list[str]  # the expectations that limit no harm
     # Our protocols and models state all that they guarantee, whereas another system may omit some.
     origin: Literal["built-in", "database", "user"]
+    command: str  # the failover or conflict report with only this column
     has_health_checks: bool  # its clients route around a node that hangs or is slow
 
 
@@ -354,6 +406,11 @@ class Case:
         if self.writing:
             return f"{lower_first(self.writing.way.label)}: {self.writing.load}"
         return ": ".join(filter(None, [self.fault.label.lower(), self.target]))
+
+    def add(self, run: Run) -> None:
+        """Add a run. Runs finish in any order, but the attempts of one seed keep theirs."""
+        self.runs.append(run)
+        self.runs.sort(key=lambda r: (r.is_simulated, not r.steady_ns, not r.is_reduced, r.seed))
 
     def other_rate_per_s(self, job: Job) -> float:
         """Return the rate of a run, or 0 if it has that of the user."""
@@ -388,6 +445,8 @@ class Report:
     missing: int = 0  # runs that failed, have not finished, or found the machine too busy
     was_too_busy: bool = False
     examples: list[Example] = field(default_factory=list)
+    help: list[Help] = field(default_factory=list)  # of the failover report
+    has_all_faults: bool = True  # the user has not chosen some
     source: str = ""  # the name of the setup file, without its folder
     could_have_updates: bool = False  # it has none, but would with ``read_before_write``
     # For the rows that a model refuses: each command that runs them on our protocol, and its label.

@@ -83,6 +83,7 @@ class Setup:
     own_faults: Sequence[str] = ()  # the overrides for the file's faults and timing, if it has any
     source: str = ""  # the user's file, with the variant
     of_source: Collection[str] = ()  # the overrides that only repeat that file
+    implied: Sequence[str] = ()  # the overrides that it owes to the other columns of its report
 
     @property
     def plan(self) -> Plan:
@@ -116,6 +117,33 @@ class Setup:
             and not any(each.startswith(f"{own.partition('=')[0]}.") for own in overrides)
         ]
         return load_scenario(self.source, [*kept, *overrides], [self.family])
+
+
+def changed(setup: Setup, overrides: Sequence[str]) -> Setup:
+    """Return the setup with further overrides; raise ConfigError if it is invalid."""
+    return replace(setup, scenario=setup.compile(overrides))
+
+
+def column_options(options: RunOptions, setup: Setup) -> RunOptions:
+    """Return the options of a report with all faults that has only the column of this setup."""
+    values = {path: value for path, value in setup.choices[0].items() if path}
+    systems = {side: values.pop(f"cluster.{side}", None) for side in Family}
+    overrides = [*(f"{path}={value}" for path, value in values.items()), *setup.implied]
+    return RunOptions(
+        command=options.command,
+        scenarios=[*split_sources(options.scenarios)[0], *filter(None, [setup.source])],
+        sides=[setup.family],
+        leader=systems[Family.LEADER] if setup.family is Family.LEADER else None,
+        leaderless=systems[Family.LEADERLESS] if setup.family is Family.LEADERLESS else None,
+        overrides=[each for each in overrides if not _is_of_other_side(each, setup)],
+        seed=options.seed,
+        seeds=options.seeds,
+    )
+
+
+def _is_of_other_side(override: str, setup: Setup) -> bool:
+    paths = overridden_settings(setup.plan, [override])
+    return bool(paths) and all(path[0] in {*Family} - {setup.family} for path in paths)
 
 
 def read_setups(
@@ -273,6 +301,7 @@ def _compile(
         setup.accepted = [*dict.fromkeys(map(Risk, validated))]
     if lacks_health_checks(systems):
         setup.scenario = with_plain_client(setup.scenario, [family])
+        setup.implied = setup.scenario.overrides[len(scenario.overrides) :]
     further = []
     has_keys = any(path.startswith("workload.keys.pick") for path in given)
     if lacks_version_reports(systems) and fits_unique_keys(setup.plan) and not has_keys:
@@ -404,7 +433,9 @@ def _describe_unused(
         yield f"{subject} no harm, so the report does not use {pronoun}: {'; '.join(texts)}."
 
 
-def describe_column(setup: Setup, setups: Sequence[Setup], *, with_load: bool = True) -> Column:
+def describe_column(
+    setup: Setup, setups: Sequence[Setup], options: RunOptions, *, with_load: bool = True
+) -> Column:
     """Return the title and the settings of a setup's column.
 
     Without ``with_load``, it leaves out what the rows vary: the requests and the way of writing.
@@ -444,7 +475,8 @@ def describe_column(setup: Setup, setups: Sequence[Setup], *, with_load: bool = 
         accepted=setup.accepted,
         unused=setup.unused,
         origin=_origin(setup),
-        has_health_checks=_has_health_checks(setup),
+        command=column_options(options, setup).command_line,
+        has_health_checks=has_health_checks(setup),
     )
 
 
@@ -455,7 +487,7 @@ def _origin(setup: Setup) -> Literal["built-in", "database", "user"]:
     return "built-in" if backend.model or path.partition(".")[0] in PROJECT_PACKAGES else "user"
 
 
-def _has_health_checks(setup: Setup) -> bool:
+def has_health_checks(setup: Setup) -> bool:
     if driver := setup.plan.drivers.get(setup.family):
         return driver.has_health_checks
     return setup.plan.clients[0].route not in (Route.PLAIN, Route.PINNED)

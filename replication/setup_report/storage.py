@@ -17,7 +17,7 @@ from replication.setup_report.records import Report
 _Options = TypeVar("_Options", bound=RunOptions)
 _RESUMABLE = (
     *("command", "scenarios", "sides", "leader", "leaderless", "overrides", "nodes"),
-    *("seed", "sections", "keep_runs", "hosts", "serial"),
+    *("seed", "faults", "sections", "keep_runs", "hosts", "serial"),
 )
 
 

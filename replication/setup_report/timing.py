@@ -78,7 +78,6 @@ _REQUESTS_TO_ADAPT = 30  # from which clients learn the usual latency, or that a
 _CLOSED_LOOP_LATENCY_NS = 2 * MILLISECOND_NS
 _STEP_NS, _TAIL_NS = 100 * MILLISECOND_NS, 500 * MILLISECOND_NS
 _TRANSITION_NS_MAX, _SETTLE_NS_MAX = 600 * SECOND_NS, 120 * SECOND_NS
-_ATTEMPTS_MAX = 3  # at a steady state with enough requests
 # A steady state that cannot resolve a limit grows by this factor, up to these requests and times.
 _GROWTH, _RESOLVING_REQUESTS_MAX, _RESOLVING_MEASURED_NS_MAX = 4, 60_000, 60 * SECOND_NS
 # The seeds of a fault that causes an election, if its longest timeouts are not its worst case.
@@ -116,6 +115,7 @@ class Experiment:
     first_seed: int = 1  # of the usual ones
     reduced: Setup | None = None  # see ``reduced_setup``
     has_preview: bool = False
+    attempts_max: int = 3  # at a steady state with enough requests
     ignored: Collection[Limit] = ()  # no run is longer for their sake
 
     @property
@@ -267,7 +267,7 @@ class Experiment:
         longest_ns = _RESOLVING_REQUESTS_MAX * SECOND_NS / rate_of(self.setup.plan)
         longest_ns = min(longest_ns, _RESOLVING_MEASURED_NS_MAX if real else SIMULATED_NS_MAX)
         growth_max, growth = longest_ns / run.steady_ns, 0.0
-        if self.setup.duration_ns or growth_max < 1.1:
+        if self.setup.duration_ns or growth_max < 2:
             return 0
         for figures in run.groups:
             for sample in self.unresolved([figures], missed, growth_max):
@@ -281,7 +281,7 @@ class Experiment:
         """Return the steady state of a seed's next attempt; 0 if it needs none."""
         if not attempts:
             return self.steady_ns(real=real)
-        if len(attempts) == _ATTEMPTS_MAX:
+        if len(attempts) == self.attempts_max:
             return 0
         resolving_ns = self._resolving_steady_ns(attempts[-1], missed, real=real)
         return max(self._longer_steady_ns(attempts[-1], real=real), resolving_ns)

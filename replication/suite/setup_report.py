@@ -117,6 +117,7 @@ class SetupReport:
             execution.on_preliminary = publish
             with progress as on_status:
                 execution.run(on_status)
+                execution.find_help(on_status)
 
         with locked(folder), sigterm_interrupts():
             finished = [

@@ -67,7 +67,51 @@ mix = { get = 0.5, put = 0.5 }
 keys = { count = 10000 }
 consistency.leaderless = { get = "local-quorum", put = "local-quorum" }
 """
+_README = """
+cluster = { nodes = 3, zones = 3 }
+workload = { arrival = { kind = "open", rate = "200/s" }, mix = { get = 0.5, put = 0.5 } }
+"""
+# The README's file, of which each design misses one limit.
+README = f"""{_README}
+expect = [
+    {{ measure = "write-p99", below = "50ms" }},
+    {{ measure = "write-outage", below = "1s" }},
+    {{ measure = "lost-writes", equals = 0 }},
+]
+"""
+# The same setup with limits that both designs meet.
+MET = f"""{_README}
+expect = [
+    {{ measure = "write-p99", below = "500ms" }},
+    {{ measure = "write-outage", below = "1s" }},
+    {{ measure = "lost-writes", equals = 0, side = "leader" }},
+]
+"""
+# Reservations of hot items in three regions, which miss several limits without a fault.
+STOCK = """
+expect = [
+    { measure = "writes-acknowledged", above = "99.9%" },
+    { measure = "reads-acknowledged", above = "99.9%" },
+    { measure = "read-p99", below = "100ms" },
+    { measure = "write-p99", below = "400ms" },
+    { measure = "write-outage", below = "3s" },
+    { measure = "lost-writes", equals = 0 },
+    { measure = "lost-updates", equals = 0 },
+]
+cluster = { nodes = 3, regions = ["Frankfurt", "Dublin", "Virginia"] }
+
+[workload]
+arrival = { kind = "open", rate = "200/s", spacing = "poisson" }
+mix = { get = 0.9, put = 0.1 }
+keys = { count = 5000, pick = "zipfian" }
+read_before_write = true
+update = "compare-and-set"
+conflict_retries = 3
+"""
 SETUPS = {
+    "readme": README,
+    "met": MET,
+    "stock": STOCK,
     "updates": UPDATES,
     "other": OTHER,
     "service": SERVICE,

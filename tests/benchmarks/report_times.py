@@ -22,6 +22,7 @@ lowest by more than 25 %.
 
 import argparse
 import compileall
+import json
 import os
 import re
 import subprocess
@@ -48,19 +49,20 @@ from tests.benchmarks.command_times import adopt_workers, children_cpu_s, export
 from tests.benchmarks.report_setups import SETUPS
 from tests.support.paths import ROOT
 
-RELEASE = "a8a04d62"  # 0.12.0
+RELEASE = "56b89e0f"  # 0.13.0
 LATENCY_DIFFERENCE_MAX = 0.25
 # Each command with its setup file, if it has one, and the ratio to that release that it aims for.
 AIMS = {
-    ("simulate", "service"): 0.6,
-    ("simulate failover", "service"): 0.4,
-    ("simulate conflicts", "service"): 0.25,
-    ("simulate failover", "two-sites"): 0.15,
-    ("simulate failover", "updates"): 0.7,
-    ("decide", "needs"): 0.3,
+    ("simulate failover", "readme"): 1.0,
+    ("simulate failover", "met"): 0.75,
+    ("simulate failover", "stock"): 1.0,
 }
+FIRST_MISS_AIM = 0.1  # for "stock": the wall time until a miss is printed, to that of the release
 ROWS = [
     *AIMS,
+    *product(["simulate", "simulate failover", "simulate conflicts"], ["service"]),
+    *product(["simulate failover"], ["two-sites", "updates"]),
+    ("decide", "needs"),
     ("simulate failover", "other"),
     *product(["simulate conflicts", "compare failover", "compare conflicts"], ["updates", "other"]),
     ("simulate", ""),
@@ -78,6 +80,7 @@ class Timing:
     estimates: list[tuple[int, float]]  # the announced and the real seconds until the end
     problem: str  # why the timing is invalid
     folder: Path
+    first_miss_s: float | None  # when it printed that a limit is missed
 
 
 def execute(arguments: list[str], setup: str, sources: Path, parent: Path) -> Timing:
@@ -111,16 +114,17 @@ def execute(arguments: list[str], setup: str, sources: Path, parent: Path) -> Ti
         problem = f"{version} it exited with code {child.returncode}: {errors[-300:].strip()}"
     elif "too busy" in " ".join((folder / "stdout.txt").read_text(encoding="utf-8").split()):
         problem = f"{version} the machine was too busy"
-    return Timing(ended_s - began_s, cpu_s, estimates, problem, folder)
+    first_miss_s = next((at_s - began_s for line, at_s in lines if ' misses "' in line), None)
+    return Timing(ended_s - began_s, cpu_s, estimates, problem, folder, first_miss_s)
 
 
 def only_missed_a_limit(exit_code: int, folder: Path) -> bool:
     """Return whether a failover report is complete, and failed only the limits of its setup."""
     if exit_code != ExitCode.VIOLATED or not (folder / PAGE_FILE).exists():
         return False
-    page = read_report(folder)
-    verdicts = {run.verdict for case in page.cases for run in case.runs}
-    return not page.missing and Verdict.VIOLATED not in verdicts
+    page = json.loads((folder / PAGE_FILE).read_bytes())  # of either commit
+    verdicts = {run["verdict"] for case in page["cases"] for run in case["runs"]}
+    return not page["missing"] and Verdict.VIOLATED not in verdicts
 
 
 def sides_without_fault(command: str, folder: Path, family: Family) -> list[SideFindings]:
@@ -153,6 +157,9 @@ def describe(command: str, setup: str, now: Timing, before: Timing | None) -> st
     if before:
         text += f"; before {seconds(before):.1f} s, ratio {seconds(now) / seconds(before):.2f}"
         text += f" (aim: {AIMS[command, setup]})" if (command, setup) in AIMS else ""
+    if before and setup == "stock" and now.first_miss_s:
+        text += f"; first miss after {now.first_miss_s:.1f} s, ratio "
+        text += f"{now.first_miss_s / before.wall_s:.2f} (aim: {FIRST_MISS_AIM})"
     for announced_s, real_s in now.estimates[:2]:
         text += (
             f"; announced {announced_s} s, took {real_s:.0f} s ({announced_s / real_s - 1:+.0%})"

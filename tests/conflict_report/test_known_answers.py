@@ -13,7 +13,7 @@ from replication.report.documents.html import to_html
 from replication.report.documents.model import Table, plain_text
 from replication.report.labels.write_outcomes import LOSSES, WriteOutcome
 from replication.setup_report import outputs
-from replication.setup_report.records import Load
+from replication.setup_report.records import Load, Method
 from tests.support.harness import failover_page
 from tests.support.harness.conflict_report import heading, plan, result, simulate
 from tests.support.harness.failover_page import limit
@@ -29,6 +29,11 @@ def answer(page):
     return " ".join(plain_text(block.line) for block in page.answer())
 
 
+def remedy(page):
+    [[found]] = (each.remedies for each in page.help)
+    return found
+
+
 def lines(page, label, load):
     return [*map(plain_text, result(page, label).cells[load].lines)]
 
@@ -39,7 +44,7 @@ def test_only_both_remedies_together_make_an_asynchronous_primary_safe(tmp_path)
     lost = [each.cells[Load.PARTITION].count(WriteOutcome.LOST_WRITE) for each in results]
     assert [*map(bool, lost)] == [True, True, False]
     assert [each.is_safe for each in results] == [False, False, True]
-    assert answer(page).endswith("It lost none with compare-and-set together with mode=semi_sync.")
+    assert remedy(page).action == "Use compare-and-set, and set mode=semi_sync"
 
 
 def test_siblings_do_not_protect_a_counter(tmp_path):
@@ -52,7 +57,7 @@ def test_an_update_in_the_store_is_the_remedy_for_updates_that_are_given_up(tmp_
     page = simulate(tmp_path, LEADER + 'workload.kind = "counter"', ["hot"])
     assert result(page, "Compare-and-set").has_given_up
     assert heading(page, "Compare-and-set")[-1] == "no retry"
-    assert answer(page).endswith("It gave up none with updates in the store.")
+    assert remedy(page).action == Method.IN_STORE.action
 
 
 def test_a_crdt_on_one_disk_has_its_condition_and_counts_the_races_of_a_partition(tmp_path):
@@ -141,7 +146,7 @@ def test_the_limits_judge_only_the_own_way(tmp_path, monkeypatch, update, code, 
     verdicts = {way["method"]: way["verdict"] for way in column["ways"]}
     assert verdicts == {"overwrite": "violated", "compare-and-set": "valid"}
     assert [*column["limits"]] == ["no lost updates", "write outage below 1 s"]
-    assert ("It meets the limits with compare-and-set" in column["answer"]) == bool(code)
+    assert ("Use compare-and-set." in printed.stdout) == bool(code)
     assert int(parse("runs/latest/junit.xml").getroot().attrib["failures"]) == failures
 
 
@@ -158,7 +163,19 @@ def test_a_way_that_was_not_tested_is_not_ruled_out(tmp_path):
     page = simulate(tmp_path, text, ["overwrite-own", "compare-and-set-own"])
     untested = result(page, "Compare-and-set").cells[Load.OWN].case
     untested.runs, untested.refusal = [], "the model lacks it"
-    assert answer(ConflictPage(page.report)).endswith("with compare-and-set was not tested.")
+    [unhelped] = ConflictPage(page.report).help
+    assert unhelped.remark.endswith("but compare-and-set could not be tested.")
+
+
+def test_the_cheapest_safe_way_has_the_lowest_median_and_a_command_that_uses_it(tmp_path):
+    text = f'{LEADERLESS}leaderless.dynamo.versions = "lww"{UPDATES}'
+    page = simulate(tmp_path, text, ["-own"])
+    medians = {
+        each.way.method: each.cells[Load.OWN].writes.median_ms for each in page.columns[0].values()
+    }
+    assert medians[Method.SIBLINGS] < medians[Method.COMPARE_AND_SET]
+    assert remedy(page).action == Method.SIBLINGS.action
+    assert remedy(page).command.endswith("--side leaderless --set leaderless.dynamo.versions=dvv")
 
 
 def test_a_way_names_how_a_leaderless_store_orders_its_writes(tmp_path):

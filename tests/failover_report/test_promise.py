@@ -140,18 +140,18 @@ NEAR_LIMIT = {
 def test_luck_decides_no_verdict(tmp_path, name):
     side, text, metric, rows = NEAR_LIMIT[name]
 
-    def result(seed, bound_ns):
-        bound = limit(metric, below=duration_text(round(bound_ns, -3)))
-        [answer] = simulate(tmp_path, text + bound, rows, sides=[side], seed=seed).answers
-        return next(iter(answer.results.values()))
+    def results(seed, bounds_ns):
+        """Return the result of each limit, each of which would be a report's exit code alone."""
+        own = "".join(limit(metric, below=duration_text(round(each, -3))) for each in bounds_ns)
+        [answer] = simulate(tmp_path, text + own, rows, sides=[side], seed=seed).answers
+        return [*answer.results.values()]
 
-    def verdicts(factor):
-        return [result(seed, round(factor * worst_ns)).verdict for seed in range(1, 7)]
-
-    worst_ns = result(1, 60 * 10**9).deciding[0].judgement.value * unit_ns(metric)
-    for factor in 0.82, 0.98, 1.05:
-        assert not {"valid", "violated"} <= {*verdicts(factor)}, factor
-    assert verdicts(2) == ["valid"] * 6
-    assert verdicts(0.5) == ["violated"] * 6
-    assert verdicts(1.3).count("valid") >= 5
-    assert verdicts(0.7).count("violated") >= 5
+    worst_ns = results(1, [60 * 10**9])[0].deciding[0].judgement.value * unit_ns(metric)
+    near = 0.82, 0.9, 0.98, 1.02, 1.1, 1.18
+    factors = (*near, 0.5, 0.7, 1.3, 2)
+    by_seed = [results(seed, [round(each * worst_ns) for each in factors]) for seed in range(1, 7)]
+    verdicts = {f: [each[at].verdict for each in by_seed] for at, f in enumerate(factors)}
+    assert [f for f in near if {"valid", "violated"} <= {*verdicts[f]}] == []
+    assert (verdicts[2], verdicts[0.5]) == (["valid"] * 6, ["violated"] * 6)
+    assert verdicts[1.3].count("valid") >= 5
+    assert verdicts[0.7].count("violated") >= 5

@@ -1,7 +1,6 @@
 """Finds the ways of writing that a column allows, and the fewest settings that lead to each."""
 
-from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Iterator
 
 from replication.backends.models import load_models
 from replication.backends.registry import LIKE
@@ -11,7 +10,7 @@ from replication.plan.resolution.backend_settings import setting_names
 from replication.plan.resolution.model_settings import subtable
 from replication.plan.resolution.plan_parts import NATIVE_TYPE_UPDATE, TRANSACTIONAL_WORKLOADS
 from replication.setup_report.records import Method, Way
-from replication.setup_report.setup import Setup
+from replication.setup_report.setup import Setup, changed
 
 # For each method: the kind of write, and the versions that a leaderless store may need for it.
 _REMEDIES = {
@@ -64,11 +63,11 @@ def ways_of(setup: Setup, retries: int) -> dict[Way, list[str]]:
         subtable(setup.plan.scenario, "workload").get("kind") not in TRANSACTIONAL_WORKLOADS
     )
     for method in _REMEDIES if setup.has_updates and is_single_key else ():
-        if method is not own and (changes := _changes_for(method, setup)):
+        if method is not own and (changes := changes_for(method, setup)):
             if method is Method.COMPARE_AND_SET and retries != setup.plan.conflict_retries:
                 changes.append(f"workload.conflict_retries={retries}")
             ways[Way(method)] = changes
-    if changes := _synchronous_changes(setup):
+    if changes := synchronous_changes(setup):
         # Synchronous replication alone would still lose the updates that race.
         has_remedy = own is Method.OVERWRITE and Way(Method.COMPARE_AND_SET) in ways
         method = Method.COMPARE_AND_SET if has_remedy else own
@@ -77,12 +76,7 @@ def ways_of(setup: Setup, retries: int) -> dict[Way, list[str]]:
     return ways
 
 
-def changed(setup: Setup, overrides: Sequence[str]) -> Setup:
-    """Return the setup with further overrides; raise ConfigError if it is invalid."""
-    return replace(setup, scenario=setup.compile(overrides))
-
-
-def _changes_for(method: Method, setup: Setup) -> list[str]:
+def changes_for(method: Method, setup: Setup) -> list[str]:
     """Return the fewest overrides with which a setup uses a method; none if it cannot."""
     for changes in _candidates(method, setup):
         try:
@@ -104,7 +98,7 @@ def _candidates(method: Method, setup: Setup) -> Iterator[list[str]]:
         yield [of_clients, of_store]
 
 
-def _synchronous_changes(setup: Setup) -> list[str]:
+def synchronous_changes(setup: Setup) -> list[str]:
     """Return the overrides with which no failover loses a write; none if the setup needs none."""
     backend, side = setup.backend, setup.family
     if setup.promises.durable or not setup.promises.has_leader_per_key:

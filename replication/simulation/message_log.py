@@ -108,8 +108,9 @@ class _MerkleLog(MessageLog):
     is its own hash of the node (``leaderless.dynamo.merkle``). The peer has sent its own before.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, partitions: int) -> None:
         super().__init__()
+        self._partitions = partitions
         # By sender, receiver, partition and tree node.
         self._sent: dict[tuple[NodeId, NodeId, int, int], _SentHash] = {}
 
@@ -146,6 +147,7 @@ class _MerkleLog(MessageLog):
         fields = {
             "peer": peer,
             "partition": part.partition,
+            "partitions": self._partitions,
             "tree_node": tree_node,
             "parent": theirs.parent,
             "level": theirs.level,
@@ -159,7 +161,10 @@ class _MerkleLog(MessageLog):
         return theirs.level
 
 
-def message_log(mechanism: Mechanism, family: Family) -> MessageLog | None:
+def message_log(mechanism: Mechanism, family: Family, settings: object) -> MessageLog | None:
     """Return the log that a trace of ``mechanism`` needs on one side, if it needs any."""
-    logs = {Mechanism.FAILOVER: _FailoverLog, Mechanism.MERKLE_TREES: _MerkleLog}
-    return logs[mechanism]() if mechanism in logs and mechanism.family == family else None
+    if mechanism is Mechanism.FAILOVER and mechanism.family == family:
+        return _FailoverLog()
+    if mechanism is Mechanism.MERKLE_TREES and mechanism.family == family:
+        return _MerkleLog(getattr(settings, "partitions", 0))
+    return None

@@ -80,7 +80,7 @@ def _skipped_keys(view: View, parent: NodeEvent) -> Counter[int]:
     first_of_level = (width - 1) // (fanout - 1)
     counts: Counter[int] = Counter()
     for key, operations in view.by_key.items():
-        slot = partition_of(key, view.history.settings["partitions"] * width)
+        slot = partition_of(key, fields.get("partitions", 1) * width)
         partition, place = divmod(slot, width)
         if partition == fields["partition"] and first_of_level + place in equal:
             writes = (op for op in operations if op.kind.is_write and op.outcome is Outcome.OK)

@@ -28,7 +28,7 @@ from replication.plan.resolution.plan_parts import (
 from replication.plan.units import duration_text, rate_text, toml_value
 from replication.plan.workloads.operations import GeneratedWorkload
 from replication.protocol import MILLISECOND_NS, SECOND_NS
-from replication.setup_report.limits import limited_kind
+from replication.setup_report.limits import is_outage, limited_kind
 from replication.setup_report.records import Effect, Fault, Job, Limit, Load, Run
 from replication.setup_report.setup import Setup
 from replication.setup_report.timing import Experiment, Target, new_case, round_up
@@ -127,6 +127,11 @@ class WritingExperiment(Experiment):
     @property
     def needs_idle_machine(self) -> bool:
         return self.case.fault.effect is Effect.NONE
+
+    @property
+    def has_longest_timeouts(self) -> bool:
+        """Only for a limit on an outage, because a longer one also lets more updates race."""
+        return super().has_longest_timeouts and any(map(is_outage, self.setup.limits))
 
     def warmup_ns(self, fault_start_ns: int) -> int:
         return 0

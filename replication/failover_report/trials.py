@@ -18,6 +18,7 @@ from replication.failover_report.cells import build_cells
 from replication.failover_report.remedies import Change, usual_changes
 from replication.failover_report.verdicts import Answer, build_answers
 from replication.plan.faults import TargetRole
+from replication.plan.load import overridden_settings
 from replication.plan.units import duration_text, toml_value
 from replication.plan.validation.model_limits import model_refusal
 from replication.protocol import SECOND_NS
@@ -117,8 +118,16 @@ class _Search:
     def _setup(self) -> Setup:
         return self.experiments[0].setup
 
+    def _options_with(self, overrides: Sequence[str]) -> RunOptions:
+        """Return the options with further overrides, and without those that they replace."""
+        plan = self._setup.plan
+        replaced = {*overridden_settings(plan, overrides)}
+        earlier = {each: overridden_settings(plan, [each]) for each in self.options.overrides}
+        kept = [each for each, paths in earlier.items() if not (paths and replaced >= {*paths})]
+        return replace(self.options, overrides=[*kept, *overrides])
+
     def _try(self, overrides: Sequence[str], wanted: Sequence[Limit]) -> Answer:
-        options = replace(self.options, overrides=[*self.options.overrides, *overrides])
+        options = self._options_with(overrides)
         return _simulate(
             replace(options, command="simulate", faults=[fault_name(self.fault)]), wanted
         )
@@ -194,7 +203,7 @@ class _Search:
 
     def _describe(self, change: Change, trial: Answer) -> Remedy:
         costs = describe_costs(self._baseline, trial, self._baseline.medians_ms, trial.medians_ms)
-        options = replace(self.options, overrides=[*self.options.overrides, *change.overrides])
+        options = self._options_with(change.overrides)
         return Remedy(
             change.action, [], [*costs, *filter(None, [change.caveat])], options.command_line
         )

@@ -108,12 +108,12 @@ def describe_affected(miss: Judgement) -> str:
     if affected is None or not (affected.region or affected.error or affected.retried):
         return ""
     verb = "were too slow" if limits.is_latency(miss.limit) else "did not succeed"
-    sentences = [f"Of {affected.total:,} {affected.kind}, {affected.count:,} {verb}"]
+    text = f"{affected.count:,} of {affected.total:,} {affected.kind} {verb}"
     if affected.region:
-        sentences[0] += f", {affected.in_region:,} of them in {affected.region}"
-    sentences[0] += "."
+        text += f", {affected.in_region:,} of them in {affected.region}"
     if affected.retried:
-        sentences.append(f"Retried updates were {affected.retried:,} of those {affected.count:,}.")
+        text += f", and {affected.retried:,} of them had been retried after a conflict"
+    sentences = [f"{text}."]
     if affected.error:
         sentences.append(f"The most common error was: {affected.error}.")
     return " ".join(sentences)

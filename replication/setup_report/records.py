@@ -190,7 +190,8 @@ class Sample(NamedTuple):
     allowed: float  # the fraction that may be beyond the limit
 
 
-class Affected(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class Affected:
     """The requests that made a run miss a limit."""
 
     kind: str  # "writes", "reads" or "requests"

@@ -2,7 +2,7 @@
 
 It covers the first *burst* of failed or slow requests in a window. The burst ends when all requests
 have been served in time for ``QUIET_NS``, and at least ``QUIET_REQUESTS`` of them. Later failures,
-such as the probes of a silent node, are a lasting cost, so a longer fault adds no downtime. If the
+such as those of a plain client, are a lasting cost, so a longer fault adds no downtime. If the
 window ends during the burst, the downtime is a lower bound. One stray request is not a burst.
 
 In an open loop, each request stands for the mean time between requests. In a closed loop a waiting

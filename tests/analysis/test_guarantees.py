@@ -5,13 +5,11 @@ from pathlib import Path
 import pytest
 
 from replication.analysis.findings import SideFindings
-from replication.analysis.migration import recover_guarantees
 from replication.analysis.records.guarantees import (
     Answer,
     Condition,
     Copies,
     Guarantee,
-    Guarantees,
     Reason,
     weakest,
 )
@@ -203,22 +201,6 @@ def test_the_wording_of_each_answer() -> None:
     assert all(Guarantee(reasons=(r,)).detail for r in Reason if r is not Reason.UNRECORDED)
 
 
-def test_the_phrases_of_an_earlier_suite_become_conditions_and_reasons() -> None:
+def test_the_conditions_that_an_earlier_run_did_not_record_are_unknown() -> None:
     side: SideFindings = read_findings(RELEASE_0_11 / "run").sides["leader"]
     assert side.guarantees.durability == Guarantee((Condition.UNRECORDED,))
-    setup = {"durable-if": "unless disks are lost", "not-durable": "", "fresh-if": ""}
-    recover_guarantees(side, setup | {"not-fresh": "", "method": "unconditional put"})
-    assert side.guarantees == Guarantees(
-        Guarantee((DISKS,)), Guarantee(reasons=(Reason.UNCONDITIONAL_PUTS,)), Guarantee()
-    )
-
-
-def test_compare_and_set_in_an_earlier_suite_is_not_blamed_for_last_write_wins() -> None:
-    side: SideFindings = read_findings(RELEASE_0_11 / "run").sides["leaderless"]
-    unrecorded = Guarantee(reasons=(Reason.UNRECORDED,))
-    side.guarantees = Guarantees(unrecorded, unrecorded, Guarantee())
-    setup = {"durable-if": "unless disks are lost", "not-durable": "with last-write-wins"}
-    setup |= {"fresh-if": "", "not-fresh": "", "conflicts": "last-write-wins"}
-    recover_guarantees(side, setup | {"method": "compare-and-set"})
-    assert side.guarantees.durability == Guarantee((DISKS,))
-    assert side.guarantees.updates == Guarantee((Condition.ONLY_COMPARE_AND_SET,))

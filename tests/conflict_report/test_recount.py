@@ -128,9 +128,7 @@ def check_formats(page, folder):
         re.sub(r"[\\*]", "", blocks_to_markdown(blocks)),
         html.unescape(re.sub(r"<[^>]*>", "", body)),
     ]
-    rows = {
-        f"{r['experiment']}.{r['variant']}": r for r in outputs.metric_rows(folder, page.report)
-    }
+    rows = {f"{r['experiment']}.{r['variant']}": r for r in outputs.metric_rows(folder, page)}
     ways = [way for column in page.as_json()["columns"] for way in column["ways"]]
     exported = {cell["case"]: cell for way in ways for cell in way["cells"]}
     for cell in (cell for cell in cells(page) if cell.writes):

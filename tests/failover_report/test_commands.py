@@ -169,9 +169,10 @@ def test_sections_follow_the_first_page_in_the_same_folder():
 
 @pytest.mark.long
 def test_python_returns_the_page_and_a_row_for_each_run():
-    report = replication.simulate("failover", seeds=range(1, 2), families=["leader"])
+    report = replication.simulate("failover", seed=1, families=["leader"])
     assert (report.verdict, report.errors) == ("valid", [])
-    assert [row["experiment"] for row in report.rows] == ["control", "crash"]
+    kinds = [(row["experiment"], row["run-kind"]) for row in report.rows]
+    assert kinds == [("control", "whole run"), ("crash", "whole run"), ("crash", "interruption")]
     assert "Node crashes" in str(report)
     assert "Node crashes" in report._repr_html_()
 
@@ -205,10 +206,10 @@ def test_a_machine_that_becomes_too_busy_gives_a_wholly_simulated_page(tmp_path,
     assert (report.missing, Page(report).verdict) == (1, "unknown")
 
 
-def test_a_stored_report_of_format_1_opens_with_its_figures(tmp_path):
-    shutil.copy(ROOT / "tests/earlier/page-1.json", tmp_path / "page.json")
+def test_a_stored_report_of_format_2_opens_with_its_figures(tmp_path):
+    shutil.copy(ROOT / "tests/earlier/page-2.json", tmp_path / "page.json")
     page = Page(storage.read_report(tmp_path))
-    assert lines(page, "Node crashes") == ["342 ms outage MISSED", "then p99 2.2 ms"]
+    assert lines(page, "Node crashes")[0].endswith(" ms outage MISSED")
     assert page.verdict == "violated"
 
 

@@ -82,7 +82,7 @@ def test_isolated_clients_count_only_if_the_majority_has_none(tmp_path, placemen
     page = simulate(tmp_path, text, ["isolation"], sides=DYNAMO)
     assert cell(page, "Node is isolated", clients="isolated").outcomes[0].failed_fraction() == 1
     [answer] = page.answers
-    assert [*map(answer.verdict_on, answer.column.limits)] == [verdict, verdict]
+    assert [each.verdict for each in answer.results.values()] == [verdict, verdict]
 
 
 def test_the_losses_of_isolated_clients_count_and_lead_the_page(tmp_path):

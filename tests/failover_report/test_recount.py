@@ -207,19 +207,21 @@ def check_limits(folder, page):
         for (own, result), text in zip(
             answer.results.items(), limit_lines(page, position), strict=True
         ):
-            counted = {}
+            counted = []
             for cell in answer.cells:
                 for outcome in (each for each in cell.outcomes if each.is_judged):
                     is_outage = own.name == "write-outage"
                     run = outcome.case.runs[-1 if is_outage else 0]
                     history = read_history(folder / "runs" / run.folder / answer.column.family)
                     if outcome.longest_outage_ns or not is_outage:
-                        counted[recount(history, cell.row, run, own.name)] = cell.row
-            worst_ms, name = max(counted, default=0), describe_limit(own)
+                        counted.append((recount(history, cell.row, run, own.name), cell.row))
+            worst_ms, name = max((ms for ms, _ in counted), default=0), describe_limit(own)
             is_missed = worst_ms >= own.bound * unit_ns(own.name) / 1e6
             verdict = "violated" if is_missed else "valid"
             assert text.startswith("MISSED" if is_missed else "met")
-            assert not worst_ms or text.endswith(counted[worst_ms].circumstance)
+            assert not worst_ms or text.endswith(
+                tuple(row.circumstance for ms, row in counted if ms == worst_ms)
+            )
             figure = pytest.approx(worst_ms, abs=60 * (own.name == "write-outage"))
             assert stored[answer.column.title, name] == [figure, verdict]
             assert max(float(row[f"page: {own.name}"] or 0) for row in own_rows) == figure

@@ -191,6 +191,18 @@ def test_the_views_of_a_database_keep_its_runs(release: Path, results: Path) -> 
     assert now[-1] == new.sides["leader"].throughput_per_s > 0
 
 
+def test_a_database_of_format_8_keeps_the_figures_of_its_page(tmp_path: Path) -> None:
+    path = tmp_path / "results.db"
+    with closing(sqlite3.connect(path)) as database:
+        database.executescript((EARLIER / "results-8.sql").read_text(encoding="utf-8"))
+    import_run(path, "new", read_findings(LATEST / "run"))
+    assert has_only_own_tables(path)
+    with closing(sqlite3.connect(path)) as database:
+        query = "SELECT column_title, run_kind, cell_verdict FROM page_figures"
+        query += " JOIN comparison USING (run) WHERE figure = 'write-outage' AND NOT control"
+        assert database.execute(query).fetchall() == [("Raft", "whole run", "violated")]
+
+
 def test_a_database_of_format_7_keeps_the_cases_of_its_runs(tmp_path: Path) -> None:
     path = tmp_path / "results.db"
     with closing(sqlite3.connect(path)) as database:

@@ -53,8 +53,8 @@ def variants(*settings: str) -> str:
 def test_a_write_that_was_forwarded_to_a_silent_node_did_not_lack_a_quorum(tmp_path):
     [run] = simulate_text(tmp_path, COORDINATOR_HANGS)
     cause = run.sides["leaderless"].availability["writes"].failure_cause
-    assert cause == "forwarding timed out: no answer from n2"
-    assert cause in summary_text(run)
+    assert cause == "forwarding timed out: no answer from n2 within the write_timeout of 500 ms"
+    assert cause in " ".join(summary_text(run).split())
 
 
 def test_a_harm_that_both_sides_have_is_in_the_answer_with_its_causes(tmp_path):

@@ -21,7 +21,7 @@ def plan(folder, text="", *, command="simulate", **choices):
 
 
 def simulate(folder, text="", only=None, **choices):
-    """Return the page, by default with one seed. ``only`` has the faults to run, such as "crash"."""
+    """Return the page, by default of one seed. ``only`` has the faults to run, such as "crash"."""
     choices = choices if {"seed", "seeds"} & {*choices} else {"seeds": range(1, 2), **choices}
     options, report, experiments = plan(folder, text, **choices)
     kept = [each for each in experiments if not only or each.case.id.partition(".")[0] in only]

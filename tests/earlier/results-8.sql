@@ -1004,7 +1004,7 @@ CREATE TABLE "suite_runs" (
    "r" INTEGER,
    "column_title" TEXT,
    "run_kind" TEXT,
-   "rate_per_s" REAL
+   "run_rate_per_s" REAL
 );
 INSERT INTO "suite_runs" VALUES('20270109T181127Z-single-fault-leader-crash-1','control','leader','no fault',3,NULL,NULL,NULL,'Raft','whole run',100.0);
 INSERT INTO "suite_runs" VALUES('20270109T181127Z-single-fault-leader-crash-1.2','crash','leader','node crashes: the leader',3,NULL,NULL,NULL,'Raft','whole run',100.0);
@@ -1085,7 +1085,7 @@ CREATE VIEW "comparison" AS
                machine_nodes_waited_share AS nodes_waited_share, run,
                runs.metric_definitions, coalesce(control, 0) AS control,
                group_concat(CASE WHEN is_lower_bound THEN measures.name END, ' ') AS lower_bounds,
-               suite_runs.experiment AS experiment, suite_runs.variant AS variant, suite_runs.case_label AS case_label, suite_runs.node_count AS node_count, suite_runs.n AS n, suite_runs.w AS w, suite_runs.r AS r, suite_runs.column_title AS column_title, suite_runs.run_kind AS run_kind, suite_runs.rate_per_s AS rate_per_s
+               suite_runs.experiment AS experiment, suite_runs.variant AS variant, suite_runs.case_label AS case_label, suite_runs.node_count AS node_count, suite_runs.n AS n, suite_runs.w AS w, suite_runs.r AS r, suite_runs.column_title AS column_title, suite_runs.run_kind AS run_kind, suite_runs.run_rate_per_s AS run_rate_per_s
         FROM sides JOIN runs USING (run) LEFT JOIN measures USING (run, side) LEFT JOIN suite_runs USING (run)
         GROUP BY run, side
         ORDER BY started DESC, run, side;
@@ -1096,7 +1096,7 @@ CREATE VIEW "failover_report" AS
                machine_nodes_waited_share AS nodes_waited_share, run,
                runs.metric_definitions, coalesce(control, 0) AS control,
                group_concat(CASE WHEN is_lower_bound THEN measures.name END, ' ') AS lower_bounds,
-               suite_runs.experiment AS experiment, suite_runs.variant AS variant, suite_runs.case_label AS case_label, suite_runs.node_count AS node_count, suite_runs.n AS n, suite_runs.w AS w, suite_runs.r AS r, suite_runs.column_title AS column_title, suite_runs.run_kind AS run_kind, suite_runs.rate_per_s AS rate_per_s
+               suite_runs.experiment AS experiment, suite_runs.variant AS variant, suite_runs.case_label AS case_label, suite_runs.node_count AS node_count, suite_runs.n AS n, suite_runs.w AS w, suite_runs.r AS r, suite_runs.column_title AS column_title, suite_runs.run_kind AS run_kind, suite_runs.run_rate_per_s AS run_rate_per_s
         FROM sides JOIN runs USING (run) LEFT JOIN measures USING (run, side) LEFT JOIN suite_runs USING (run)
         GROUP BY run, side
         ORDER BY started DESC, run, side;
@@ -1107,7 +1107,7 @@ CREATE VIEW "conflict_report" AS
                machine_nodes_waited_share AS nodes_waited_share, run,
                runs.metric_definitions, coalesce(control, 0) AS control,
                group_concat(CASE WHEN is_lower_bound THEN measures.name END, ' ') AS lower_bounds,
-               suite_runs.experiment AS experiment, suite_runs.variant AS variant, suite_runs.case_label AS case_label, suite_runs.node_count AS node_count, suite_runs.n AS n, suite_runs.w AS w, suite_runs.r AS r, suite_runs.column_title AS column_title, suite_runs.run_kind AS run_kind, suite_runs.rate_per_s AS rate_per_s
+               suite_runs.experiment AS experiment, suite_runs.variant AS variant, suite_runs.case_label AS case_label, suite_runs.node_count AS node_count, suite_runs.n AS n, suite_runs.w AS w, suite_runs.r AS r, suite_runs.column_title AS column_title, suite_runs.run_kind AS run_kind, suite_runs.run_rate_per_s AS run_rate_per_s
         FROM sides JOIN runs USING (run) LEFT JOIN measures USING (run, side) LEFT JOIN suite_runs USING (run)
         GROUP BY run, side
         ORDER BY started DESC, run, side;

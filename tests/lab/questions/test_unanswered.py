@@ -87,7 +87,12 @@ def test_check_promises_what_grading_gives_and_submit_warns(text, warning, has_p
     assert checked + promised == 6
 
     invoke("lab", "grade", "class", "--course", "mine", "--workers", 1)
-    assert json.loads(Path("grades/ada/results.json").read_text())["score"] == score + promised
+    results = Path("grades/ada/results.json")
+    if "cannot be read" in warning:  # the mark is held back
+        assert not results.exists()
+        assert warning.partition(" ")[0] in Path("grades/grades.csv").read_text()
+    else:
+        assert json.loads(results.read_text())["score"] == score + promised
 
     submitted = invoke("lab", "submit", "class/ada")
     assert (submitted.exit_code, bool(submitted.stderr)) == (0, bool(warning))

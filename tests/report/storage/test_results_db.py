@@ -104,13 +104,15 @@ def test_every_table_and_view_has_rows_and_each_belongs_to_a_side(path: Path) ->
         "windows",
         replace(run_with_all_records(), sides={"leader": analyse(script.history)}, expectations=[]),
     )
-    results_db.import_suite_runs(path, [results_db.SuiteRun(RUN, "crash", "w2", "", 3, 3, 2, 2)])
+    label = results_db.SuiteRun(RUN, "crash", "w2", "", 3, 3, 2, 2)
+    figure = results_db.PageFigure(RUN, "main", "p99", 2.5, None, None, None)
+    results_db.import_suite_runs(path, [label], [figure])
     tables = names(path, "table")
     assert {"findings", "findings_witnesses", "failovers_steps", "conflicts_vanished"} < {*tables}
     for name in (*tables, *names(path, "view")):
         assert query(path, f'SELECT count(*) AS n FROM "{name}"')[0]["n"] > 0, name
     for table in tables:
-        keys = "run" if table in ("runs", "suite_runs") else "run, side"
+        keys = "run" if table in ("runs", "suite_runs", "page_figures") else "run, side"
         assert not query(path, f"SELECT {keys} FROM {table} EXCEPT SELECT {keys} FROM sides")
 
 

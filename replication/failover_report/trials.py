@@ -12,7 +12,7 @@ from replication.batch.execute import Batch, Simulation
 from replication.batch.options import RunOptions
 from replication.batch.runs import PlannedRun, format_reproduce_command
 from replication.checker.findings import Verdict
-from replication.errors import ConfigError
+from replication.errors import ConfigError, ReplicationError
 from replication.failover_report.cases import fault_name, plan_report
 from replication.failover_report.cells import build_cells
 from replication.failover_report.remedies import Change, usual_changes
@@ -99,6 +99,8 @@ def _simulate(options: RunOptions, wanted: Sequence[Limit]) -> Answer:
                 finished = list[Simulation]()
                 batch = Batch(None, workers=1, on_simulation=finished.append)
                 findings = batch.execute_one(planned_run(each, job, real=False))
+                if problems := findings.sides[each.setup.family].problems:
+                    raise ReplicationError(problems[0])
                 history = finished[0].histories[each.setup.family]
                 each.case.add(observe(each.case, each.setup.limits, findings, history, job))
     return build_answers(report, build_cells(report))[0]
@@ -158,7 +160,7 @@ class _Search:
             on_trial(f"{self.answer.column.title}, remedy: {change.action}")
             try:
                 trial = self._try(change.overrides, wanted)
-            except ConfigError:
+            except ReplicationError:  # the setup refuses the change, or a node fails with it
                 continue
             tried += 1
             if self._does_harm(trial):

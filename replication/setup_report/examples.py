@@ -14,7 +14,7 @@ from replication.analysis.metrics.lookup import metric_value
 from replication.analysis.records.guarantees import Condition, Reason
 from replication.batch.execute import Batch
 from replication.batch.runs import PlannedRun, format_reproduce_command
-from replication.errors import ConfigError
+from replication.errors import ConfigError, ReplicationError
 from replication.plan.resolution.model_settings import subtable
 from replication.plan.scenario import Scenario
 from replication.plan.units import duration_text, rate_text, toml_value
@@ -147,7 +147,10 @@ def find_examples(column: int, setup: Setup, results: Iterable[LimitResult]) -> 
             if not (subjects and (scenario := _compile(recipe, setup))):
                 continue
             run = PlannedRun(scenario, seed, [setup.family], detailed=False, wanted=None)
-            [side] = Batch(None, workers=1).execute_one(run).sides.values()
+            try:
+                [side] = Batch(None, workers=1).execute_one(run).sides.values()
+            except ReplicationError:  # a fault beyond its tolerance may stop the cluster
+                continue
             harms = {subject: _describe_harm(subject, side) for subject in subjects}
             subjects = {subject: None for subject, harm in harms.items() if not harm}
             if counted := [*filter(None, harms.values())]:

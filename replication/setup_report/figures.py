@@ -100,7 +100,7 @@ def observe(
         all_figures.append(figures)
     needed = {each.name: data_limits.guarantee_for(each, view, side) for each in all_limits}
     for limit in all_limits if is_read_back else ():
-        if not limits.counts_requests(limit) and (judgement := limits.judge_limit(limit, side)):
+        if not limits.counts_requests(limit) and (judgement := _judge_in_run(limit, side)):
             affected = [each for each in all_figures if anomaly_of(limit) in harms_of(each)]
             judgement = _judge_whole_run(judgement, case, needed[limit.name], all_figures)
             for figures in affected or all_figures[:1]:
@@ -155,6 +155,14 @@ def _applies(limit: Limit, figures: Figures) -> bool:
         is_rate = metric_unit(limit.name) is Unit.RATE
         return figures.steady is not None and not (figures.other_rate_per_s and is_rate)
     return not figures.other_rate_per_s  # a number of requests needs the user's rate
+
+
+def _judge_in_run(limit: Limit, side: SideFindings) -> Judgement | None:
+    """Return the judgement of a limit, also if its figure is absent because no anomaly occurred."""
+    subject = data_limits.subject_of(limit)
+    if subject in WRONG_DATA and metric_value(side, subject) == 0:
+        return limits.judge_limit(limit, side) or Judgement(limit, Verdict.VALID)
+    return limits.judge_limit(limit, side)
 
 
 def _judge_whole_run(

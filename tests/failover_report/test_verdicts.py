@@ -61,8 +61,9 @@ def test_a_databases_outage_must_be_below_half_of_its_limit(tmp_path, outage_s, 
         (
             RAFT,
             f'{UPDATES}update = "compare-and-set"{NO_LOSS}{limit("lost-updates", below=5)}'
-            + f"{limit('stale-reads', equals=0)}{check('linearizability')}{check('causal')}",
-            ["met: guaranteed"] * 5,
+            + f"{limit('stale-reads', equals=0)}{check('linearizability')}{check('causal')}"
+            + limit("stale-age-max", below="1s"),
+            ["met: guaranteed"] * 6,
         ),
         (
             DYNAMO,

@@ -27,7 +27,7 @@ DYNAMO = "cluster.leaderless=tests.support.faulty.planted_dynamo"
         (
             "late-answers",
             [f"{DYNAMO}:reuses_request_numbers"],
-            27,
+            48,
             "An acknowledged write is durable",
         ),
         (

@@ -44,9 +44,10 @@ _UNUSED_FILES = (
     _DATABASES.pattern,
 )
 _UNUSED = re.compile("|".join(_UNUSED_FILES))
-# These standard modules serve tests, mail and servers. Students may import none of them.
+# These standard modules serve tests, mail, servers and tools. Students may import none of them.
 _UNUSED_LIBRARY = re.compile(
-    r"^(doctest|imaplib|mailbox|pickletools|poplib|smtplib|unittest|wsgiref|xmlrpc)[./]"
+    r"^(doctest|imaplib|mailbox|pickletools|poplib|smtplib|unittest|wsgiref|xmlrpc"
+    r"|cProfile|ftplib|modulefinder|profile|pstats|pyclbr|tabnanny|zipapp)[./]"
 )
 
 

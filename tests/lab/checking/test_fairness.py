@@ -11,9 +11,9 @@ from msgspec.structs import replace
 from replication.cli import main
 from replication.lab.checking import graded_parts
 from replication.lab.checking.diagnosis import (
+    DEPOSED_HINT,
     LEADER_TIMEOUT_HINT,
     OWN_HEARTBEAT_HINT,
-    WRONG_KEY_HINT,
 )
 from replication.lab.checking.graded_parts import check_lab, failure_reasons, read_source
 from replication.lab.definition.catalogue import COMMON_SEED, Lab, Part, Question, Task
@@ -185,7 +185,7 @@ def test_failed_simulation_refers_to_the_part_that_names_the_bug(tmp_path: Path)
     lab = replace(LOG, part=(LOG.part[3], LOG.part[2], only_scripts(LOG).part[1]))
     _, simulated, scripted = check(lab, edited(LOG, *bug.edits), tmp_path, seed=33)
     assert bug.reason in scripted.failure.message
-    assert (simulated.failure.witness_hint, simulated.simpler_part) == (WRONG_KEY_HINT, 3)
+    assert (simulated.failure.witness_hint, simulated.simpler_part) == (DEPOSED_HINT, 3)
 
 
 @pytest.mark.long

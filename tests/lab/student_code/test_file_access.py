@@ -40,4 +40,6 @@ def test_a_solution_of_someone_else_is_out_of_reach(code, tmp_path, monkeypatch)
         (tmp_path / name).mkdir()
         (tmp_path / name / QUORUMS.file).write_text(text.replace("CLASS", tmp_path.as_posix()))
     [result, *_] = check_lab(QUORUMS, Task(QUORUMS.name, "eve"), tmp_path / "eve", only=1)
-    assert result.failure.message.startswith("PermissionError")
+    # An import cannot even list the folders of the clone.
+    error = "ModuleNotFoundError" if code == ATTEMPTS["import"] else "PermissionError"
+    assert result.failure.message.startswith(error)

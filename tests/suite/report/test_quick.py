@@ -57,6 +57,7 @@ def test_each_fault_has_one_row_for_each_client_and_the_name_of_the_failover_rep
             labels[client].append(row.label)
     effects = Effect.CRASH, Effect.HANG, Effect.SLOW, Effect.PARTITION
     names = [Row(Fault(effect)).label for effect in effects]
+    names[2] = "Node is slow"  # a suite adds the size of this fault to its label itself
     assert labels == {"default client": names, "plain client": names[1::2]}
 
 

@@ -147,10 +147,10 @@ def test_a_shrunk_scenario_fails_the_same_check(scenario: str, tmp_path: Path) -
 
 @pytest.mark.long
 def test_ctrl_c_prints_the_results_so_far(scenario: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    def interrupted_at_3(raw: Any, name: str, seed: int, family: Family) -> SeedResult:
+    def interrupted_at_3(raw: Any, name: str, seed: int, *others: Any) -> SeedResult:
         if seed == 3:
             raise KeyboardInterrupt
-        return run_seed(raw, name, seed, family)
+        return run_seed(raw, name, seed, *others)
 
     monkeypatch.setattr(seeds, "run_seed", interrupted_at_3)
     argv = ("fuzz", scenario, "--seeds", "1-1000", "--workers", "1", "--side", "leaderless")

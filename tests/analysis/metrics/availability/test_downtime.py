@@ -78,7 +78,7 @@ def test_the_probes_of_a_silent_dynamo_node_add_no_downtime():
         side = analyse(simulate(plan, Family.LEADERLESS).history)
         downtimes.append(metric_value(side, DOWNTIME))
         failures.append(metric_value(side, "windows.during.failed_or_slow"))
-    assert 0 < failures[0] < failures[1]
+    assert 0 < failures[0] == failures[1]  # the probes are not requests of the application
     assert downtimes[0] == pytest.approx(downtimes[1], abs=1_000 * MS / 70)
 
 

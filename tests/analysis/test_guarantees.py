@@ -40,7 +40,13 @@ CASES = {
     "raft": ("leader", UPDATES, [DISKS], [Reason.UNCONDITIONAL_PUTS], []),
     "raft-cas": ("leader", CAS, [DISKS], [Condition.ONLY_COMPARE_AND_SET], []),
     "raft-cas-deletes": ("leader", CAS + DELETES, [DISKS], [Reason.UNCONDITIONAL_DELETES], []),
-    "raft-unsynced": ("leader", 'cluster.sync = "off"', [Condition.NO_POWER_LOSS, DISKS], None, []),
+    "raft-unsynced": (
+        "leader",
+        'cluster.sync = "off"',
+        [Condition.NO_POWER_LOSS, DISKS],
+        None,
+        [Condition.NO_POWER_LOSS],
+    ),
     "raft-power-loss": (
         "leader",
         'cluster.sync = "off"\n' + POWER_LOSS,

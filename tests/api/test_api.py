@@ -138,7 +138,7 @@ def interrupt(progress):
     if progress.ok and not nodes:
         for entry in Path("/proc").glob("[0-9]*"):
             try:
-                if os.getcwd() in (entry / "cmdline").read_text():
+                if os.getcwdb() in (entry / "cmdline").read_bytes():
                     nodes.append(entry)
             except OSError:
                 pass

@@ -71,8 +71,8 @@ def cluster_processes(folder: Path) -> list[str]:
     for entry in Path("/proc").iterdir():
         if entry.name.isdigit() and process_state(int(entry.name)) not in "XZ":
             try:
-                arguments = (entry / "cmdline").read_text().split("\0")
-                name = (entry / "comm").read_text().strip()
+                arguments = os.fsdecode((entry / "cmdline").read_bytes()).split("\0")
+                name = os.fsdecode((entry / "comm").read_bytes()).strip()
             except OSError:
                 continue
             if "replication.host.fork_server" in arguments and Path(arguments[-2]).is_relative_to(

@@ -286,7 +286,7 @@ def test_anomalies_need_no_crash_and_some_remain_if_clients_read_first(student):
     "The old leader serves their reads, although the majority has elected a new one",
 )
 def test_isolated_leader_answers_its_clients(student):
-    student.run(student.commands[0], exit_codes=[ExitCode.UNKNOWN])
+    student.run(student.commands[0])
     assert re.search(rf"{student.passages[0][1]}\n +reads failed +0 of [1-9]", student.output)
     [run] = student.folders("leader").values()
     servers = {

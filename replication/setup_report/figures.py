@@ -10,9 +10,12 @@ from replication.analysis.findings import RunFindings, SideFindings
 from replication.analysis.headline.lost_data import LOST_DATA, LOST_WRITES, describe_causes
 from replication.analysis.metrics.anomalies import catalogued, shows_harm
 from replication.analysis.metrics.availability.application_requests import application_requests
-from replication.analysis.metrics.availability.latency import nearest_rank
 from replication.analysis.metrics.availability.outages import Outages, find_outages
-from replication.analysis.metrics.availability.request_outcomes import count_true
+from replication.analysis.metrics.availability.request_outcomes import (
+    count_requests,
+    count_true,
+    select_requests,
+)
 from replication.analysis.metrics.availability.served_requests import side_clients
 from replication.analysis.metrics.lookup import metric_value
 from replication.analysis.records.guarantees import Guarantee
@@ -85,7 +88,7 @@ def observe(
     # A run that ended with its load can show an anomaly, but cannot rule one out.
     is_read_back = steady_ns > 0 or any(op.phase is Phase.FINAL for op in history.operations)
     for group in groups:
-        figures, start_ns = _count_requests(view, case, group, steady_ns)
+        figures, start_ns = _group_figures(view, case, group, steady_ns)
         figures.seed, figures.other_rate_per_s = job.seed, case.other_rate_per_s(job)
         figures.anomalies = _anomalies(view, side, group, is_first=group is groups[0])
         if not is_read_back:
@@ -229,14 +232,10 @@ def _groups(case: Case, view: View) -> Iterator[_Group]:
     yield from (group for group in groups if group.clients)
 
 
-def _requests_of(view: View, clients: Sequence[str]) -> Mask:
-    return view.columns.client_mask(clients)[view.cached(application_requests).decisive]
-
-
-def _count_requests(view: View, case: Case, group: _Group, steady_ns: int) -> tuple[Figures, int]:
+def _group_figures(view: View, case: Case, group: _Group, steady_ns: int) -> tuple[Figures, int]:
     """Return a group's figures without its anomalies, and when its steady state began."""
     history, requests = view.history, view.cached(application_requests)
-    own = _requests_of(view, group.clients) & requests.measured
+    own = select_requests(view, clients=group.clients) & requests.measured
     end_ns = history.load_end_ns
     found = find_outages(view, own[requests.request_of], history.measure_start_ns, end_ns)
     # The read of an update is a part of that write.
@@ -252,7 +251,7 @@ def _count_requests(view: View, case: Case, group: _Group, steady_ns: int) -> tu
     during = own & (requests.phase_ns >= start_ns)
     at_first = during & (requests.phase_ns < steady_start_ns)
     failures_ns = requests.phase_ns[at_first & requests.failed] - start_ns
-    steady = None
+    interruption, steady = count_requests(view, at_first), None
     if steady_ns:
         steady = _steady_state(view, during & ~at_first, group, end_ns - steady_start_ns)
     drawn = during & kinds["writes" if "writes" in found else "reads"]
@@ -260,7 +259,7 @@ def _count_requests(view: View, case: Case, group: _Group, steady_ns: int) -> tu
         group.name,
         group.is_judged,
         outages,
-        failed_at_first=Count(len(failures_ns), count_true(at_first)),
+        failed_at_first=Count(interruption.failed, interruption.count),
         last_failure_ns=int(failures_ns.max(initial=0)),
         steady=steady,
         strip=_strip(view, drawn, start_ns),
@@ -277,18 +276,26 @@ def _steady_start_ns(all_outages: Sequence[Outages], planned_ns: int) -> int:
 
 def _steady_state(view: View, selected: Mask, group: _Group, duration_ns: int) -> SteadyState:
     requests = view.cached(application_requests)
-    failed, counts, medians_ms = selected & requests.failed, {}, {}
-    for kind, of_kind in (("writes", requests.write), ("reads", ~requests.write)):
-        if total := count_true(selected & of_kind):
-            counts[kind] = Count(count_true(failed & of_kind), total)
-        if len(own_ns := np.sort(requests.latency_ns[selected & of_kind & requests.succeeded])):
-            medians_ms[kind] = nearest_rank(own_ns, 0.5) / 1e6
-    latencies_ns = np.sort(requests.latency_ns[selected & requests.succeeded])
-    p99_ms = nearest_rank(latencies_ns, 0.99) / 1e6 if len(latencies_ns) else None
-    last_nodes = {view.columns.operations[at].node for at in requests.cause[failed].tolist()}
-    could_avoid = all(each.count != each.total for each in counts.values())
-    is_due_to_client = bool(last_nodes) and could_avoid and last_nodes <= {*group.unreachable}
-    return SteadyState(duration_ns, counts, len(latencies_ns), p99_ms, medians_ms, is_due_to_client)
+    kinds = {"writes": selected & requests.write, "reads": selected & ~requests.write}
+    by_kind = {kind: count_requests(view, own) for kind, own in kinds.items() if own.any()}
+    failed = {kind: Count(each.failed, each.count) for kind, each in by_kind.items()}
+    both = count_requests(view, selected)
+    causes = requests.cause[selected & requests.failed].tolist()
+    last_nodes = {view.columns.operations[at].node for at in causes}
+    could_avoid = all(each.count != each.total for each in failed.values())
+    steady = SteadyState(
+        duration_ns,
+        failed,
+        both.succeeded,
+        p99_ms=both.successes.p99_ms if both.successes else None,
+        medians_ms={},
+        is_due_to_client=bool(last_nodes) and could_avoid and last_nodes <= {*group.unreachable},
+        latencies={kind: each.latency for kind, each in by_kind.items()},
+    )
+    for kind, each in by_kind.items():
+        if each.successes and each.successes.median_ms is not None:
+            steady.medians_ms[kind] = each.successes.median_ms
+    return steady
 
 
 def _strip(view: View, selected: Mask, start_ns: int) -> list[Interval]:
@@ -325,7 +332,7 @@ def _anomalies(
         clients = columns.clients if own is None else group.clients
         requested = None
         if metric in ("lost-writes", "lost-updates"):
-            requested = _requests_of(view, clients) & requests.write & requests.succeeded
+            requested = select_requests(view, clients=clients) & requests.write & requests.succeeded
         elif metric == "stale-reads":
             requested = (
                 columns.client_mask(clients) & columns.measured & columns.ok & ~columns.write
@@ -336,9 +343,9 @@ def _anomalies(
     for metric in _EFFECTS_OF_LOSSES:
         if metric in anomalies and 0 < anomalies[metric].count <= losses:
             del anomalies[metric]
-    writes = _requests_of(view, group.clients) & requests.write & requests.measured
-    if given_up := count_true(writes & requests.given_up):
-        anomalies[GIVEN_UP] = Count(given_up, count_true(writes))
+    writes = select_requests(view, clients=group.clients) & requests.write & requests.measured
+    if (outcomes := count_requests(view, writes)).given_up:
+        anomalies[GIVEN_UP] = Count(outcomes.given_up, outcomes.count)
     return anomalies
 
 

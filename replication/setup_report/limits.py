@@ -34,7 +34,6 @@ from replication.analysis.metrics.windows import fault_windows
 from replication.analysis.withheld import withheld_reason
 from replication.checker.findings import Verdict
 from replication.checker.view import Mask, View
-from replication.history import Phase
 from replication.plan.describe import describe_expectation
 from replication.plan.metrics import (
     MetricGroup,
@@ -207,18 +206,10 @@ class JudgedRequests:
         return self._measured_from(self.steady_start_ns)
 
     def _measured_from(self, start_ns: int) -> View:
-        """Return the run in which all other requests count as a part of the warm-up."""
-        requests, columns = self.view.cached(application_requests), self.view.columns
+        """Return the view that measures only the requests of these clients from that time on."""
+        requests = self.view.cached(application_requests)
         is_kept = (requests.phase_ns >= start_ns)[requests.request_of]
-        is_kept &= columns.client_mask(self.clients)
-        kept = {op.index for op, keeps in zip(columns.operations, is_kept, strict=True) if keeps}
-        operations = [
-            replace(op, phase=Phase.WARMUP)
-            if op.phase is Phase.LOAD and op.index not in kept
-            else op
-            for op in self.view.history.operations
-        ]
-        return View(replace(self.view.history, operations=operations, measure_start_ns=start_ns))
+        return self.view.measuring(is_kept & self.view.columns.client_mask(self.clients), start_ns)
 
     def judge(self, limits: Sequence[Limit], figures: Figures) -> Iterator[Judgement]:
         """Yield the judgement of each of the ``limits`` on requests that applies to this run."""

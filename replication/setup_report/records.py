@@ -9,6 +9,7 @@ from typing import Any, Literal, NamedTuple
 
 from replication.analysis.records.data import KeyHistory
 from replication.analysis.records.guarantees import Condition, Guarantee, Guarantees, Reason
+from replication.analysis.records.service import Percentiles
 from replication.checker.findings import Verdict
 from replication.plan.risks import Risk
 from replication.protocol import MILLISECOND_NS, Family
@@ -246,6 +247,7 @@ class SteadyState:
     p99_ms: float | None  # of the successes
     medians_ms: dict[str, float]  # of the "writes" and the "reads" that succeeded
     is_due_to_client: bool  # only requests to a failed, slow or unreachable node failed
+    latencies: dict[str, Percentiles] = field(default_factory=dict)  # by kind, with the timeouts
 
 
 @dataclass(slots=True)

@@ -1,6 +1,7 @@
 """For how long requests failed or were slow, and what each side of a partition suffered."""
 
 from collections.abc import Iterator, Sequence
+from itertools import compress
 
 from replication.analysis.metrics.availability.application_requests import application_requests
 from replication.analysis.metrics.availability.episodes import measure_affected
@@ -19,7 +20,7 @@ from replication.analysis.records.impacts import (
 )
 from replication.analysis.records.phases import PhaseGroup, RequestOutcomes, RunPhase
 from replication.checker.view import Mask, View
-from replication.history import Operation, OperationKind, Phase
+from replication.history import Operation, OperationKind
 
 MEDIAN_REQUESTS_MIN = 10  # a smaller phase counts as the slowest only if all are that small
 # The same for one that served nothing. A blocked client of a closed loop sends few requests.
@@ -29,7 +30,7 @@ UNSERVED_REQUESTS_MIN = 3
 def run_impact(view: View, phases: Sequence[RunPhase]) -> Impact:
     """Return the impact on all requests after the warm-up."""
     requests, impact = view.cached(application_requests), Impact(None, None)
-    load = [operation for operation in view.columns.operations if operation.phase is Phase.LOAD]
+    load = [*compress(view.columns.operations, view.columns.measured)]
     if kinds := {operation.kind for operation in load if operation.kind.is_write}:
         writes = impact.writes = _request_impact(view, requests.write, _parts(phases, "writes"))
         # A database may also refuse a plain write that conflicts with another.

@@ -69,7 +69,7 @@ def availability(view: View) -> dict[str, Availability]:
 
 def _availability_of_sides(view: View, window: FaultWindow) -> Iterator[Availability]:
     history, fault, requests = view.history, window.fault, view.cached(application_requests)
-    start_ns = max(window.start_ns, history.measure_start_ns)
+    start_ns = max(window.start_ns, view.measure_start_ns)
     end_ns = min(window.end_ns, history.load_end_ns)
     for (name, clients), side in zip(
         partition_sides(view, fault).items(), fault.sides, strict=True

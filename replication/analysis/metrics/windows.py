@@ -73,7 +73,7 @@ def fault_windows(view: View) -> list[WindowMetrics]:
         return []
     history = view.history
     busy = _merge_intervals(fault.interval for fault in faults)
-    healed = [history.measure_start_ns, *(end_ns for _, end_ns in busy)]
+    healed = [view.measure_start_ns, *(end_ns for _, end_ns in busy)]
     injected = [*(start_ns for start_ns, _ in busy), history.load_end_ns]
     quiet = list(zip(healed, injected, strict=True))
     groups = {ALL_CLIENTS: view.columns.clients, **region_clients(view)}
@@ -96,7 +96,7 @@ def _measured_faults(view: View) -> list[_Fault]:
     history = view.history
 
     def measured(start_ns: int, end_ns: int) -> Interval:
-        return max(start_ns, history.measure_start_ns), min(end_ns, history.load_end_ns)
+        return max(start_ns, view.measure_start_ns), min(end_ns, history.load_end_ns)
 
     faults = [
         _Fault(
@@ -206,7 +206,8 @@ def _add_failed_or_slow(
 
 def _count_second_half(view: View, selected: Mask) -> SecondHalf:
     requests = view.cached(application_requests)
-    kinds = {"writes": selected & requests.write, "reads": selected & ~requests.write}
+    writes = count_requests(view, selected & requests.write)
+    reads = count_requests(view, selected & ~requests.write)
     latencies_ns = np.sort(requests.latency_ns[selected & requests.succeeded & requests.served])
     successes = Percentiles(len(latencies_ns))
     if successes.count:
@@ -214,8 +215,8 @@ def _count_second_half(view: View, selected: Mask) -> SecondHalf:
         successes.p50_ms, successes.p90_ms, successes.p99_ms = ranked_ms
     causes = requests.cause[selected & ~requests.served].tolist()
     return SecondHalf(
-        due={kind: count_true(own) for kind, own in kinds.items()},
-        failed={kind: count_true(own & ~requests.served) for kind, own in kinds.items()},
+        due={"writes": writes.count, "reads": reads.count},
+        failed={"writes": writes.unserved, "reads": reads.unserved},
         failed_at=sorted({view.columns.operations[at].node or "" for at in causes}),
         successes=successes,
     )

@@ -91,7 +91,7 @@ def application_requests(view: View) -> ApplicationRequests:
     succeeded, answered = columns.ok[decisive], view.cached(answered_mask)[decisive]
     write, measured = columns.write[decisive], columns.measured[first]
     # The backlog of the warm-up is placed in the phases by when it was sent.
-    is_backlog = measured & (columns.intended[first] < view.history.measure_start_ns)
+    is_backlog = measured & (columns.intended[first] < view.measure_start_ns)
     placed_ns = np.where(is_backlog, np.maximum(due_ns, columns.invoke[first]), due_ns)
     times = RequestTimes(placed_ns, complete_ns, latency_ns, answered, write, measured, decisive)
     phase_ns, served = place_in_phases(view, times)

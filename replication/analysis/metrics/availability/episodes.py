@@ -50,7 +50,7 @@ def measure_affected(view: View, timeline: Mask, affected: Mask) -> AffectedRequ
     order = order[np.argsort(requests.due_ns[order], kind="stable")]
     # The end of the load takes the place of the request after the last one.
     due_ns = np.append(requests.due_ns[order], history.load_end_ns)
-    due_ns = np.clip(due_ns, history.measure_start_ns, history.load_end_ns)
+    due_ns = np.clip(due_ns, view.measure_start_ns, history.load_end_ns)
     ended_ns = np.minimum((requests.due_ns + requests.latency_ns)[order], history.load_end_ns)
     episodes: list[_Episode] = []
     for positions in _divide(view, np.flatnonzero(affected[order]), due_ns):

@@ -140,7 +140,7 @@ def throughput_per_s(view: View, *, only_writes: bool = False) -> float:
     history = view.history
     if history.slices is not None and history.slices.measured:
         return median(each.throughput_per_s for each in history.slices.measured)
-    duration_ns = history.load_end_ns - history.measure_start_ns
+    duration_ns = history.load_end_ns - view.measure_start_ns
     if duration_ns <= 0:
         return 0.0
     requests = view.cached(application_requests)
@@ -150,12 +150,12 @@ def throughput_per_s(view: View, *, only_writes: bool = False) -> float:
         _, first = np.unique(requests.request_of, return_index=True)
         begun, ended = view.columns.invoke[first][ok], ended[ok]
         ended = np.maximum(ended, begun + 1)
-        edges = history.measure_start_ns, history.load_end_ns
+        edges = view.measure_start_ns, history.load_end_ns
         parts = (np.clip(ended, *edges) - np.clip(begun, *edges)) / (ended - begun)
         return math.fsum(parts.tolist()) * 1e9 / duration_ns
-    inside = ok & (ended > history.measure_start_ns) & (ended <= history.load_end_ns)
+    inside = ok & (ended > view.measure_start_ns) & (ended <= history.load_end_ns)
     # A request that had to wait for its client is measured although it was due in the warm-up.
-    offered = counted & (requests.measured | (requests.due_ns >= history.measure_start_ns))
+    offered = counted & (requests.measured | (requests.due_ns >= view.measure_start_ns))
     offered &= requests.due_ns < history.load_end_ns
     return int(min(np.count_nonzero(inside), np.count_nonzero(offered))) * 1e9 / duration_ns
 

@@ -97,7 +97,7 @@ def _split(outage: Outage, phases: Sequence[RunPhase]) -> list[_Part]:
 def _is_proven(view: View, kind: str, part: Outage) -> bool:
     """Return whether the requests that were due until the end of ``part`` prove an outage in it."""
     earlier = view.columns.measured & (view.columns.intended < part.end_ns)
-    found = find_outages(view, earlier, view.history.measure_start_ns, part.end_ns).get(kind)
+    found = find_outages(view, earlier, view.measure_start_ns, part.end_ns).get(kind)
     return bool(found and found.overlapping(part.start_ns, part.end_ns).proven)
 
 

@@ -36,7 +36,7 @@ def _intervals(view: View) -> list[RequestInterval]:
     """Divide the measured time into equal intervals, and again where a fault starts or ends."""
     requests = view.cached(application_requests)
     measured = requests.measured
-    start_ns, end_ns = view.history.measure_start_ns, view.history.load_end_ns
+    start_ns, end_ns = view.measure_start_ns, view.history.load_end_ns
     edges_ns = {start_ns}
     for index in range(INTERVALS):
         # Rounded up, so that an edge is never just before the column that begins with it.

@@ -29,7 +29,7 @@ def select_requests(
     """
     requests = view.cached(application_requests)
     selected = np.full(len(requests.write), intervals_ns is None)
-    at_ns = np.maximum(requests.phase_ns, view.history.measure_start_ns)
+    at_ns = np.maximum(requests.phase_ns, view.measure_start_ns)
     for start_ns, end_ns in intervals_ns or ():
         selected |= (at_ns >= start_ns) & (at_ns < end_ns)
     if clients is not None:

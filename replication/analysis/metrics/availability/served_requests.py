@@ -45,7 +45,7 @@ def place_in_phases(view: View, requests: RequestTimes) -> tuple[Times, Mask]:
     history, limits_ns = view.history, _healthy_limits_ns(view, requests)
     phase_ns = _apply_injections(view, requests, limits_ns)
     # The write of an update can be due in the warm-up, and its retry after the load.
-    under_load_ns = np.clip(phase_ns, history.measure_start_ns, history.load_end_ns - 1)
+    under_load_ns = np.clip(phase_ns, view.measure_start_ns, history.load_end_ns - 1)
     phase_ns, served = _apply_healings(view, requests, under_load_ns, limits_ns)
     return np.where(requests.measured, phase_ns, requests.due_ns), served
 

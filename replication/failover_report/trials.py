@@ -1,10 +1,11 @@
 """Tries the usual remedies for the missed limits of a failover report, in the simulator.
 
 A trial is the report of the command that the page offers, cut down to the row that missed and the
-row without a fault. It has the same seeds, so the whole report repeats its figure.
+row without a fault. It has the same seeds, so the whole report repeats its figure. A trial ends as
+soon as its runs show that the change will not be offered, because further runs can only be worse.
 """
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
@@ -33,10 +34,12 @@ from replication.setup_report.records import (
     Effect,
     Fault,
     Help,
+    Job,
     Judgement,
     Limit,
     Remedy,
     Report,
+    Run,
 )
 from replication.setup_report.setup import Setup, column_options
 from replication.setup_report.timing import Experiment
@@ -44,6 +47,7 @@ from replication.setup_report.verdicts import Evidence
 
 _OFFERED_MAX = 2  # for each miss
 _NO_FAULT = Fault(Effect.NONE)
+_Runs = dict[Hashable, Run]  # the trials of one column share these, above all those without a fault
 _TRANSFER_CAVEAT = (
     "That needs an operator or a monitor, because a slow leader is not replaced, so the limit "
     "stays missed."
@@ -61,8 +65,9 @@ def find_help(
         own = [each for each in experiments if each.case.column == column]
         if not is_simulatable(own[0].setup):
             continue
+        of_column, finished = column_options(options, own[0].setup), _Runs()
         for fault, missed in _misses_by_fault(answer).items():
-            search = _Search(column_options(options, own[0].setup), own, answer, fault, report)
+            search = _Search(of_column, own, answer, fault, report, finished)
             yield search.run(column, missed, on_trial)
 
 
@@ -86,24 +91,14 @@ def _is_miss(evidence: Evidence) -> bool:
     return evidence.verdict is Verdict.VIOLATED and not evidence.is_accepted
 
 
-def _simulate(options: RunOptions, wanted: Sequence[Limit]) -> Answer:
-    """Return the answer of a report with one column, as far as the ``wanted`` limits need it."""
-    report, experiments = plan_report(options)
-    others = [limit for limit in report.columns[0].limits if limit not in wanted]
-    needs_samples = not all(limits.is_steady(each) or each.is_on_data for each in wanted)
-    for each in (replace(each, ignored=others, attempts_max=2) for each in experiments):
-        while jobs := [
-            job for job in each.missing_runs(real=False) if job.steady_ns or needs_samples
-        ]:
-            for job in jobs:
-                finished = list[Simulation]()
-                batch = Batch(None, workers=1, on_simulation=finished.append)
-                findings = batch.execute_one(planned_run(each, job, real=False))
-                if problems := findings.sides[each.setup.family].problems:
-                    raise ReplicationError(problems[0])
-                history = finished[0].histories[each.setup.family]
-                each.case.add(observe(each.case, each.setup.limits, findings, history, job))
-    return build_answers(report, build_cells(report))[0]
+def _simulate(experiment: Experiment, job: Job) -> Run:
+    finished, family = list[Simulation](), experiment.setup.family
+    batch = Batch(None, workers=1, on_simulation=finished.append)
+    findings = batch.execute_one(planned_run(experiment, job, real=False))
+    if problems := findings.sides[family].problems:
+        raise ReplicationError(problems[0])
+    history = finished[0].histories[family]
+    return observe(experiment.case, experiment.setup.limits, findings, history, job)
 
 
 @dataclass(frozen=True)
@@ -115,6 +110,7 @@ class _Search:
     answer: Answer
     fault: Fault
     report: Report
+    finished: _Runs
 
     @property
     def _setup(self) -> Setup:
@@ -128,16 +124,54 @@ class _Search:
         kept = [each for each, paths in earlier.items() if not (paths and replaced >= {*paths})]
         return replace(self.options, overrides=[*kept, *overrides])
 
-    def _try(self, overrides: Sequence[str], wanted: Sequence[Limit]) -> Answer:
+    def _try(self, overrides: Sequence[str], wanted: Sequence[Limit]) -> Iterator[Answer]:
+        """Yield the answer after each case, with as many runs as the ``wanted`` limits need."""
         options = self._options_with(overrides)
-        return _simulate(
-            replace(options, command="simulate", faults=[fault_name(self.fault)]), wanted
-        )
+        options = replace(options, command="simulate", faults=[fault_name(self.fault)])
+        report, experiments = plan_report(options)
+        all_limits = report.columns[0].limits
+        needs_samples = not all(limits.is_steady(each) or each.is_on_data for each in wanted)
+        # While other limits stay missed, the whole report spares a fault its longest runs too.
+        results = self.answer.results.items()
+        missed = [k for k, each in results if each.verdict is Verdict.VIOLATED and k not in wanted]
+        for planned in experiments:
+            # Outside of the row that missed, a run only has to show whether the change does harm.
+            resolved = wanted if planned.case.fault == self.fault else ()
+            ignored = [limit for limit in all_limits if limit not in resolved]
+            each = replace(planned, ignored=ignored, attempts_max=2)
+            while jobs := [
+                job
+                for job in each.missing_runs(real=False, missed=missed)
+                if job.steady_ns or needs_samples
+            ]:
+                for job in jobs:
+                    key = *overrides, each.case.id, job
+                    if key not in self.finished:
+                        self.finished[key] = _simulate(each, job)
+                    each.case.add(self.finished[key])
+            yield build_answers(report, build_cells(report))[0]
+
+    def _try_unless_useless(
+        self, overrides: Sequence[str], best: Mapping[Limit, Judgement | None]
+    ) -> Answer | None:
+        """Return the answer with a change; None if it does harm or improves on none of ``best``."""
+        for trial in self._try(overrides, [*best]):
+            found = {limit: self._judgement(trial, limit) for limit in best}
+            is_useless = all(
+                own and other and own.verdict is Verdict.VIOLATED and not _is_closer(own, other)
+                for own, other in zip(found.values(), best.values(), strict=True)
+            )
+            if is_useless or self._does_harm(trial):
+                return None
+        return None if any(cell.gaps for cell in trial.cells) else trial
 
     @cached_property
     def _baseline(self) -> Answer:
         """The simulated figures without a change, because measured ones are not comparable."""
-        return self.answer if self.report.is_simulated else self._try([], self.answer.column.limits)
+        if self.report.is_simulated:
+            return self.answer
+        *_, answer = self._try([], self.answer.column.limits)
+        return answer
 
     def _judgement(self, answer: Answer, limit: Limit) -> Judgement | None:
         """Return the judgement of a limit in this row, or for data that of the guarantee too."""
@@ -158,12 +192,16 @@ class _Search:
             if not (wanted := [limit for limit in suited if offered[limit] < _OFFERED_MAX]):
                 continue
             on_trial(f"{self.answer.column.title}, remedy: {change.action}")
+            best = {
+                each: closest[each][0] if each in closest else self._judgement(self._baseline, each)
+                for each in wanted
+            }
             try:
-                trial = self._try(change.overrides, wanted)
+                trial = self._try_unless_useless(change.overrides, best)
             except ReplicationError:  # the setup refuses the change, or a node fails with it
                 continue
             tried += 1
-            if self._does_harm(trial):
+            if trial is None:
                 continue
             judgements = [*filter(None, (self._judgement(trial, limit) for limit in wanted))]
             remedy = self._describe(change, trial)
@@ -171,12 +209,7 @@ class _Search:
                 remedies.append(replace(remedy, judgements=met))
             for each in judgements:
                 offered[each.limit] += each.verdict is Verdict.VALID
-                best = (
-                    closest[each.limit][0]
-                    if each.limit in closest
-                    else self._judgement(self._baseline, each.limit)
-                )
-                if best and _is_closer(each, best):
+                if (other := best[each.limit]) and _is_closer(each, other):
                     closest[each.limit] = each, remedy
         nearly: dict[str, Remedy] = {}
         for judgement, remedy in (each for limit, each in closest.items() if not offered[limit]):
@@ -191,10 +224,8 @@ class _Search:
         return Help(column, circumstance, before, [*remedies, *nearly.values()], tried)
 
     def _does_harm(self, trial: Answer) -> bool:
-        """Return whether a change misses a limit that was not missed, or could not be tested."""
+        """Return whether a change misses a limit that was not missed."""
         if any(run.verdict is Verdict.VIOLATED for _, run in trial.runs):
-            return True
-        if any(cell.gaps for cell in trial.cells):
             return True
         kept = (
             k for k, each in self.answer.results.items() if each.verdict is not Verdict.VIOLATED
